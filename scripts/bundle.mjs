@@ -61,7 +61,7 @@ const GROUPS = [
       "src/cli/raw-text.js",
       "src/cli/server/flag*",
       "src/cli/server/arguments.js",
-      "src/cli/commands/global-flag-table.js",
+      "src/cli/connection/global-flag-table.js",
     ],
   },
 ];

@@ -4,10 +4,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { registerClientCommands } from "../dist/src/cli/commands/index.js";
-import { describeCommand } from "../dist/src/cli/commands/descriptions.js";
-import { GLOBAL_FLAGS } from "../dist/src/cli/commands/global-flag-table.js";
-import { offlineProgram } from "../dist/src/cli/offline/program.js";
+import { registerClientCommands } from "../dist/src/cli/command-line/run.js";
+import { describeCommand } from "../dist/src/cli/command-line/descriptions.js";
+import { GLOBAL_FLAGS } from "../dist/src/cli/connection/global-flag-table.js";
+import { offlineProgram } from "../dist/src/cli/command-line/program.js";
 import {
   FLAG_GROUPS,
   IGNORED_FLAGS,

@@ -7,7 +7,7 @@ const LONGEST = [
   "src/storage/bolt/",
   "src/storage/mvcc/",
   "src/server/member/",
-  "src/tools/doctor/",
+  "src/tools/doctor/directory/",
   "src/tools/explorer/",
   "src/recovery/salvage/salvage.test.ts",
   "test/compat/etcd3-inputs.basic.test.ts",

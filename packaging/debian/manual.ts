@@ -1,9 +1,9 @@
 /** The manual pages, in roff: `walnut(8)` from the table of the server's flags, `walnut(1)` from the commands. */
 import { Command } from "commander";
-import { describeCommand } from "../../src/cli/commands/descriptions.js";
-import { GLOBAL_FLAGS } from "../../src/cli/commands/global-flag-table.js";
-import { registerClientCommands } from "../../src/cli/commands/index.js";
-import { offlineProgram } from "../../src/cli/offline/program.js";
+import { describeCommand } from "../../src/cli/command-line/descriptions.js";
+import { GLOBAL_FLAGS } from "../../src/cli/connection/global-flag-table.js";
+import { registerClientCommands } from "../../src/cli/command-line/run.js";
+import { offlineProgram } from "../../src/cli/command-line/program.js";
 import { defaultText, flagNames, type Flags } from "../../src/cli/server/flag-description.js";
 import {
   FLAG_GROUPS,

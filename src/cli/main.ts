@@ -14,14 +14,14 @@ import {
   firstLocalFlag,
   isClientCommand,
   unknownCommand,
-} from "./commands/argument-order.js";
-import { describeUnknown, resolveCommand } from "./commands/command-names.js";
-import { commandVersion, emulateFlagIn } from "./commands/command-version.js";
+} from "./command-line/argument-order.js";
+import { describeUnknown, resolveCommand } from "./command-line/command-names.js";
+import { commandVersion, emulateFlagIn } from "./command-line/command-version.js";
 import { cleanEnvironment } from "./environment.js";
 import { exitDespiteLookups, skipLookupsAtExit } from "./exit.js";
 import { endFirstProcessOnSignals } from "./first-process.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
-import { isOfflineCommand } from "./offline/is-offline-command.js";
+import { isOfflineCommand } from "./command-line/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
 import { standsInFor } from "./program-name.js";
 import { hasRawBytes, rawArguments } from "./raw-text.js";
@@ -43,12 +43,12 @@ async function main(args: readonly string[]): Promise<void> {
   } else if (isPlainVersion(args)) {
     writeOutput(clientVersions(commandVersion(undefined, cleanEnvironment())));
   } else if (first === "__complete") {
-    const { runCompletion } = await import("./commands/index.js");
+    const { runCompletion } = await import("./command-line/run.js");
     runCompletion(rest);
   } else if (isOfflineCommand(first)) {
     rejectRawBytes(args);
     fitThreadPool();
-    const { runOfflineCommand } = await import("./offline/program.js");
+    const { runOfflineCommand } = await import("./command-line/program.js");
     process.exitCode = await runOfflineCommand(arrangeArguments(args));
     exitDespiteLookups();
     // The page's questions to a member that hangs or is down would keep the process until their timeouts. They only read.
@@ -57,7 +57,7 @@ async function main(args: readonly string[]): Promise<void> {
     // Node warns of every TLS connection to an IP address.
     process.noDeprecation = true;
     fitThreadPool();
-    const { runClientCommand } = await import("./commands/index.js");
+    const { runClientCommand } = await import("./command-line/run.js");
     process.exitCode = await runClientCommand(args);
     exitDespiteLookups();
   } else if (unknownCommand(args) !== undefined) {
@@ -112,10 +112,10 @@ async function help(topic: readonly string[]): Promise<void> {
   if (first !== undefined && isHelpTopic(first)) {
     writeOutput(helpPage(first, process.stdout.columns));
   } else if (isOfflineCommand(first)) {
-    const { runOfflineCommand } = await import("./offline/program.js");
+    const { runOfflineCommand } = await import("./command-line/program.js");
     process.exitCode = await runOfflineCommand([...topic, "--help"]);
   } else if (first !== undefined && resolveCommand(first) !== undefined) {
-    const { runClientCommand } = await import("./commands/index.js");
+    const { runClientCommand } = await import("./command-line/run.js");
     process.exitCode = await runClientCommand([...topic, "--help"]);
   } else {
     const isKnown = first === undefined || ["help", "--help", "-h"].includes(first);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { arrangeArguments } from "./commands/argument-order.js";
-import { finiteTime, parseRate } from "./offline/archive-flags.js";
+import { arrangeArguments } from "./command-line/argument-order.js";
+import { finiteTime, parseRate } from "./archive/flags.js";
 import { parseArguments, parseEnvironment, type GivenFlags } from "./server/arguments.js";
 import { backupOf } from "./server/backup-settings.js";
 import { parseConfigFile } from "./server/config-file.js";

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
 import { proxyFor } from "../../src/net/channel/proxy.js";
-import { resolveGlobals } from "../../src/cli/commands/global-flags.js";
-import { processIo } from "../../src/cli/commands/index.js";
+import { resolveGlobals } from "../../src/cli/connection/global-flags.js";
+import { processIo } from "../../src/cli/command-line/run.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { runInProcess } from "../compat/command-lines.js";
 

@@ -17,7 +17,7 @@ import { join } from "node:path";
 import test, { after, before } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { shellWord } from "../../src/base/shell-word.js";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
+import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { nodeLog } from "../../src/base/platform/node/log.js";

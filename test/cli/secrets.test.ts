@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
+import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { storedCbor, storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { runInProcess } from "../compat/command-lines.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import type { ClusterReport } from "../../src/tools/cluster-doctor/index.js";
+import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";
 import { PATIENTLY, SecureSite } from "../support/secure-site.js";
 
 const DIR = "--cluster-dir prod";

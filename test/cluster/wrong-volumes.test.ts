@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { gatherFacts } from "../../src/tools/cluster-doctor/gather/index.js";
+import { gatherFacts } from "../../src/tools/doctor/cluster/gather/index.js";
 import { walnut } from "../support/binaries.js";
 import { launch, TestServers, type MemberConfig, type Running, type StartOptions } from "../support/servers.js";
 

@@ -5,7 +5,7 @@ import { closeSync, openSync, readFileSync, statSync, writeFileSync, writeSync }
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import type { ClusterReport } from "../../src/tools/cluster-doctor/index.js";
+import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";
 import { older, skipWithoutOlder } from "../cluster/versions.js";
 import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { etcd, reference, type ServerBinary, skipReason, walnut } from "../support/binaries.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { isClientCommand } from "../../src/cli/commands/index.js";
+import { isClientCommand } from "../../src/cli/command-line/run.js";
 import { etcd, reference, skipReason } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";

@@ -1,5 +1,5 @@
 /** Command lines that are run with both `etcdctl` and `walnut`, and how their output is compared. */
-import { runClientCommand, type CommandIo } from "../../src/cli/commands/index.js";
+import { runClientCommand, type CommandIo } from "../../src/cli/command-line/run.js";
 
 export interface CommandLine {
   readonly args: readonly string[];

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync
 import { dirname, join } from "node:path";
 import test from "node:test";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
-import type { ClusterReport, Finding } from "../../src/tools/cluster-doctor/index.js";
+import type { ClusterReport, Finding } from "../../src/tools/doctor/cluster/index.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { all, eventually } from "../support/cluster.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "node:test";
-import type { WayOut } from "../../src/tools/doctor/ways-out.js";
+import type { WayOut } from "../../src/tools/doctor/directory/ways-out.js";
 import { etcd, skipReason, walnut } from "../support/binaries.js";
 import { runWalnut } from "../support/recovered.js";
 import { peerUrl, TestServers } from "../support/servers.js";

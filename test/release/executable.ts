@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import test from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
+import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { reference } from "../support/binaries.js";
 import { host, type Program, Root, type Start } from "./root.js";
 

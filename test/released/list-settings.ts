@@ -21,11 +21,12 @@ export async function listSettings(build: Build, found: Interface): Promise<void
   const client = new Command("walnut");
   const { registerClientCommands } = await build.load<{
     registerClientCommands: (program: Command, context: object) => void;
-  }>("cli/commands/index.ts");
+  }>(build.has("cli/commands/index.ts") ? "cli/commands/index.ts" : "cli/command-line/run.ts");
   registerClientCommands(client, { env: {} });
   listCommands(client, "command", found);
-  if (build.has("cli/offline/program.ts")) {
-    const { offlineProgram } = await build.load<{ offlineProgram: () => Command }>("cli/offline/program.ts");
+  const offline = ["cli/offline/program.ts", "cli/command-line/program.ts"].find((path) => build.has(path));
+  if (offline !== undefined) {
+    const { offlineProgram } = await build.load<{ offlineProgram: () => Command }>(offline);
     listCommands(offlineProgram(), "command", found);
   } else {
     for (const group of ["wal", "db"]) await listFromHelp(build, [group], found);

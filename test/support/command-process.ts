@@ -1,7 +1,7 @@
 /** The child process of `CommandRunner`: runs one command line after the other, and reports their output as messages. */
-import { runClientCommand } from "../../src/cli/commands/index.js";
-import { isOfflineCommand } from "../../src/cli/offline/is-offline-command.js";
-import { runOfflineCommand } from "../../src/cli/offline/program.js";
+import { runClientCommand } from "../../src/cli/command-line/run.js";
+import { isOfflineCommand } from "../../src/cli/command-line/is-offline-command.js";
+import { runOfflineCommand } from "../../src/cli/command-line/program.js";
 
 /** Output of the running command, or its end. */
 export type CommandMessage =

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { shellWord } from "../../src/base/shell-word.js";
 import { until } from "../../src/base/testing/until.js";
 import { Etcd } from "../../src/client/index.js";
-import type { ClusterReport } from "../../src/tools/cluster-doctor/index.js";
+import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";
 import { walnut } from "./binaries.js";
 import { freePort } from "./ports.js";
 import { launchCommand, type Running } from "./servers.js";

@@ -1,9 +1,9 @@
 /** The commands `init`, `certificate` and `authority`. Their code is loaded when one of them runs. */
 import { InvalidArgumentError, Option } from "commander";
 import { parseTime } from "../../base/typed-values.js";
-import { addClientFlags, withClientErrors } from "../offline/client-flags.js";
-import { addCommand, type RegisterCommands } from "../offline/offline-command.js";
-import { rejectUrl } from "../offline/path-flags.js";
+import { addClientFlags, withClientErrors } from "../connection/client-flags.js";
+import { addCommand, type RegisterCommands } from "../command-line/offline-command.js";
+import { rejectUrl } from "../command-line/path-flags.js";
 import type { AuthorityFlags } from "./authority.js";
 import type { CertificateFlags } from "./certificate.js";
 import { PORTS, SECRETS } from "./layout.js";

@@ -9,7 +9,7 @@ import { hostOfUrl, isLoopback } from "../../base/security-page.js";
 import { shellPath } from "../../base/shell-word.js";
 import { createAuthority } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
-import { print } from "../offline/print.js";
+import { print } from "../print/print.js";
 import { FILES, refuse } from "./layout.js";
 import { newPasswordFile } from "./secrets.js";
 import { namesIn, writeFiles } from "./write-files.js";

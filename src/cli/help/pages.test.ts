@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Command } from "commander";
-import { commandNames } from "../commands/command-names.js";
-import { registerClientCommands } from "../commands/index.js";
-import { offlineProgram } from "../offline/program.js";
+import { commandNames } from "../command-line/command-names.js";
+import { registerClientCommands } from "../command-line/run.js";
+import { offlineProgram } from "../command-line/program.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
 import { helpPage, isHelpTopic } from "./pages.js";
 import { BACKUP, COMMAND_GROUPS, MISHAPS, RESTORE, SET_UP } from "./tasks.js";

@@ -1,5 +1,5 @@
 /** The pages of `walnut --help` and `walnut help TOPIC`. The parser writes the help of each command. */
-import { describeCommand } from "../commands/descriptions.js";
+import { describeCommand } from "../command-line/descriptions.js";
 import { wrapped } from "../wrapped-text.js";
 import { defaultText, flagNames, type FlagDescription } from "../server/flag-description.js";
 import { FLAG_GROUPS, IGNORED_FLAGS, UNSUPPORTED_FLAGS, UNSUPPORTED_FLAGS_TEXT } from "../server/flag-table.js";

@@ -11,7 +11,7 @@ import { parseOnOff } from "../../base/typed-values.js";
 import { CodedError } from "../../base/errors.js";
 import { urlAsPathFault } from "../../base/url-as-path.js";
 import { closestWord } from "../../base/closest-word.js";
-import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
+import { GLOBAL_FLAGS } from "../connection/global-flag-table.js";
 import { withoutEditorMarks } from "../environment.js";
 import { hasRawBytes } from "../raw-text.js";
 import { formatGates, parseGates } from "./feature-gates.js";

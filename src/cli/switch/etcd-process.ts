@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { uptime } from "node:os";
 import { basename, resolve } from "node:path";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { maybeRead } from "../server/memory/limit.js";
 import type { SwitchFlags } from "./flags.js";
 

@@ -1,11 +1,11 @@
 /** Decides whether a member is ready for the switch (docs/migrating.md). No I/O. */
 import { mebibytes } from "../../base/units.js";
 import { isOlderVersion, SWITCH_WARNINGS } from "../../base/versions/index.js";
-import { applyProblems, clientProblems } from "../../tools/cluster-doctor/checks/beside-etcd.js";
-import { type Answering, type ClusterView, counted, nameOf } from "../../tools/cluster-doctor/cluster-view.js";
-import { isKnown, type Unknown } from "../../tools/cluster-doctor/facts.js";
-import { type Outcome, type Problem, type Severity, step } from "../../tools/cluster-doctor/finding.js";
-import { type ClusterReport, reportOf } from "../../tools/cluster-doctor/judge-cluster.js";
+import { applyProblems, clientProblems } from "../../tools/doctor/cluster/checks/beside-etcd.js";
+import { type Answering, type ClusterView, counted, nameOf } from "../../tools/doctor/cluster/cluster-view.js";
+import { isKnown, type Unknown } from "../../tools/doctor/cluster/facts.js";
+import { type Outcome, type Problem, type Severity, step } from "../../tools/doctor/cluster/finding.js";
+import { type ClusterReport, reportOf } from "../../tools/doctor/cluster/judge-cluster.js";
 import type { Warning } from "../server/arguments.js";
 import { isOfIgnoredSetting } from "../server/ignored-settings.js";
 import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.js";

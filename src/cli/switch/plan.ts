@@ -2,9 +2,9 @@
 import { posix } from "node:path";
 import { shellWord } from "../../base/shell-word.js";
 import { VERSION } from "../../host/version.js";
-import { nameOf } from "../../tools/cluster-doctor/cluster-view.js";
-import { type Step, step } from "../../tools/cluster-doctor/finding.js";
-import { type ClusterReport, isKnown, LONG_COMMAND } from "../../tools/cluster-doctor/index.js";
+import { nameOf } from "../../tools/doctor/cluster/cluster-view.js";
+import { type Step, step } from "../../tools/doctor/cluster/finding.js";
+import { type ClusterReport, isKnown, LONG_COMMAND } from "../../tools/doctor/cluster/index.js";
 import { shownValue } from "../given-passwords.js";
 import { flagOfVariable } from "../server/flags.js";
 import type { EtcdProcess } from "./etcd-process.js";

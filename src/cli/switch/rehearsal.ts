@@ -21,10 +21,10 @@ import {
   withDatabaseFile,
 } from "../../storage/data-directory/index.js";
 import { scanWal } from "../../storage/wal/index.js";
-import { isKnown, type KeysHash, type Unknown } from "../../tools/cluster-doctor/facts.js";
-import { reasonOf } from "../../tools/cluster-doctor/gather/endpoint-probe.js";
+import { isKnown, type KeysHash, type Unknown } from "../../tools/doctor/cluster/facts.js";
+import { reasonOf } from "../../tools/doctor/cluster/gather/endpoint-probe.js";
 import { fetchSnapshot } from "../../tools/database-view/server-snapshot.js";
-import { withBar } from "../offline/progress-bar.js";
+import { withBar } from "../print/progress-bar.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { copyAndClose, copyLog, copySnapshots } from "./copy-directory.js";
 

@@ -1,7 +1,7 @@
 /** The report of `check switch` as text and as JSON. Pure. */
 import { escapeLine } from "../../base/control-characters.js";
-import type { Step } from "../../tools/cluster-doctor/finding.js";
-import { type ClusterReport, isKnown } from "../../tools/cluster-doctor/index.js";
+import type { Step } from "../../tools/doctor/cluster/finding.js";
+import { type ClusterReport, isKnown } from "../../tools/doctor/cluster/index.js";
 import {
   checkLines,
   findingLines,
@@ -10,7 +10,7 @@ import {
   problemCounts,
   stepLines,
   type TextOptions,
-} from "../cluster-doctor/report.js";
+} from "../doctor/cluster-report.js";
 import type { SwitchFacts } from "./judge-switch.js";
 import type { Plan } from "./plan.js";
 

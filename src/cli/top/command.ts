@@ -2,8 +2,8 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { parseTime } from "../../base/typed-values.js";
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.js";
-import { addClientFlags, withClientErrors } from "../offline/client-flags.js";
-import { addCommand, type OfflineContext } from "../offline/offline-command.js";
+import { addClientFlags, withClientErrors } from "../connection/client-flags.js";
+import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
 import type { TopFlags } from "./run.js";
 
 const EXIT_FAILED = 1;

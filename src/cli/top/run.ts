@@ -2,9 +2,9 @@
 import { setTimeout } from "node:timers/promises";
 import { describeError } from "../../base/errors.js";
 import { type Top, TopReader } from "../../tools/top/index.js";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
-import { globalsOf } from "../offline/client-flags.js";
-import { print } from "../offline/print.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { globalsOf } from "../connection/client-flags.js";
+import { print } from "../print/print.js";
 import { screenOf } from "./screen.js";
 import { takeTerminal } from "./terminal.js";
 

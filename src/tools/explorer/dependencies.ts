@@ -1,6 +1,6 @@
 /** What the explorer needs from the program that starts it. */
 import type { Client } from "../../client/index.js";
-import type { Connection } from "../cluster-doctor/index.js";
+import type { Connection } from "../doctor/cluster/index.js";
 import type { OnDamage } from "../database-view/index.js";
 import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";

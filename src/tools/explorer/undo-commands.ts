@@ -1,7 +1,7 @@
 /** The command that undoes one version of a key. No I/O. */
 import { equalBytes } from "../../base/bytes.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
-import { commandLine, type Connection, LONG_COMMAND } from "../cluster-doctor/index.js";
+import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/index.js";
 import type { KeyVersion } from "../history/index.js";
 import type { CommandsView } from "./views.js";
 

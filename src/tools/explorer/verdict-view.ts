@@ -1,9 +1,9 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
 import { judge, quorumOf, type Verdict } from "../../recovery/verdict/judge.js";
-import { readWithNearbyFolders } from "../doctor/elsewhere/find.js";
+import { readWithNearbyFolders } from "../doctor/directory/elsewhere/find.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
-import { waysOut } from "../doctor/ways-out.js";
+import { waysOut } from "../doctor/directory/ways-out.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
 import type { VerdictView } from "./views.js";
 

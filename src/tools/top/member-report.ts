@@ -2,8 +2,8 @@
 import { fetchPage } from "../../client/http-page.js";
 import type { ClientOptions } from "../../client/index.js";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.js";
-import { reasonOf, timeout } from "../cluster-doctor/gather/endpoint-probe.js";
-import { fieldsOf, parseJson } from "../cluster-doctor/gather/journal.js";
+import { reasonOf, timeout } from "../doctor/cluster/gather/endpoint-probe.js";
+import { fieldsOf, parseJson } from "../doctor/cluster/gather/journal.js";
 
 /** `none`: the server keeps no report, as etcd. `mayNeedLogin`: the token is missing or has expired. */
 export type ReportAnswer =

@@ -1,7 +1,7 @@
 /** Finds the members that the endpoints leave out. A member counts only its own clients, so their load would be missing. */
 import { type ClientOptions, type Member, parseEndpoint } from "../../client/index.js";
-import { reasonOf, singleClient } from "../cluster-doctor/gather/endpoint-probe.js";
-import { isDowngrade } from "../cluster-doctor/gather/log-in.js";
+import { reasonOf, singleClient } from "../doctor/cluster/gather/endpoint-probe.js";
+import { isDowngrade } from "../doctor/cluster/gather/log-in.js";
 
 /** Which members are asked for their load. */
 export interface Coverage {

@@ -3,7 +3,7 @@ import { NodeClock } from "../../base/platform/node/clock.js";
 import { runToCompletion } from "../../base/steps.js";
 import { Client, type ClientOptions, WatchCreateRequest } from "../../client/index.js";
 import { RecentUsage } from "../../server/usage/recent-usage.js";
-import { reasonOf } from "../cluster-doctor/gather/endpoint-probe.js";
+import { reasonOf } from "../doctor/cluster/gather/endpoint-probe.js";
 import { loadOfReport, NO_RATES, type RateRow } from "./rates.js";
 
 const ALL_KEYS = WatchCreateRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });

@@ -9,10 +9,10 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { shellWord } from "../../../src/base/shell-word.js";
-import { arrangeArguments, commandWords } from "../../../src/cli/commands/argument-order.js";
-import { runClientCommand } from "../../../src/cli/commands/index.js";
-import { isOfflineCommand } from "../../../src/cli/offline/is-offline-command.js";
-import { runOfflineCommand } from "../../../src/cli/offline/program.js";
+import { arrangeArguments, commandWords } from "../../../src/cli/command-line/argument-order.js";
+import { runClientCommand } from "../../../src/cli/command-line/run.js";
+import { isOfflineCommand } from "../../../src/cli/command-line/is-offline-command.js";
+import { runOfflineCommand } from "../../../src/cli/command-line/program.js";
 import { etcd, walnut } from "../../support/binaries.js";
 import { run, type Output } from "../../support/tools.js";
 

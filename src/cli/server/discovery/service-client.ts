@@ -14,7 +14,7 @@ import {
 } from "../../../client/index.js";
 import { pause } from "../../../client/timers.js";
 import type { Log } from "../../../base/platform/log.js";
-import { readTls } from "../../commands/tls-files.js";
+import { readTls } from "../../connection/tls-files.js";
 import { proxyVariables } from "../../proxy-variables.js";
 import { ArgumentError } from "../arguments.js";
 import { joinCluster, type RegistryStore } from "./join.js";

@@ -1,6 +1,6 @@
 /** Interprets the flags by which the members of a new cluster find each other: a discovery service, or DNS. The errors are etcd's. */
 import { maskEndpoint } from "../../../base/mask.js";
-import type { TlsFlags } from "../../commands/tls-files.js";
+import type { TlsFlags } from "../../connection/tls-files.js";
 import { ArgumentError, type GivenFlags } from "../arguments.js";
 import type { SrvDiscovery } from "../discover-srv.js";
 import { flagDescription, type FlagName } from "../flags.js";

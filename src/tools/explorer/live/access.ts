@@ -9,8 +9,8 @@
 import { monotonicNow } from "../../../base/platform/node/real-time.js";
 import { usesTls } from "../../../client/http-page.js";
 import { Client, type ClientOptions, LoginError, parseEndpoint } from "../../../client/index.js";
-import { asUrl } from "../../cluster-doctor/gather/index.js";
-import { logIn, withoutUser } from "../../cluster-doctor/gather/log-in.js";
+import { asUrl } from "../../doctor/cluster/gather/index.js";
+import { logIn, withoutUser } from "../../doctor/cluster/gather/log-in.js";
 
 /** A login costs the cluster a bcrypt and an entry in its log. */
 const LOGIN_PAUSE_MS = 3_000;

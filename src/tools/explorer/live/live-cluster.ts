@@ -3,7 +3,7 @@
  * the work for the cluster does not grow with the number of pages, and no view waits for a member.
  */
 import type { ClientOptions } from "../../../client/index.js";
-import type { Connection } from "../../cluster-doctor/index.js";
+import type { Connection } from "../../doctor/cluster/index.js";
 import type { ExplorerPlace, Wording } from "../dependencies.js";
 import type { ViewRequest } from "../explorer.js";
 import { bytesOfId, nameOf, namesAbove } from "../name.js";

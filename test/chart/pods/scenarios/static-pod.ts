@@ -6,7 +6,7 @@ import { IMAGE_NAME, PACKAGES, VERSION } from "../../../../packaging/release.js"
 import { until } from "../../../../src/base/testing/until.js";
 import type { SwitchReport } from "../../../../src/cli/switch/report.js";
 import { Client } from "../../../../src/client/index.js";
-import { FORCE_WITH_KUBEADM, UNFORCE_WITH_KUBEADM } from "../../../../src/tools/cluster-doctor/machine-lines.js";
+import { FORCE_WITH_KUBEADM, UNFORCE_WITH_KUBEADM } from "../../../../src/tools/doctor/cluster/machine-lines.js";
 import { SteadyLoad } from "../../../cluster/backup/steady-load.js";
 import { assertProblems, checkSwitch } from "../../../support/check-switch.js";
 import { run } from "../../../support/tools.js";

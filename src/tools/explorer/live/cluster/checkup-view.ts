@@ -12,7 +12,7 @@ import {
   namesOf,
   pilotName,
   waitSentence,
-} from "../../../cluster-doctor/index.js";
+} from "../../../doctor/cluster/index.js";
 import type { CheckupView, FindingView, PilotRowView } from "../views.js";
 
 const PILOT_ROWS_MAX = 20;

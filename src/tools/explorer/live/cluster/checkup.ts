@@ -1,8 +1,8 @@
 /** Repeats the cheap checks of `walnut doctor --endpoints`: every ten seconds, and soon after the state of a member has changed. */
 import { monotonicNow } from "../../../../base/platform/node/real-time.js";
 import { pause } from "../../../../client/timers.js";
-import { gatherFacts } from "../../../cluster-doctor/gather/index.js";
-import { type CheckName, type Connection } from "../../../cluster-doctor/index.js";
+import { gatherFacts } from "../../../doctor/cluster/gather/index.js";
+import { type CheckName, type Connection } from "../../../doctor/cluster/index.js";
 import type { ClusterAccess } from "../access.js";
 import { Activity, type OnBug } from "../activity.js";
 import type { CheckupView } from "../views.js";

@@ -1,8 +1,8 @@
 /** What one URL has answered lately. Its questions need no quorum, and never wait for those to another URL. */
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.js";
 import type { ClientOptions } from "../../../../client/index.js";
-import { EndpointProbe } from "../../../cluster-doctor/gather/endpoint-probe.js";
-import { type Histogram, isKnown } from "../../../cluster-doctor/index.js";
+import { EndpointProbe } from "../../../doctor/cluster/gather/endpoint-probe.js";
+import { type Histogram, isKnown } from "../../../doctor/cluster/index.js";
 import type { ClusterAccess } from "../access.js";
 import type { Seen } from "./member-rows.js";
 

@@ -1,9 +1,9 @@
 /** Makes the rows of the members from what their URLs have answered. A URL belongs to the member whose ID it answers with. No I/O. */
-import { versionText } from "../../../cluster-doctor/facts.js";
+import { versionText } from "../../../doctor/cluster/facts.js";
 import { escapeLine } from "../../../../base/control-characters.js";
 import type { Member } from "../../../../client/index.js";
-import type { Sample } from "../../../cluster-doctor/gather/sample.js";
-import { type Histogram, usualMs } from "../../../cluster-doctor/index.js";
+import type { Sample } from "../../../doctor/cluster/gather/sample.js";
+import { type Histogram, usualMs } from "../../../doctor/cluster/index.js";
 import { isSameUrl } from "../access.js";
 import type { MemberStateView, MemberView } from "../views.js";
 

@@ -9,7 +9,7 @@ import { type Client, type Event, RangeRequest, RpcError, WatchCreateRequest } f
 import { pause } from "../../../../client/timers.js";
 import type { WatchStreams } from "../../../../client/watch-stream.js";
 import { Watch } from "../../../../client/watch.js";
-import { reasonOf } from "../../../cluster-doctor/gather/endpoint-probe.js";
+import { reasonOf } from "../../../doctor/cluster/gather/endpoint-probe.js";
 import { countedStreams, TooManyChanges } from "../../counted-streams.js";
 import type { ClusterAccess } from "../access.js";
 import { Activity, type OnBug } from "../activity.js";

@@ -1,0 +1,115 @@
+/** `walnut archive run --to URL`: backs up a running etcd or Walnut until SIGTERM or SIGINT. Loaded only for this command. */
+import { mkdtempSync, rmSync } from "node:fs";
+import type { Server } from "node:http";
+import { constants, setPriority, tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { samplesText } from "../../server/api/metrics/text-format.js";
+import {
+  BACKUP_METRICS,
+  BackupError,
+  backupSamples,
+  type BackupErrorCode,
+  type BackupState,
+} from "../../backup/service/index.js";
+import { Backup, DEFAULT_TIMING, type BackupDependencies, type BackupTiming } from "../../backup/continuous/index.js";
+import { openBackupDependencies, scratchFolder } from "../../backup/continuous/node/index.js";
+import { logOf } from "../../tools/inspect/source-parts.js";
+import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "./flags.js";
+import { clientsOf } from "../connection/client-flags.js";
+import { serveMetrics } from "./run.js";
+import { sourceAt } from "../sources/source.js";
+import { identityFileOf } from "../sources/backup-flags.js";
+import { ownerOfLog, ServerSource } from "./server-source.js";
+
+const CHECK_MS = 100;
+/** Time for the last upload. */
+const STOP_MS = 3000;
+
+/** Runs until a signal arrives. @throws BackupError, ArchiveError, SourceError, CommandFailure */
+export async function backUpServer(dataDir: string, flags: ArchiveFlags): Promise<void> {
+  setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // the server comes first
+  const platform = nodePlatform({ log: { level: "info" } });
+  const { disk, clock, log } = platform;
+  const identityFile = identityFileOf(flags);
+  const settings = { url: flags.to, recipients: flags.backupRecipient, identityFile };
+  const { walDir, memberDir } = (await logOf(disk, await sourceAt(disk, dataDir))).layout;
+  const owner = await ownerOfLog(disk, walDir);
+  const clients = await clientsOf(flags);
+  const d = await openBackupDependencies(settings, platform);
+  // Without the flag a private folder, since anybody can create files in the system's.
+  const parent = flags.scratch ?? mkdtempSync(join(tmpdir(), "walnut-"));
+  try {
+    const serverFolders = walDir.startsWith(`${memberDir}/`) && memberDir.endsWith("/member") ? [memberDir] : [walDir];
+    const scratch = scratchFolder({ ...settings, parent, owner: `${walDir} ${d.store.url}`, serverFolders });
+    const { endpoints } = clients;
+    const servers = endpoints.map((endpoint) => ({ endpoint, client: clients.open(endpoint) }));
+    log.info("archiving", { log: walDir, to: d.store.url, endpoints });
+    await follow(d, new ServerSource({ walDir, memberDir, owner, servers, clock }), scratch, flags);
+  } finally {
+    d.store.close();
+    clients.close();
+    if (flags.scratch === undefined) rmSync(parent, { recursive: true, force: true, maxRetries: 3 });
+  }
+}
+
+async function follow(
+  d: BackupDependencies,
+  source: ServerSource,
+  scratch: string,
+  flags: ArchiveFlags,
+): Promise<void> {
+  const { clock, log } = d;
+  const backup = new Backup(d, { ...timingOf(flags), scratch });
+  let stoppedAt: number | undefined;
+  const stop = (signal: NodeJS.Signals): void => {
+    log.info("stopping", { signal });
+    stoppedAt ??= clock.wallNow();
+  };
+  // `close` waits for three intervals between uploads, which may be too short for a store.
+  const lastUploadMs = STOP_MS - 3 * timingOf(flags).uploadMs;
+  const hasEnded = (): boolean =>
+    stoppedAt !== undefined && (backup.state.completeAt >= stoppedAt || clock.wallNow() >= stoppedAt + lastUploadMs);
+  process.once("SIGTERM", stop).once("SIGINT", stop);
+  let metrics: Server | undefined;
+  try {
+    if (flags.listenMetricsUrl !== undefined)
+      metrics = await serveMetrics(flags.listenMetricsUrl, () =>
+        samplesText(BACKUP_METRICS, backupSamples(backup.state, clock.wallNow())),
+      );
+    backup.follow(source);
+    for (; !hasEnded(); await pause(CHECK_MS)) {
+      const error = source.mismatch ?? finalError(backup.state);
+      if (error !== undefined) throw error;
+    }
+  } finally {
+    await backup.close();
+    metrics?.close();
+    metrics?.closeAllConnections();
+  }
+}
+
+/** How long a writer relies on what it knows stays as it is, since other writers of the URL count on it. */
+export function timingOf(flags: ArchiveFlags): BackupTiming {
+  const uploadMs = parseTime(flags.copyInterval)!;
+  const snapshotMsMax = parseTime(flags.snapshotInterval)!;
+  return {
+    ...DEFAULT_TIMING,
+    uploadMs,
+    upkeepMs: Math.max(DEFAULT_TIMING.upkeepMs, uploadMs),
+    snapshotMsMax,
+    snapshotMsMin: Math.min(DEFAULT_TIMING.snapshotMsMin, snapshotMsMax),
+    rehearsalMs: finiteTime(flags.backupRehearsalInterval),
+    keepMs: finiteTime(flags.keep),
+    bytesPerSecondMax: parseRate(flags.maxReadRate)!,
+  };
+}
+
+/** A problem that needs other flags. Credentials that have worked may only have expired. */
+function finalError({ problems, isConditional }: BackupState): BackupError | undefined {
+  const codes: BackupErrorCode[] = ["BACKUP_OTHER_CLUSTER", "BACKUP_SETTING_INVALID"];
+  if (isConditional === undefined) codes.push("BACKUP_DENIED");
+  const problem = problems.find(({ code }) => codes.includes(code as BackupErrorCode));
+  return problem && new BackupError(problem.code as BackupErrorCode, problem.reason);
+}

@@ -1,0 +1,110 @@
+/** `walnut archive verify URL`. */
+import { join } from "node:path";
+import {
+  Catalog,
+  timeText,
+  verifyBackup,
+  type BackupReport,
+  type TimelineReport,
+} from "../../backup/continuous/index.js";
+import { humanBytes } from "../command-line/go-text.js";
+import type { VerifyFlags } from "./flags.js";
+import type { NodePlatform } from "../command-line/offline-command.js";
+import { print } from "../print/print.js";
+import { withPhases, withStore } from "../sources/backup-store.js";
+
+const CAUSES: Readonly<Record<TimelineReport["record"]["cause"], string>> = {
+  first: "",
+  restore: ", after a restore",
+  "hand-over": ", after a hand-over",
+  gap: ", after a gap",
+  damage: ", after damage",
+};
+
+/** Returns whether nothing is damaged. @param scratch an empty folder @throws BackupError, DiskError */
+export async function printBackupReport(
+  platform: NodePlatform,
+  url: string,
+  scratch: string,
+  flags: VerifyFlags,
+): Promise<boolean> {
+  const report = await withStore(platform, url, flags, async (d) => {
+    const catalog = await Catalog.open(d);
+    return withPhases((onProgress) => verifyBackup(d, catalog, { database: join(scratch, "db"), onProgress }));
+  });
+  print(...(flags.json === true ? jsonLines(url, report) : textLines(url, report)));
+  return report.isComplete;
+}
+
+function textLines(url: string, report: BackupReport): string[] {
+  const { timelines, isComplete } = report;
+  const unopened = timelines.reduce((sum, each) => sum + each.unopened, 0);
+  return [
+    url,
+    ...timelines.flatMap(timelineLines),
+    "",
+    ...testLines(report),
+    ...(unopened === 0
+      ? []
+      : [
+          `Only the checksums of ${unopened} encrypted snapshots and frames were compared: to open them, give --backup-identity-file their key.`,
+        ]),
+    ...(isComplete ? [] : ["Moments outside of the ranges above cannot be recovered."]),
+  ];
+}
+
+function timelineLines({ record, snapshots, parts, reachable, missing, damage }: TimelineReport): string[] {
+  const ranges = parts.map(({ first, last }) => `${first} to ${last}`).join(", ");
+  const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
+  const newest = snapshots.at(-1);
+  return [
+    "",
+    `Timeline ${record.number}, of cluster ${record.clusterId}${CAUSES[record.cause]}`,
+    `  log        ${ranges === "" ? "none" : `entries ${ranges}; ${humanBytes(bytes)}`}`,
+    `  snapshots  ${newest === undefined ? "none" : `${snapshots.length}, the newest after entry ${newest.index}`}`,
+    ...reachable.map(
+      ({ from, to, fromTime, toTime }) =>
+        `  Can be recovered: the state after each entry from ${from} to ${to} (${timeText(fromTime)} to ${timeText(toTime)}).`,
+    ),
+    ...missing.map(({ low, high }) =>
+      high === undefined ? `  Missing: the entries from ${low} on.` : `  Missing: entries ${low} to ${high}.`,
+    ),
+    ...damage.map((detail) => `  Damaged: ${detail}.`),
+  ];
+}
+
+function testLines({ timelines, recovered }: BackupReport): string[] {
+  if (recovered === undefined) {
+    const isLost = timelines.every(({ reachable }) => reachable.length === 0);
+    return [isLost ? "Nothing can be recovered: no snapshot can be used." : "No recovery was tested."];
+  }
+  const { timeline, index, revision, hash, bases, agree } = recovered;
+  const entry = `entry ${index} of timeline ${timeline}`;
+  if (!agree) {
+    return [
+      `The log and the snapshots contradict each other: those of the entries ${bases.join(" and ")} lead to different states after ${entry}.`,
+    ];
+  }
+  const from = bases.map((base) => `from the snapshot of entry ${base}`).join(" and ");
+  return [
+    `Recovered as a test: the state after ${entry} (revision ${revision}, hash ${hash}), ${from}${bases.length > 1 ? ", with the same result" : ""}.`,
+  ];
+}
+
+/** One object for each fact, with the kinds of an archive's folder. */
+function jsonLines(url: string, { timelines, recovered, isComplete }: BackupReport): string[] {
+  const ofTimeline = ({ record, snapshots, parts, reachable, missing, damage, unopened }: TimelineReport): object[] =>
+    [
+      { kind: "timeline", clusterId: record.clusterId, cause: record.cause, unopened },
+      ...parts.map((part) => ({ kind: "log", ...part })),
+      ...snapshots.map(({ index, revision, at, isIntact }) => ({ kind: "snapshot", index, revision, at, isIntact })),
+      ...reachable.map((range) => ({ kind: "reachable", ...range })),
+      ...missing.map((range) => ({ kind: "missing", ...range })),
+      ...damage.map((detail) => ({ kind: "damage", detail })),
+    ].map(({ kind, ...fact }) => ({ kind, timeline: record.number, ...fact }));
+  return [
+    { kind: "archive", url, clusterId: timelines.at(-1)?.record.clusterId, isComplete },
+    ...timelines.flatMap(ofTimeline),
+    ...(recovered === undefined ? [] : [{ kind: "recovered", ...recovered }]),
+  ].map((object) => JSON.stringify(object));
+}

@@ -1,0 +1,115 @@
+/** `walnut autopilot restore`: makes the files of a waiting member from a snapshot or a backup, and gives them to it. */
+import { createHash } from "node:crypto";
+import { createWriteStream, mkdtempSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import {
+  AutopilotError,
+  awaitDataDir,
+  awaitReceiver,
+  deliverRestore,
+  PREPARING,
+  receiverNoticePath,
+} from "../../autopilot/index.js";
+import { REVISION_BUMP } from "../../backup/continuous/restore.js";
+import type { Platform } from "../../base/platform/index.js";
+import { isBackupUrl } from "../../base/url-as-path.js";
+import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
+import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
+import { layoutOf, tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { emulatedVersion } from "../emulated-version.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { restoreStateAt } from "../snapshot/restore-backup.js";
+import { note, print } from "../print/print.js";
+import type { SourceFlags } from "../snapshot/restore-flags.js";
+import { findSnapshotFile } from "../snapshot/snapshot.js";
+
+/** @param source a path, the URL of a backup, or `-` for standard input @throws CodedError; the member then goes on waiting */
+export async function restoreIntoMember(
+  platform: Platform,
+  dataDir: string,
+  source: string,
+  flags: SourceFlags & { readonly wait: number },
+): Promise<void> {
+  const file = source === "-" || isBackupUrl(source) ? undefined : await mustFindSnapshot(platform, source);
+  await awaitDataDir(platform, dataDir, flags.wait * 1000);
+  await withFolderBeside(layoutOf(dataDir).memberDir, async (folder) => {
+    const { id, name, peerUrls, walDir, emulate } = await awaitReceiver(platform, dataDir, flags.wait * 1000);
+    checkUser(statSync(receiverNoticePath(dataDir)).uid);
+    await withFolderBeside(walDir ?? join(folder, "wal"), async (logFolder) => {
+      const options = {
+        dataDir: join(folder, "data"),
+        walDir: walDir && join(logFolder, "wal"),
+        name,
+        initialCluster: peerUrls.map((url) => `${name}=${url}`).join(),
+        initialClusterToken: id, // so that no earlier cluster at these URLs has the same IDs
+        initialAdvertisePeerUrls: peerUrls,
+        skipHashCheck: flags.skipHashCheck === true,
+        bumpRevision: REVISION_BUMP,
+        emulate: emulatedVersion(emulate),
+      };
+      const { lines, later } = isBackupUrl(source)
+        ? await restoreStateAt(source, options, flags)
+        : { lines: await restoreFile(platform, file ?? (await saveInput(folder)), options), later: undefined };
+      const hasAuth = await withDatabaseFile(platform, layoutOf(options.dataDir).dbPath, (read) =>
+        isAuthEnabledIn(tableOf(read)),
+      );
+      await deliverRestore(platform, dataDir, options);
+      print(...lines, `${name} has taken the data, and the other members now join it`);
+      if (hasAuth)
+        print(
+          "authentication is enabled in this data: to join, members need peer certificates or --autopilot-root-password-file",
+        );
+      if (later !== undefined && later.lines.length > 0)
+        print(...later.lines, ...later.commands.map((line) => `  ${line}`));
+    });
+  });
+}
+
+async function mustFindSnapshot({ disk }: Platform, given: string): Promise<string> {
+  const path = await findSnapshotFile(disk, given);
+  if ((await disk.stat(path))?.kind === "file") return path;
+  throw new RestoreError(
+    "RESTORE_SNAPSHOT_MISSING",
+    `there is no file ${given} on this machine: to read a snapshot from standard input, give - as the source`,
+  );
+}
+
+function checkUser(uid: number): void {
+  if (uid === (process.getuid?.() ?? uid)) return;
+  throw new AutopilotError(
+    "AUTOPILOT_NO_CHOICE",
+    `the member would not own the restored files: run this command as its user, ${uid}`,
+  );
+}
+
+/** The folder is on the same file system as `path`, so that its files can be moved there. */
+function withFolderBeside(path: string, work: (folder: string) => Promise<void>): Promise<void> {
+  return withTemporaryFolder(work, () => mkdtempSync(path + PREPARING));
+}
+
+async function saveInput(folder: string): Promise<string> {
+  const path = join(folder, "standard-input");
+  await pipeline(process.stdin, createWriteStream(path));
+  if (statSync(path).size > 0) return path;
+  throw new RestoreError(
+    "RESTORE_SNAPSHOT_MISSING",
+    "standard input is empty: redirect it from a snapshot, and give `kubectl exec` the flag -i",
+  );
+}
+
+async function restoreFile(
+  platform: Platform,
+  snapshot: string,
+  options: Omit<RestoreOptions, "snapshot">,
+): Promise<string[]> {
+  await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot }).catch(
+    (error: unknown) => {
+      // etcd's text suggests to skip the check.
+      if (String(error).includes("missing hash"))
+        note("the snapshot is incomplete or compressed, unless it is a copy of a member's db");
+      throw error;
+    },
+  );
+  return [`restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`];
+}

@@ -1,0 +1,29 @@
+/** `version --cluster`: which program each member runs. Loaded only for this flag. */
+import { escapeLine } from "../../base/control-characters.js";
+import { describeError } from "../../base/errors.js";
+import { fetchPage } from "../../client/http-page.js";
+import { versionText } from "../../tools/doctor/cluster/facts.js";
+import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";
+import type { CommandContext } from "../command-line/command-context.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
+
+/** @throws CommandFailure, after the lines of all members, if one of them does not tell */
+export async function printMemberVersions({ io, globals, client }: CommandContext): Promise<void> {
+  const versionAt = async (url: string | undefined): Promise<string> => {
+    if (url === undefined) throw new Error("it has not started");
+    const page = await fetchPage(url, "/metrics", globals.client, AbortSignal.timeout(globals.commandTimeoutMs));
+    const metrics = new Metrics(page.text);
+    const [version] = metrics.labelsSet("etcd_server_version", "server_version");
+    if (version === undefined) throw new Error(`${url}/metrics has no version`);
+    return versionText({ version, walnutVersion: metrics.walnutVersion });
+  };
+  const members = (await client.memberList(false)).members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const results = await Promise.allSettled(members.map(({ clientURLs }) => versionAt(clientURLs[0])));
+  for (const [at, result] of results.entries()) {
+    const { name, ID } = members[at]!;
+    const text = result.status === "fulfilled" ? result.value : `unknown (${describeError(result.reason)})`;
+    io.out(`${escapeLine(`member ${name || ID.toString(16)}: ${text}`)}\n`);
+  }
+  if (results.some(({ status }) => status === "rejected"))
+    throw new CommandFailure(ExitCode.error, "not all members have told their version");
+}

@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Command } from "commander";
+import { offlineProgram } from "./program.js";
+import { describeCommand } from "./descriptions.js";
+import { registerClientCommands, runClientCommand, type CommandIo } from "./run.js";
+
+/** Runs a command line that fails before it connects, and returns its exit code and its output. */
+async function output(...args: string[]): Promise<{ code: number; text: string }> {
+  let text = "";
+  const write = (data: string | Uint8Array): void => void (text += String(data));
+  const io = { env: {}, out: write, err: write, errIsTerminal: false } as unknown as CommandIo;
+  const code = await runClientCommand(args, io);
+  return { code, text };
+}
+
+/** Every command by its words. */
+function allCommands(): [path: string, command: Command][] {
+  const client = new Command("walnut");
+  registerClientCommands(client, { env: {} } as unknown as CommandIo);
+  const groups = [...client.commands, ...offlineProgram(() => undefined).commands];
+  return groups.flatMap((group): [string, Command][] =>
+    group.commands.length === 0
+      ? [[group.name(), group]]
+      : group.commands.map((command) => [`${group.name()} ${command.name()}`, command]),
+  );
+}
+
+test("every command has a summary, and examples whose flags exist", () => {
+  const commands = allCommands();
+  assert.ok(commands.length > 45, `${commands.length} commands`);
+  for (const [path, command] of commands) {
+    const { summary, examples } = describeCommand(path);
+    assert.match(summary, /^[A-Z].*[^.]$/, path);
+    assert.ok(examples.length === 1 || examples.length === 2, path);
+    const words = path === "status" ? /walnut (endpoint )?status/ : new RegExp(`walnut ${path}( |$|\\))`);
+    for (const example of examples) {
+      assert.match(example, words);
+      const own = example.slice(example.indexOf(`walnut ${path}`)).split(/ -- | \| /, 1)[0]!;
+      for (const [flag] of own.matchAll(/--[a-z][\w-]*/g)) {
+        assert.ok(
+          command.options.some(({ long }) => long === flag),
+          `${example}: ${flag}`,
+        );
+      }
+    }
+  }
+});
+
+test("the help of a command and of a group ends with examples", async () => {
+  const put = await output("put", "--help");
+  assert.equal(put.code, 0);
+  assert.match(put.text, /\nExamples:\n {2}walnut put greeting hello\n {2}walnut put config < config.json\n$/);
+  const member = await output("member");
+  assert.equal(member.code, 0);
+  assert.match(member.text, /\nExamples:\n {2}walnut member list -w table\n {2}walnut member add .*\n$/);
+});
+
+test("an error in a flag is etcdctl's, followed by the flag that was probably meant", async () => {
+  assert.deepEqual(await output("get", "a", "--prefx"), {
+    code: 1,
+    text: "Error: unknown flag: --prefx\nwalnut: did you mean --prefix? `walnut get --help` lists the flags\n",
+  });
+  assert.deepEqual(await output("member", "add", "m4", "--peer-url=http://a:1"), {
+    code: 1,
+    text: "Error: unknown flag: --peer-url\nwalnut: did you mean --peer-urls? `walnut member add --help` lists the flags\n",
+  });
+  assert.deepEqual(await output("get", "a", "--nuts"), {
+    code: 1,
+    text: "Error: unknown flag: --nuts\nwalnut: `walnut get --help` lists the flags\n",
+  });
+});

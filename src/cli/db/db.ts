@@ -1,0 +1,57 @@
+/** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
+import { columnsLine } from "../../base/columns.js";
+import type { Command } from "commander";
+import { boltStats, checkBolt } from "../../storage/bolt/index.js";
+import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import { note, print } from "../print/print.js";
+import { withBar } from "../print/progress-bar.js";
+import { registerDbSalvage } from "./salvage.js";
+import { databasePath, SOURCE_HELP, sourceAt } from "../sources/source.js";
+
+const EXIT_DAMAGE = 1;
+
+/** Adds `db check`, `db stats` and `db salvage`. */
+export function registerDb(program: Command, context: OfflineContext): void {
+  const { platform, exit } = context;
+  const db = addCommand(program, "db");
+  addCommand(db, "check")
+    .argument("<path>", SOURCE_HELP.files)
+    .action(async (path: string) => exit(await check(platform, path)));
+  addCommand(db, "stats")
+    .argument("<path>", SOURCE_HELP.files)
+    .action(async (path: string) => {
+      await stats(platform, path);
+    });
+  registerDbSalvage(db, context);
+}
+
+async function check(platform: NodePlatform, path: string): Promise<number> {
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
+  const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
+  if (problems.length === 0) {
+    print(`${file}: consistent`);
+    return 0;
+  }
+  print(...problems.map(({ code, detail }) => `${code}: ${detail}`));
+  print(`${file}: ${problems.length} problems. Restore it from a snapshot, or remove this member and add it again`);
+  print("To keep what is left of it, use walnut doctor for a data directory, and walnut db salvage for a snapshot.");
+  return EXIT_DAMAGE;
+}
+
+async function stats(platform: NodePlatform, path: string): Promise<void> {
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
+  const report = await withBar("Reading", (show) => boltStats(platform, file, show));
+  print(
+    `file        ${report.path}`,
+    `size        ${report.fileBytes} bytes, pages of ${report.pageSize}`,
+    `pages       ${report.pages}, of which ${report.freePages} free`,
+    `transaction ${report.txid}`,
+    `problems    ${report.problems.length}`,
+    "",
+    "bucket               keys  depth  leaf pages  branch pages  overflow pages    used bytes",
+  );
+  for (const { path, keys, depth, inline, leafPages, branchPages, overflowPages, usedBytes } of report.buckets) {
+    const pages = [inline ? "inline" : leafPages, branchPages, overflowPages];
+    print(columnsLine([path.join("/") || "(root)", keys, depth, ...pages, usedBytes], [-16, 8, 6, 11, 13, 15, 13]));
+  }
+}

@@ -1,0 +1,59 @@
+/** What `doctor` and `db salvage` share: the flag for further sources, and the progress of a salvage. */
+import type { Command } from "commander";
+import type { Disk } from "../../base/platform/disk.js";
+import { releaseMemory } from "../../tools/database-view/buffer-collector.js";
+import { databaseOf } from "../../tools/inspect/source-parts.js";
+import type { OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
+import { openBar, type Bar } from "../print/progress-bar.js";
+import { sourceAt } from "../sources/source.js";
+
+/** Adds `--from`, whose values are in `from`. */
+export function addFromFlag(command: Command): Command {
+  return command.option(
+    "--from <source>",
+    "a backup, an archive or the directory of another member, from which lost data is filled in; may be repeated",
+    (source: string, before: readonly string[] | undefined) => [...(before ?? []), source],
+  );
+}
+
+/** The database of each source. @throws SourceError */
+export async function sourceDatabases(disk: Disk, given: readonly string[] = []): Promise<string[]> {
+  const paths: string[] = [];
+  for (const each of given) paths.push((await databaseOf(disk, await sourceAt(disk, each))).path);
+  return paths;
+}
+
+const TITLES: Readonly<Record<SalvagePhase, string>> = {
+  walk: "Reading the tree",
+  scan: "Scanning other pages",
+  sources: "Reading the sources",
+  log: "Reading the log",
+  keys: "Checking the keys",
+  replay: "Applying the log",
+  write: "Writing",
+};
+
+/** Shows a progress bar for each phase while `work` runs. It calls `closeBar` before it shows another one. */
+export async function withSalvageBars<Value>(
+  work: (onProgress: OnSalvageProgress, closeBar: () => void) => Promise<Value>,
+): Promise<Value> {
+  let shown: { readonly phase: SalvagePhase; readonly bar: Bar | undefined } | undefined;
+  // A large salvage is between two readings of the directory, and with --fix there are two. Node would keep the memory of all these steps.
+  const closeBar = (): void => {
+    if (shown === undefined) return;
+    shown.bar?.close();
+    shown = undefined;
+    releaseMemory();
+  };
+  const onProgress: OnSalvageProgress = (phase, done, total) => {
+    if (shown === undefined) releaseMemory();
+    else if (shown.phase !== phase) closeBar();
+    shown ??= { phase, bar: openBar(TITLES[phase]) };
+    shown.bar?.show(done, total);
+  };
+  try {
+    return await work(onProgress, closeBar);
+  } finally {
+    closeBar();
+  }
+}

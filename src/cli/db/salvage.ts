@@ -1,0 +1,120 @@
+/**
+ * `walnut db salvage`: writes what is left of a damaged snapshot or `db` to a new snapshot file. The source stays as it is.
+ *
+ * Exit codes: 0 the file was written; 4 it was not, because data is lost and `--accept-loss` is missing; 1 the command failed.
+ */
+import { createHash } from "node:crypto";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { parentPath } from "../../base/platform/disk.js";
+import { maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
+import type { Salvage, SalvageOptions, SalvageReport } from "../../recovery/salvage/index.js";
+import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import { note, print } from "../print/print.js";
+import { restoreAdvice } from "../snapshot/restore-advice.js";
+import { databasePath, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
+import { addFromFlag, sourceDatabases, withSalvageBars } from "./salvage-flags.js";
+
+const EXIT_FAILED = 1;
+const EXIT_LOSSY = 4;
+
+interface SalvageFlags {
+  readonly output: string;
+  readonly from?: readonly string[];
+  readonly walDir?: string;
+  readonly acceptLoss: boolean;
+  readonly json: boolean;
+}
+
+/** Adds `salvage` to the group `db`. */
+export function registerDbSalvage(db: Command, { platform, exit }: OfflineContext): void {
+  addFromFlag(addCommand(db, "salvage"))
+    .argument("<path>", SOURCE_HELP.files)
+    .requiredOption("-o, --output <file>", "path of the snapshot file to write")
+    .option("--wal-dir <dir>", WAL_DIR_HELP)
+    .option("--accept-loss", "write the file even if data is lost", false)
+    .option("--json", "print a JSON object", false)
+    .action(async (path: string, flags: SalvageFlags) => exit(await salvageTo(platform, path, flags)));
+}
+
+async function salvageTo(platform: NodePlatform, given: string, flags: SalvageFlags): Promise<number> {
+  const { damageLines, SalvageError, salvageJson, salvageLines, withSalvage } =
+    await import("../../recovery/salvage/index.js");
+  const { disk } = platform;
+  const output = resolve(flags.output);
+  if ((await disk.stat(output)) !== undefined) {
+    throw new SalvageError("SALVAGE_OUTPUT_EXISTS", `${output} exists: remove it, or choose another name`);
+  }
+  const options = { ...(await optionsOf(platform, given, flags)), sources: await sourceDatabases(disk, flags.from) };
+  const isAccepted = ({ damage, loss }: SalvageReport): boolean =>
+    damage.length > 0 && (loss === null || flags.acceptLoss);
+  const { report, keyList } = await withSalvageBars((onProgress) =>
+    withSalvage(platform, { ...options, onProgress }, async (salvage) => ({
+      report: salvage.report,
+      keyList: isAccepted(salvage.report) ? await write(platform, salvage, output) : null,
+    })),
+  );
+  if (report.damage.length === 0) {
+    // A new checksum would make changed bytes look right.
+    note(
+      `${options.path} has no damaged page. If its checksum is wrong, a value has changed unnoticed: find it with walnut diff and another backup`,
+    );
+    return EXIT_FAILED;
+  }
+  const isWritten = isAccepted(report);
+  if (flags.json) print(JSON.stringify({ output: isWritten ? output : null, keyList, ...salvageJson(report) }));
+  else
+    print(
+      ...damageLines(report),
+      "",
+      ...salvageLines(report),
+      ...(report.loss === null ? ["Nothing is lost."] : []),
+      "",
+      ...(isWritten ? nextSteps(flags.output, keyList) : NOT_WRITTEN),
+    );
+  return isWritten ? 0 : EXIT_LOSSY;
+}
+
+const NOT_WRITTEN = ["Nothing was written. Add --from with a backup or another member to lose less, or --accept-loss."];
+
+function nextSteps(output: string, keyList: string | null): string[] {
+  return [
+    `Wrote ${output}.${keyList === null ? "" : ` All these keys are listed in ${keyList}.`}`,
+    ...restoreAdvice(output),
+  ];
+}
+
+/** A data directory also gives its log, up to the last committed entry. */
+async function optionsOf(platform: NodePlatform, given: string, { walDir }: SalvageFlags): Promise<SalvageOptions> {
+  const source = await sourceAt(platform.disk, given);
+  const path = await databasePath(platform.disk, source, note);
+  if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return { path };
+  const { historyOf } = await import("../../recovery/verdict/judge.js");
+  const { readDirectory } = await import("../../recovery/verdict/read-directory.js");
+  const { salvageOptionsOf } = await import("../../recovery/verdict/salvage/options.js");
+  const facts = await readDirectory(platform, source.path, {
+    walDir: walDir === undefined ? undefined : resolve(walDir),
+  });
+  const options = salvageOptionsOf(facts);
+  const history = historyOf(facts);
+  // The only member has committed whatever is in its log.
+  return { ...options, upTo: options.cluster?.members.length === 1 ? history?.lastIndex : history?.hardState.commit };
+}
+
+/** Returns the path of the list of keys, if there is one. */
+async function write(platform: NodePlatform, salvage: Salvage, output: string): Promise<string | null> {
+  const { appendDigest } = await import("../../recovery/replay/recover.js");
+  const { disk } = platform;
+  const unfinished = `${output}.part`;
+  try {
+    await salvage.write(unfinished);
+    await appendDigest({ ...platform, sha256: () => createHash("sha256") }, unfinished);
+    const keyList = await salvage.writeKeys(output);
+    await disk.rename(unfinished, output);
+    await disk.syncFolder(parentPath(output));
+    return keyList;
+  } catch (error) {
+    await disk.removeFile(unfinished).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  }
+}

@@ -1,0 +1,272 @@
+/**
+ * `walnut diff`: where two members or backups differ.
+ *
+ * Exit codes, as those of `diff`: 0 no difference, 1 differences, 2 the command failed.
+ */
+import { type Command, CommanderError } from "commander";
+import { CodedError, describeError } from "../../base/errors.js";
+import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../tools/database-view/index.js";
+import type { Source } from "../../tools/inspect/source.js";
+import { humanBytes } from "../command-line/go-text.js";
+import { isOutputLost } from "../output.js";
+import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { checkBackupFlags, withDatabase } from "../sources/sources.js";
+import { addClientFlags, type Clients, clientsOf, withClientErrors } from "../connection/client-flags.js";
+import type { MemberDifference } from "./members.js";
+import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
+import { counted, note, print, writeSlowly } from "../print/print.js";
+import { openBar, withBar } from "../print/progress-bar.js";
+import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
+import { base64, shownKey } from "../print/shown-key.js";
+import { databasePlace, SOURCE_HELP, sourceOrServerAt } from "../sources/source.js";
+
+const EXIT_DIFFERENT = 1;
+const EXIT_FAILED = 2;
+const EXIT_CODES_HELP = `
+Exit codes, as for diff(1):
+  0  no difference
+  ${EXIT_DIFFERENT}  the keys or the histories differ
+  ${EXIT_FAILED}  the command failed`;
+/** Changes to show of the revision at which two databases have parted. */
+const CHANGES_SHOWN = 3;
+/** Half the usual memory for each side. */
+const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1024 };
+
+interface DiffFlags extends BackupFlags {
+  readonly prefix?: string;
+  readonly json: boolean;
+}
+
+/** Adds `diff`. */
+export function registerDiff(program: Command, { platform, exit }: OfflineContext): void {
+  const command = addCommand(program, "diff")
+    .argument("<a>", SOURCE_HELP.any)
+    .argument("<b>", SOURCE_HELP.any)
+    .option("--prefix <prefix>", "compare only keys that begin with it")
+    .option("--json", "print a JSON object for each line, with keys in base64", false)
+    .addHelpText("after", EXIT_CODES_HELP)
+    .exitOverride(({ exitCode, code, message }) => {
+      throw new CommanderError(exitCode === 0 ? 0 : EXIT_FAILED, code, message);
+    });
+  addClientFlags(addBackupFlags(command)).action(async (a: string, b: string, flags: DiffFlags) => {
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => diff(reading, a, b, flags)),
+      ),
+    );
+  });
+}
+
+async function diff(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
+  try {
+    const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)] as const;
+    checkBackupFlags(sources, flags);
+    return await withDatabase(platform, sources[0], flags, (first) =>
+      withDatabase(platform, sources[1], flags, (second) => diffSources(platform, [first, second], flags)),
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    note(describeError(error));
+    return EXIT_FAILED;
+  }
+}
+
+async function diffSources(platform: ReadingPlatform, sources: readonly Source[], flags: DiffFlags): Promise<number> {
+  let clients: Clients | undefined;
+  const opened: DatabaseFile[] = [];
+  try {
+    if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
+    for (const source of sources) opened.push(await open(platform, source, clients));
+    const { compareAsMembers } = await import("./members.js");
+    const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
+    return await compare(opened[0]!, opened[1]!, members, flags);
+  } finally {
+    for (const database of opened) await database.close();
+    clients?.close();
+  }
+}
+
+async function open(platform: ReadingPlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
+  const { openDatabase } = await import("../../tools/database-view/index.js");
+  const where = await databasePlace(platform.disk, source, note, clients);
+  return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
+}
+
+async function compare(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  members: MemberDifference | undefined,
+  { prefix, json }: DiffFlags,
+): Promise<number> {
+  const { diffDatabases } = await import("../../tools/database-view/index.js");
+  const options = prefix === undefined ? {} : { prefix: Buffer.from(prefix) };
+  let bar = openBar("Comparing");
+  const endBar = (): void => {
+    bar?.close();
+    bar = undefined;
+  };
+  try {
+    const { history, keys } = await diffDatabases(a, b, options, (done, total) => bar?.show(done, total));
+    const counts = { "only-a": 0, "only-b": 0, value: 0, metadata: 0 };
+    const isParted = history.kind === "parted" || members !== undefined;
+    let partedBeforeCompaction = false;
+    let batch = "";
+    const heading = json ? [summaryJson(a, b, history, members)] : summaryLines(a, b, history, members);
+    for await (const difference of keys) {
+      if (bar !== undefined || heading.length > 0) {
+        endBar(); // it must not be mixed with the lines
+        print(...heading.splice(0));
+      }
+      counts[difference.kind]++;
+      partedBeforeCompaction ||= difference.isFromBeforeCompaction;
+      batch += `${json ? differenceJson(difference) : differenceLine(difference)}\n`;
+      if (batch.length < 64 * 1024) continue;
+      await writeSlowly(batch);
+      if (isOutputLost()) return EXIT_FAILED;
+      batch = "";
+    }
+    endBar();
+    if (heading.length > 0) print(...heading);
+    await writeSlowly(batch);
+    const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+    if (json) print(JSON.stringify({ type: "total", differences: total, ...counts, partedBeforeCompaction }));
+    else print(...totalLines(total, counts, !isParted && partedBeforeCompaction));
+    return total > 0 || isParted ? EXIT_DIFFERENT : 0;
+  } finally {
+    endBar();
+  }
+}
+
+// ---- text -----------------------------------------------------------------------------------------------------------
+
+function summaryLines(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  { kind, revision, changes, sameIndex }: HistoryRelation,
+  members: MemberDifference | undefined,
+): string[] {
+  const describe = ({ name, revision: last, compactRevision }: DatabaseFile): string =>
+    `${name}: revision ${last}, ${compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`}`;
+  const revisionsUpTo = (last: number): string =>
+    last === revision + 1 ? `revision ${last}` : `revisions ${revision + 1} to ${last}`;
+  const verdicts: Readonly<Record<HistoryRelation["kind"], string>> = {
+    same: `Both are at revision ${revision}.`,
+    "a-ahead": `a continues the history of b, with ${revisionsUpTo(a.revision)}.`,
+    "b-ahead": `b continues the history of a, with ${revisionsUpTo(b.revision)}.`,
+    parted: `The histories part at revision ${revision}:`,
+    unknown: `Whether one continues the other is unknown: revisions after ${revision} were compacted.`,
+  };
+  const lines = [`a  ${describe(a)}`, `b  ${describe(b)}`, ""];
+  if (members !== undefined) lines.push(...memberLines(members));
+  else if (sameIndex !== undefined)
+    lines.push(`Both have applied the log up to entry ${sameIndex}, but are at different revisions: one has diverged.`);
+  if (members === undefined || kind === "parted") lines.push(verdicts[kind]);
+  if (changes !== undefined) lines.push(...changeLines("a", changes.a), ...changeLines("b", changes.b));
+  return [...lines, ""];
+}
+
+function memberLines({ index, differences, wrong }: MemberDifference): string[] {
+  return [
+    `The members have diverged: after entry ${index}, b has ${differences.join(", and ")}.`,
+    wrong === null
+      ? "Which one is right cannot be told from these two. Give walnut doctor the directories of all members."
+      : `The log gives the content of ${wrong === "a" ? "b" : "a"}, so replace ${wrong}: walnut doctor with both directories prints the commands.`,
+  ];
+}
+
+function changeLines(side: string, changes: NonNullable<HistoryRelation["changes"]>["a"]): string[] {
+  if (changes.length === 0) return [`  ${side}  no such change`];
+  const lines = changes
+    .slice(0, CHANGES_SHOWN)
+    .map(({ key, value, isDeletion }) =>
+      isDeletion ? `  ${side}  del ${shownKey(key)}` : `  ${side}  put ${shownKey(key)}, ${humanBytes(value.length)}`,
+    );
+  const more = changes.length - CHANGES_SHOWN;
+  return more > 0 ? [...lines, `  ${side}  and ${more} more`] : lines;
+}
+
+const KINDS: Readonly<Record<KeyDifference["kind"], string>> = {
+  "only-a": "only in a",
+  "only-b": "only in b",
+  value: "value",
+  metadata: "metadata",
+};
+
+function differenceLine({ kind, key, a, b }: KeyDifference): string {
+  const line = `${KINDS[kind].padEnd(9)}  ${shownKey(key)}`;
+  if (a === undefined || b === undefined) {
+    const { value, modRevision } = (a ?? b)!;
+    return `${line}  ${humanBytes(value.length)}, revision ${modRevision}`;
+  }
+  const pairs = [
+    ["revision", a.modRevision, b.modRevision],
+    ["created", a.createRevision, b.createRevision],
+    ["version", a.version, b.version],
+    ["lease", a.lease.toString(16), b.lease.toString(16)],
+  ] as const;
+  const others = pairs
+    .filter(([, left, right]) => left !== right)
+    .map(([name, left, right]) => `${name} ${left} | ${right}`);
+  return `${line}  ${[...(kind === "value" ? [describeValues(a.value, b.value)] : []), ...others].join(", ")}`;
+}
+
+/** Where values begin to differ. The values themselves may be secrets. */
+function describeValues(a: Uint8Array, b: Uint8Array): string {
+  const at = a.findIndex((byte, i) => byte !== b[i]);
+  const sizes = a.length === b.length ? humanBytes(a.length) : `${humanBytes(a.length)} | ${humanBytes(b.length)}`;
+  return `${sizes}, different from byte ${at < 0 ? a.length : at}`;
+}
+
+function totalLines(
+  total: number,
+  counts: Readonly<Record<KeyDifference["kind"], number>>,
+  isEarlier: boolean,
+): string[] {
+  if (total === 0) return ["No key differs."];
+  const parts = Object.entries(counts).filter(([, count]) => count > 0);
+  const list = parts
+    .map(([kind, count]) =>
+      kind === "value" ? counted(count, "value") : `${count} ${KINDS[kind as KeyDifference["kind"]]}`,
+    )
+    .join(", ");
+  const lines = ["", `${total} ${total === 1 ? "key differs" : "keys differ"}: ${list}`];
+  if (isEarlier)
+    lines.push("The histories have parted before a compaction, which has removed the revision at which they did.");
+  return lines;
+}
+
+// ---- JSON -----------------------------------------------------------------------------------------------------------
+
+function summaryJson(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  { kind, revision }: HistoryRelation,
+  members: MemberDifference | undefined,
+): string {
+  const side = ({ name, revision: last, compactRevision, applied }: DatabaseFile): object => ({
+    name,
+    revision: last,
+    compactRevision,
+    consistentIndex: applied.consistentIndex,
+  });
+  return JSON.stringify({
+    type: "summary",
+    history: members === undefined ? kind : "parted",
+    revision,
+    a: side(a),
+    b: side(b),
+    members,
+  });
+}
+
+function differenceJson({ kind, key, a, b }: KeyDifference): string {
+  const side = (pair: KeyDifference["a"]): object | undefined =>
+    pair && {
+      valueBytes: pair.value.length,
+      createRevision: pair.createRevision,
+      modRevision: pair.modRevision,
+      version: pair.version,
+      lease: pair.lease.toString(16),
+    };
+  return JSON.stringify({ type: "key", key: base64(key), difference: kind, a: side(a), b: side(b) });
+}

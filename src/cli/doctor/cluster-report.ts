@@ -1,0 +1,141 @@
+/** The report on a running cluster as text and as JSON. Pure. */
+import { versionText } from "../../tools/doctor/cluster/facts.js";
+import { columnsTable } from "../../base/columns.js";
+import { escapeLine } from "../../base/control-characters.js";
+import { humanBytes } from "../../base/human-bytes.js";
+import {
+  backupOf,
+  type ClusterFacts,
+  type ClusterReport,
+  isKnown,
+  type MemberFacts,
+  type Severity,
+} from "../../tools/doctor/cluster/index.js";
+import type { Problem, Step } from "../../tools/doctor/cluster/finding.js";
+import { counted } from "../print/print.js";
+import { wrapped } from "../wrapped-text.js";
+import { autopilotSections } from "./autopilot-lines.js";
+
+/** How to print a report. */
+export interface TextOptions {
+  /** Sentences are wrapped at this width, which may be Infinity. Commands never are. */
+  readonly width: number;
+  /** Follows the findings, if they have commands. */
+  readonly hint?: string | undefined;
+}
+
+const SEVERITIES: Readonly<Record<Severity, string>> = { critical: "Critical", warning: "Warning", note: "Note" };
+
+/** One object. */
+export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: ClusterReport): object {
+  const members = facts.members.map(({ state, ...member }) => {
+    if (!isKnown(state)) return { ...member, answers: false, reason: state.unknown };
+    const { endpoint, version, isLeader, commitIndex, appliedIndex, revision, dbBytes, dbBytesInUse, quota } = state;
+    const quotaBytes = isKnown(quota) ? quota.bytes : null;
+    const indexes = { commitIndex, appliedIndex, revision };
+    const versions = { version, walnutVersion: state.walnutVersion };
+    return { ...member, answers: true, endpoint, ...versions, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
+  });
+  const backup = facts.members.flatMap((member) => {
+    const page = backupOf(member);
+    return page === undefined ? [] : [{ memberId: member.id, ...page }];
+  });
+  const { time, clusterId: cluster, autopilot } = facts;
+  return { time, cluster, verdict, members, checks, findings, autopilot, backup };
+}
+
+/** The same for a person. */
+export function reportText(facts: ClusterFacts, report: ClusterReport, { width, hint }: TextOptions): string[] {
+  const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
+  const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
+  return joinParts([
+    [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
+    facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
+    checkLines(report.checks),
+    ...autopilotSections(facts.autopilot).map(({ title, rows }) => [
+      title,
+      ...rows.flatMap((row) => paragraph("  - ", row, width)),
+    ]),
+    ...report.findings.map((finding) => findingLines(finding, width)),
+    hasCommands && hint !== undefined ? [hint] : [],
+    gapLines(report.checks, width),
+    [conclusion(report)],
+  ]);
+}
+
+/** A table with a row for each check. */
+export function checkLines(checks: ClusterReport<string>["checks"]): string[] {
+  return columns(checks.map(({ check, result, seen }) => [check, result === "healthy" ? "ok" : result, seen]));
+}
+
+/** Puts an empty line between the parts that have lines. */
+export function joinParts(parts: readonly string[][]): string[] {
+  return parts.filter((lines) => lines.length > 0).flatMap((lines, i) => (i === 0 ? lines : ["", ...lines]));
+}
+
+function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): string[] {
+  if (!isKnown(state))
+    return [name || "-", id, clientUrls[0] ?? "-", clientUrls.length === 0 ? "not started" : "no answer"];
+  const role = state.isLeader ? "leader" : isLearner ? "learner" : state.hasLeader ? "follower" : "no leader";
+  return [
+    name || "-",
+    id,
+    state.endpoint,
+    role,
+    versionText(state),
+    String(state.appliedIndex),
+    humanBytes(state.dbBytes),
+  ];
+}
+
+function columns(rows: readonly (readonly string[])[]): string[] {
+  return columnsTable(rows.map((row) => row.map(escapeLine))).map((line) => line.trimEnd());
+}
+
+/** A finding with its steps. */
+export function findingLines({ severity, summary, steps }: Problem, width: number): string[] {
+  return [...paragraph("", `${SEVERITIES[severity]}: ${summary}`, width), ...stepLines(steps, width)];
+}
+
+/** Steps with their commands, numbered if there are several. */
+export function stepLines(steps: readonly Step[], width: number): string[] {
+  return steps.flatMap(({ title, loses, template = [], commands: exact }, i) => {
+    const commands = [...template, ...exact];
+    const start = steps.length === 1 ? "  " : `  ${i + 1}. `;
+    const text = `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`;
+    return [
+      ...paragraph(start, text, width),
+      ...commands.map((command) => `${" ".repeat(start.length + 2)}${command}`),
+    ];
+  });
+}
+
+/** One line for each reason, since a member that does not answer is missing from most checks. */
+export function gapLines(checks: ClusterReport<string>["checks"], width: number): string[] {
+  const reasons = [...new Set(checks.flatMap(({ notChecked }) => notChecked))];
+  const lines = reasons.flatMap((reason) => {
+    const names = checks.filter(({ notChecked }) => notChecked.includes(reason)).map(({ check }) => check);
+    return paragraph("  - ", `${reason} (${names.join(", ")})`, width);
+  });
+  return lines.length === 0 ? [] : ["Not checked:", ...lines];
+}
+
+function conclusion({ verdict, findings }: ClusterReport): string {
+  if (verdict === "healthy") return "Healthy.";
+  if (verdict === "incomplete") return "No problem was found, but not everything could be checked.";
+  return `Not healthy: ${problemCounts(findings)}.`;
+}
+
+/** For example `1 critical problem, 2 warnings`. */
+export function problemCounts(findings: readonly Problem[]): string {
+  const count = (level: Severity): number => findings.filter(({ severity }) => severity === level).length;
+  const critical = count("critical") === 0 ? [] : [counted(count("critical"), "critical problem")];
+  const warnings = count("warning") === 0 ? [] : [counted(count("warning"), "warning")];
+  return [...critical, ...warnings].join(", ");
+}
+
+/** A line break in a member's name or in a server's error must not begin a line that looks like a command. */
+function paragraph(start: string, text: string, width: number): string[] {
+  const lines = wrapped(escapeLine(text), width - start.length);
+  return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
+}

@@ -1,0 +1,59 @@
+/** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
+import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
+import { type ClusterFacts, type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/index.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
+import { cleanEnvironment } from "../environment.js";
+import { globalsOf, withClientErrors } from "../connection/client-flags.js";
+import { print } from "../print/print.js";
+import { connectionOf, parseEndpoints } from "../connection/all-members.js";
+import type { ClusterFlags } from "./cluster-flags.js";
+import { reportJson, reportText, type TextOptions } from "./cluster-report.js";
+
+/** The exit code for each verdict. */
+export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
+  healthy: 0,
+  incomplete: 2,
+  warning: 3,
+  critical: 4,
+};
+const EXIT_FAILED = 1;
+
+type Flags = Readonly<Record<string, unknown>>;
+
+/** Returns the exit code. */
+export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
+  return withClientErrors(EXIT_FAILED, async () => {
+    const endpoints = parseEndpoints(flags.endpoints ?? "");
+    const { client } = await globalsOf({ ...flags, endpoints: undefined });
+    const facts = {
+      ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
+      folder: await maybeOwnFolder({ ...flags }),
+    };
+    const report = judgeCluster(facts, connectionOf({ ...flags }));
+    if (flags.json) print(JSON.stringify(reportJson(facts, report)));
+    else print(...reportText(facts, report, textOptions({ ...flags })));
+    return EXIT_CODES[report.verdict];
+  });
+}
+
+async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
+  const path = maybeClusterDir(given["clusterDir"], cleanEnvironment());
+  if (path === undefined) return undefined;
+  const { ClusterDir } = await import("../cluster-dir/cluster-dir.js");
+  const { fingerprintsOf } = await import("../cluster-dir/fingerprints.js");
+  return fingerprintsOf(new ClusterDir(path));
+}
+
+/** How to print a report on this terminal, for this command line. */
+export function textOptions(given: Flags): TextOptions {
+  const width = process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
+  return { width, hint: secretHint(given) };
+}
+
+/** How the commands get a secret that was on the command line. */
+function secretHint(given: Flags): string | undefined {
+  if (given["authJwtToken"] !== undefined) return "The commands need the token: set ETCDCTL_AUTH_JWT_TOKEN.";
+  if (given["user"] === undefined && given["password"] === undefined) return undefined;
+  if (cleanEnvironment()["ETCDCTL_PASSWORD"] !== undefined) return undefined;
+  return "The commands ask for the password, unless ETCDCTL_PASSWORD is set.";
+}

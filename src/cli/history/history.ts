@@ -1,0 +1,72 @@
+/** `walnut history`: every version of one key that a data directory still knows, and who made it. Changes nothing in the directory. */
+import type { Command } from "commander";
+import { utf8FromText } from "../../base/text.js";
+import type { DbView } from "../../tools/history/index.js";
+import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
+import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import type { Local } from "../sources/local.js";
+import { withLog } from "../sources/sources.js";
+import { LOCAL_TIME } from "../print/local-time.js";
+import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
+import { note, writeSlowly } from "../print/print.js";
+import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
+import { withScratch } from "../sources/scratch.js";
+import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
+
+const EXIT_FAILED = 1;
+
+interface HistoryFlags extends BackupFlags {
+  readonly walDir?: string;
+  readonly json: boolean;
+  readonly showSecrets: boolean;
+}
+
+/** Adds `history`. */
+export function registerHistory(program: Command, { platform, exit }: OfflineContext): void {
+  const command = addCommand(program, "history")
+    .argument("<dir>", SOURCE_HELP.filesOrBackup)
+    .argument("<key>", "the key")
+    .option("--wal-dir <dir>", WAL_DIR_HELP)
+    .option("--json", "print a JSON object for each version", false)
+    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
+  addBackupFlags(command).action(async (dir: string, key: string, flags: HistoryFlags) => {
+    const source = await sourceAt(platform.disk, dir);
+    exit(
+      await withLog(platform, source, flags, { kind: "newest", log: "all" }, (local) =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, local, key, flags)),
+      ),
+    );
+  });
+}
+
+async function history(platform: ReadingPlatform, local: Local, key: string, flags: HistoryFlags): Promise<number> {
+  const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../tools/history/index.js");
+  const d = { ...platform, timesOf: fileTimes };
+  const { source, members, shown } = local;
+  const file = maybeDatabaseFile(source);
+  const viewOf = (path: string): Promise<DbView> => openView(d.disk, path, platform);
+  const found =
+    file === undefined
+      ? await withScratch("Reading", async (options) => {
+          const log = await logOf(d.disk, source, await maybeSourceAt(d.disk, flags.walDir));
+          return readKeyHistory(
+            d,
+            { ...(await logSourceOf(d.disk, log)), ...members, viewOf },
+            utf8FromText(key),
+            options,
+          );
+        })
+      : await readStoredHistory(d, { db: file, viewOf }, utf8FromText(key));
+  if ("why" in found) {
+    note(found.why);
+    return EXIT_FAILED;
+  }
+  const { versions, notes } = found;
+  for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key: utf8FromText(key) }))
+    await writeSlowly(`${line}\n`);
+  const where = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
+  if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);
+  for (const text of notes) note(shown(text));
+  return local.hasGap ? EXIT_FAILED : 0;
+}

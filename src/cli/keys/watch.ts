@@ -1,0 +1,205 @@
+/**
+ * `watch`: prints events until the server cancels the watch. In interactive mode several watches are started, each by a line of input.
+ *
+ *     watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]
+ *
+ * Arguments, errors and the environment of the command that is run for each event are etcdctl's.
+ */
+import { Command, CommanderError } from "commander";
+import { quoteBytes } from "../../base/go-quote.js";
+import { prefixEnd, RpcError, type Watch } from "../../client/index.js";
+import { WatchCreateRequest, WatchResponse } from "../../base/proto/index.js";
+import { bytesFromRaw } from "../raw-text.js";
+import type { Run, CommandContext } from "../command-line/command-context.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { quoteText } from "../command-line/go-text.js";
+import { parseInteger, type ToBytes } from "./requests.js";
+import { eventTypeName } from "../print/printer.js";
+import { rawLines, splitWords } from "./txn-text.js";
+
+/** The flags of `watch`. */
+export interface WatchFlags {
+  readonly interactive?: boolean;
+  readonly prefix?: boolean;
+  readonly rev: number;
+  readonly prevKv?: boolean;
+  readonly progressNotify?: boolean;
+}
+
+const BAD_NUMBER = "bad number of arguments";
+
+/** Adds the flags of `watch`. */
+export function addWatchFlags(command: Command): Command {
+  return command
+    .argument("[arguments...]")
+    .usage("[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")
+    .option("-i, --interactive", "read watch commands from standard input")
+    .option("--prefix", "watch all keys with this prefix")
+    .option("--rev <revision>", "show events from this revision on; 0 selects new events only", parseInteger, 0)
+    .option("--prev-kv", "show the previous key-value pair of each event")
+    .option("--progress-notify", "show the server's progress notifications");
+}
+
+/** `watch` */
+export const watch: Run<WatchFlags> = async (context, words, flags) => {
+  const { io, execWords } = context;
+  const fromEnvironment = keysOfEnvironment(context);
+  if (flags.interactive === true) {
+    await watchInteractively(context, fromEnvironment);
+    return;
+  }
+  const keys = keysOf(words, execWords, fromEnvironment);
+  const request = requestOf(keys, flags, io.argumentBytes);
+  await show(context, context.client.watch(request), execWords ?? []);
+  throw new CommandFailure(ExitCode.interrupted, "watch is canceled by the server");
+};
+
+/** Runs the lines `watch ...` and `progress` until the end of the input. */
+async function watchInteractively(context: CommandContext, fromEnvironment: readonly string[]): Promise<void> {
+  const { io, client } = context;
+  const watches: Watch[] = [];
+  let fail: (error: unknown) => void = () => undefined;
+  const failed = new Promise<never>((_, reject) => (fail = reject));
+  failed.catch(() => undefined); // handled by the race below
+  const lines = rawLines(io.stdin());
+  for (;;) {
+    const { done, value: line } = await Promise.race([lines.next(), failed]);
+    if (done === true) throw new CommandFailure(ExitCode.invalidInput, "error reading watch request line: EOF");
+    const words = splitWords(line);
+    if (words.length === 0) io.err(`Invalid command: ${line} (watch and progress supported)\n`);
+    else if (words[0] === "progress") for (const each of watches) each.requestProgress();
+    else if (words[0] !== "watch") io.err(`Invalid command ${line} (only support watch)\n`);
+    else if (words.length < 2 && fromEnvironment.length === 0) {
+      io.err(`Invalid command ${line} (command type or key is not provided)\n`);
+    } else {
+      const parsed = parseLine(words.slice(1), fromEnvironment);
+      let request: WatchCreateRequest;
+      try {
+        request = requestOf(parsed.keys, parsed.flags, bytesFromRaw);
+      } catch (error) {
+        if (!(error instanceof CommandFailure)) throw error;
+        io.err(`Invalid command ${line} (${error.message})\n`);
+        continue;
+      }
+      const started = client.watch(request);
+      watches.push(started);
+      show(context, started, parsed.execWords ?? []).catch(fail);
+    }
+  }
+}
+
+/** Parses the words of a line after `watch`. */
+function parseLine(
+  words: readonly string[],
+  fromEnvironment: readonly string[],
+): { readonly keys: string[]; readonly flags: WatchFlags; readonly execWords: string[] | undefined } {
+  const cut = words.indexOf("--");
+  const execWords = cut < 0 ? undefined : words.slice(cut + 1);
+  const silent = { writeOut: () => undefined, writeErr: () => undefined };
+  const command = addWatchFlags(new Command("watch").exitOverride().configureOutput(silent));
+  try {
+    command.parse(cut < 0 ? words : words.slice(0, cut), { from: "user" });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    const sentence = error.message.replace(/^error: /, "").replace(/^unknown option '(.*)'$/, "unknown flag: $1");
+    throw new CommandFailure(ExitCode.badArguments, sentence, { cause: error });
+  }
+  return { keys: keysOf(command.args, execWords, fromEnvironment), flags: command.opts(), execWords };
+}
+
+/** Key and range end from the environment. They precede those of the command line. */
+function keysOfEnvironment({ io }: CommandContext): string[] {
+  const key = io.env["ETCDCTL_WATCH_KEY"] ?? "";
+  const rangeEnd = io.env["ETCDCTL_WATCH_RANGE_END"] ?? "";
+  if (key === "" && rangeEnd !== "") {
+    const quoted = quoteText(rangeEnd);
+    const sentence = `ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted}`;
+    throw new CommandFailure(ExitCode.badArguments, sentence);
+  }
+  return [key, rangeEnd].filter((word) => word !== "");
+}
+
+/** Key and range end. @param words without those after `--` */
+function keysOf(
+  words: readonly string[],
+  execWords: readonly string[] | undefined,
+  fromEnvironment: readonly string[],
+): string[] {
+  if (execWords?.length === 0) {
+    throw new CommandFailure(ExitCode.badArguments, `${BAD_NUMBER} (found separator --, but no commands)`);
+  }
+  if (words.length > 0 && fromEnvironment.length > 0) {
+    throw new CommandFailure(ExitCode.badArguments, `${BAD_NUMBER} (found conflicting environment key)`);
+  }
+  return [...fromEnvironment, ...words];
+}
+
+function requestOf(keys: readonly string[], flags: WatchFlags, toBytes: ToBytes): WatchCreateRequest {
+  const [first, second] = keys;
+  if (first === undefined) throw new CommandFailure(ExitCode.badArguments, BAD_NUMBER);
+  if (keys.length === 2 && flags.prefix === true) {
+    throw new CommandFailure(ExitCode.badArguments, "`range_end` and `--prefix` are mutually exclusive");
+  }
+  let key = toBytes(first);
+  let rangeEnd = keys.length === 2 ? toBytes(second!) : new Uint8Array(0);
+  if (flags.prefix === true) {
+    rangeEnd = key.length === 0 ? Uint8Array.of(0) : prefixEnd(key);
+    if (key.length === 0) key = Uint8Array.of(0);
+  }
+  return {
+    ...WatchCreateRequest.create(),
+    key,
+    rangeEnd,
+    startRevision: flags.rev,
+    prevKv: flags.prevKv === true,
+    progressNotify: flags.progressNotify === true,
+  };
+}
+
+/** Prints the events of a watch, and runs the command for each. Resolves when the server has ended the watch. */
+async function show({ io, printer }: CommandContext, started: Watch, execWords: readonly string[]): Promise<void> {
+  for await (const answer of withErrorAsResponse(started)) {
+    if (answer.canceled) io.err(`watch was canceled (${describeCancellation(answer)})\n`);
+    const revision = answer.header?.revision ?? 0;
+    const isProgress = answer.events.length === 0 && !answer.canceled && revision !== 0;
+    if (isProgress) io.out(`progress notify: ${revision}\n`);
+    printer.watch(answer);
+    if (execWords.length > 0) await runForEach(io, answer, execWords);
+  }
+}
+
+/** Converts an error that ends the watch to a last response, as etcd's client does. */
+async function* withErrorAsResponse(started: Watch): AsyncGenerator<WatchResponse> {
+  try {
+    yield* started.answers();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    yield WatchResponse.create({ canceled: true, cancelReason: error.message });
+  }
+}
+
+/** The error that etcd's client reports for a cancelled watch. */
+function describeCancellation({ compactRevision, cancelReason }: WatchResponse): string {
+  if (compactRevision !== 0) return "etcdserver: mvcc: required revision has been compacted";
+  if (cancelReason !== "") return cancelReason;
+  return "etcdserver: mvcc: required revision is a future revision";
+}
+
+async function runForEach(
+  io: CommandContext["io"],
+  { header, events }: WatchResponse,
+  execWords: readonly string[],
+): Promise<void> {
+  for (const { type, kv } of events) {
+    const failure = await io.run(execWords, {
+      ETCD_WATCH_REVISION: String(header?.revision ?? 0),
+      ETCD_WATCH_EVENT_TYPE: `"${eventTypeName(type)}"`,
+      ETCD_WATCH_KEY: quoteBytes(kv?.key ?? new Uint8Array(0)),
+      ETCD_WATCH_VALUE: quoteBytes(kv?.value ?? new Uint8Array(0)),
+    });
+    if (failure === undefined) continue;
+    const command = execWords.map((word) => quoteText(word)).join(" ");
+    io.err(`command [${command}] error (${failure.message})\n`);
+    throw new CommandFailure(ExitCode.error, failure.message, { isReported: true });
+  }
+}

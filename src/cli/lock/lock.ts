@@ -1,0 +1,158 @@
+/** `lock` and `elect`: hold a lock or leadership while the command runs, or observe an election, as in etcdctl. */
+import type { Command } from "commander";
+import { textFromUtf8 } from "../../base/text.js";
+import { Election, Mutex, RpcError, Session, type SessionOptions } from "../../client/index.js";
+import { RangeRequest } from "../../base/proto/index.js";
+import type { Run, CommandContext } from "../command-line/command-context.js";
+import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
+import { aborted, untilInterrupted } from "../command-line/interrupt.js";
+import { parseInteger } from "../keys/requests.js";
+
+/** The flags of `lock`. */
+export interface LockFlags {
+  /** Seconds. */
+  readonly ttl: number;
+}
+
+const LOCK_TTL_SECONDS = 10;
+
+/** Adds the flags of `lock`. */
+export function addLockFlags(command: Command): Command {
+  return command
+    .argument("[arguments...]")
+    .usage("[options] <lockname> [--] [exec-command arg1 arg2 ...]")
+    .option(
+      "--ttl <seconds>",
+      "time after which the lock is released if this process ends without releasing it",
+      parseInteger,
+      LOCK_TTL_SECONDS,
+    );
+}
+
+export const lock: Run<LockFlags> = async (context, args, { ttl }) => {
+  const [name, ...command] = args;
+  if (name === undefined) {
+    const sentence = "lock takes a lock name argument and an optional command to execute";
+    throw new CommandFailure(ExitCode.badArguments, sentence);
+  }
+  const { io } = context;
+  await withLease(context, ttl, async (lease, signal) => {
+    const mutex = new Mutex(lease, io.argumentBytes(name));
+    await mutex.lock({ signal });
+    if (command.length > 0) await runLocked(signal, context, mutex, command);
+    else await holdUntil(signal, context, mutex);
+  });
+};
+
+/** Runs a command while the lock is held, and returns its exit code. */
+async function runLocked(
+  signal: AbortSignal,
+  { io }: CommandContext,
+  mutex: Mutex,
+  command: readonly string[],
+): Promise<void> {
+  const variables = { ETCD_LOCK_KEY: textFromUtf8(mutex.key), ETCD_LOCK_REV: String(mutex.revision) };
+  // Variables that are set already are kept, as in etcdctl.
+  const missing = Object.entries(variables).filter(([name]) => io.env[name] === undefined);
+  const failure = await io.run(command, Object.fromEntries(missing), signal);
+  await mutex.unlock();
+  if (failure !== undefined) throw new CommandFailure(failure.exitCode, failure.message);
+}
+
+async function holdUntil(signal: AbortSignal, { client, printer }: CommandContext, mutex: Mutex): Promise<void> {
+  const pair = await client.range({ ...RangeRequest.create(), key: mutex.key }, { signal });
+  if (pair.kvs.length === 0) throw new CommandFailure(ExitCode.error, "lock lost on init");
+  printer.get(pair, false);
+  await Promise.race([mutex.session.ended, aborted(signal)]);
+  if (!signal.aborted) throw new CommandFailure(ExitCode.error, "session expired");
+  await mutex.unlock();
+}
+
+// ---- elect ----------------------------------------------------------------------------------------------------------
+
+/** The flags of `elect`. */
+export interface ElectFlags {
+  readonly listen?: boolean;
+}
+
+/** Adds the flags of `elect`. */
+export function addElectFlags(command: Command): Command {
+  return command
+    .argument("[arguments...]")
+    .usage("[options] <election-name> [proposal]")
+    .option("-l, --listen", "observe the election without taking part");
+}
+
+export const elect: Run<ElectFlags> = async (context, args, { listen }) => {
+  const [name, proposal] = args;
+  if (name === undefined || args.length > 2) {
+    throw badArguments("elect takes one election name argument and an optional proposal argument");
+  }
+  if (proposal === undefined && listen !== true) throw badArguments("no proposal argument but -l not set");
+  if (proposal !== undefined && listen === true) throw badArguments("proposal given but -l is set");
+  const { io } = context;
+  await withLease(context, 0, async (lease, signal) => {
+    const election = new Election(lease, io.argumentBytes(name));
+    if (proposal === undefined) await observe(signal, context, election);
+    else await lead(signal, context, election, io.argumentBytes(proposal));
+  });
+};
+
+async function observe(signal: AbortSignal, { printer, globals }: CommandContext, election: Election): Promise<void> {
+  const omitted = globals.behaviour.observerCountsCandidates ? {} : { more: false, count: 0 };
+  for await (const answer of election.observe({ signal })) printer.get({ ...answer, ...omitted }, false);
+}
+
+async function lead(
+  signal: AbortSignal,
+  { client, printer }: CommandContext,
+  election: Election,
+  proposal: Uint8Array,
+): Promise<void> {
+  await election.campaign(proposal, { signal });
+  printer.get(await client.range({ ...RangeRequest.create(), key: election.key }, { signal }), false);
+  await Promise.race([election.session.ended, aborted(signal)]);
+  if (!signal.aborted) throw new CommandFailure(ExitCode.error, "elect: session expired");
+  await election.resign();
+}
+
+// ---- shared ---------------------------------------------------------------------------------------------------------
+
+/** Runs the work with a lease that is revoked at the end. etcdctl lets it expire. */
+async function withLease(
+  { io, client, globals }: CommandContext,
+  ttlSeconds: number,
+  work: (lease: Session, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  await untilInterrupted(io, async (signal) => {
+    const lease = await openLease(client, { ttlSeconds, signal }, io, globals);
+    try {
+      await work(lease, signal);
+    } catch (error) {
+      if (error instanceof RpcError) lease.orphan(); // do not wait for a member that did not respond
+      throw error;
+    } finally {
+      if (!lease.isOver) await lease.close().catch(() => undefined); // it expires
+    }
+  });
+}
+
+/** Opens the lease. It waits without a limit, and says so after a while. */
+async function openLease(
+  client: CommandContext["client"],
+  options: SessionOptions,
+  { every, err }: CommandContext["io"],
+  { endpoints, commandTimeoutMs }: CommandContext["globals"],
+): Promise<Session> {
+  const stopTimer = every(commandTimeoutMs, () => {
+    err(
+      `walnut: still waiting for a response from ${endpoints.join(", ")}; check them with \`walnut endpoint health\`, or stop with Ctrl-C\n`,
+    );
+    stopTimer();
+  });
+  try {
+    return await Session.open(client, options);
+  } finally {
+    stopTimer();
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * `walnut log`: what happened in a cluster, and who did it, from the log of a data directory. Changes nothing; a member may be running on it.
+ *
+ * Exit codes: 0; 1 a part of the log is damaged, or the command failed.
+ */
+import { resolve } from "node:path";
+import { InvalidArgumentError, type Command } from "commander";
+import { utf8FromText } from "../../base/text.js";
+import { readDatabaseBeside } from "../../tools/doctor/directory/log-verdict.js";
+import type { LogSource } from "../../tools/history/index.js";
+import { logOf } from "../../tools/inspect/source-parts.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
+import { isOutputLost, writeOutput } from "../output.js";
+import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import type { Local } from "../sources/local.js";
+import { checkBackupFlags, withLog } from "../sources/sources.js";
+import { LOCAL_TIME } from "../print/local-time.js";
+import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
+import { note } from "../print/print.js";
+import { openBar } from "../print/progress-bar.js";
+import { withScratch } from "../sources/scratch.js";
+import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
+
+const EXIT_FAILED = 1;
+
+interface LogFlags extends BackupFlags {
+  readonly walDir?: string;
+  readonly base?: string;
+  readonly key?: string;
+  readonly prefix?: string;
+  readonly user?: string;
+  readonly lease?: bigint;
+  readonly member?: string;
+  readonly from?: Point;
+  readonly to?: Point;
+  readonly revisions: boolean;
+  readonly follow: boolean;
+  readonly json: boolean;
+  readonly showSecrets: boolean;
+}
+
+/** Adds `log`. */
+export function registerLog(program: Command, { platform, exit }: OfflineContext): void {
+  const command = addCommand(program, "log")
+    .argument("<dir>", SOURCE_HELP.logOrBackup)
+    .option("--wal-dir <dir>", WAL_DIR_HELP)
+    .option("--key <key>", "only requests that can change this key")
+    .option("--prefix <prefix>", "only requests that can change a key with this prefix")
+    .option("--user <name>", "only requests of this user")
+    .option("--lease <id>", "only requests that concern this lease", parseLease)
+    .option("--member <name>", "only requests that this member received; its name or ID")
+    .option("--from <point>", `where to begin: ${POINT_HELP}`, parsePoint)
+    .option("--to <point>", "where to end, in the same forms as --from", parsePoint)
+    .option("--revisions", "print the revision that each request made; replays the log", false)
+    .option("--base <file>", "for revisions: a snapshot from which the log continues, if it does not begin at entry 1")
+    .option("--follow", "continue with what a running member appends", false)
+    .option("--json", "print a JSON object for each request", false)
+    .option(
+      "--show-secrets",
+      "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
+      false,
+    );
+  addBackupFlags(command).action(async (dir: string, flags: LogFlags) => {
+    exit(await log(platform, dir, flags));
+  });
+}
+
+/** Parses a lease ID in hexadecimal, as `etcdctl` prints it. */
+function parseLease(text: string): bigint {
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw new InvalidArgumentError("It must be the ID of a lease, in hexadecimal.");
+  return BigInt.asIntN(64, BigInt(`0x${text}`));
+}
+
+async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promise<number> {
+  const { from, to } = flags;
+  if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
+  const source = await sourceAt(platform.disk, dir);
+  checkBackupFlags([source], flags, { "--base": flags.base, "--follow": flags.follow || undefined });
+  // The names of the members are in a snapshot, too.
+  const isReplayed = flags.revisions || flags.member !== undefined || [from?.kind, to?.kind].includes("revision");
+  const need = { kind: "log", from: backupPointOf(from), to: backupPointOf(to, "last"), isReplayed } as const;
+  return withLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
+}
+
+async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): Promise<number> {
+  const from = await despiteClock(platform, local, flags.from, "first");
+  const to = await despiteClock(platform, local, flags.to, "last");
+  const { disk } = platform;
+  const found = await logOf(disk, local.source, await maybeSourceAt(disk, flags.walDir));
+  const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
+    await import("../../tools/history/index.js");
+  const source: LogSource = {
+    ...(await logSourceOf(disk, found)),
+    ...local.members,
+    viewOf: (path) => openView(disk, path),
+    ...(flags.base === undefined ? {} : { base: resolve(flags.base) }),
+  };
+  const beside = await readDatabaseBeside(platform, found.layout);
+  const keys =
+    flags.key !== undefined
+      ? spanOfKey(utf8FromText(flags.key))
+      : flags.prefix === undefined
+        ? undefined
+        : spanOfPrefix(utf8FromText(flags.prefix));
+  const committedTo = "facts" in beside ? beside.facts.consistentIndex : 0;
+  const d = { ...platform, timesOf: fileTimes };
+  const revisions = flags.revisions
+    ? await withScratch("Replaying", (options) => readRevisions(d, source, options, committedTo))
+    : undefined;
+  if (
+    revisions !== undefined &&
+    revisions.firstIndex !== 1 &&
+    source.base !== undefined &&
+    local.timeline === undefined
+  ) {
+    note(`revisions are shown only for the entries after the snapshot ${source.base}`);
+  }
+  const indexOf = async (point: Point | undefined): Promise<number | undefined> => {
+    if (point?.kind !== "revision") return point?.kind === "index" ? point.index : undefined;
+    return withScratch("Searching", (options) => indexOfRevision(d, source, point.revision, options));
+  };
+  const [fromIndex, toIndex] = [await indexOf(from), await indexOf(to)];
+  const hasTime = flags.from?.kind === "time" || flags.to?.kind === "time"; // a span of time may have no entries
+  if (!hasTime && (fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
+  const bar = process.stdout.isTTY ? undefined : openBar("Reading");
+  try {
+    const { damaged, isMemberUnknown } = await writeLog(
+      { ...d, timeText: LOCAL_TIME },
+      source,
+      {
+        ...(keys === undefined ? {} : { keys }),
+        ...(flags.user === undefined ? {} : { user: utf8FromText(flags.user) }),
+        ...(flags.lease === undefined ? {} : { lease: flags.lease }),
+        ...(flags.member === undefined ? {} : { member: flags.member }),
+        ...(fromIndex === undefined ? {} : { fromIndex }),
+        ...(toIndex === undefined ? {} : { toIndex }),
+        ...(from?.kind === "time" ? { fromMs: from.first } : {}),
+        ...(to?.kind === "time" ? { toMs: to.last } : {}),
+        ...(revisions === undefined ? {} : { revisionOf: (index) => revisions.of(index) }),
+        committedTo,
+        follow: flags.follow,
+        json: flags.json,
+        heading: true,
+        showSecrets: flags.showSecrets,
+      },
+      {
+        write: async (lines) => {
+          await writeBytes(lines);
+          return !isOutputLost();
+        },
+        note,
+        progress: (bytesRead, bytesTotal) => bar?.show(bytesRead, bytesTotal),
+      },
+    );
+    return damaged || local.hasGap || isMemberUnknown ? EXIT_FAILED : 0;
+  } finally {
+    bar?.close();
+  }
+}
+
+/** Turns a time into an index if the times of an archive or a backup are out of order. @throws ArchiveError */
+async function despiteClock(
+  { disk, clock }: NodePlatform,
+  { source }: Local,
+  point: Point | undefined,
+  end: "first" | "last",
+): Promise<Point | undefined> {
+  if (point?.kind !== "time" || source.kind !== "archive") return point;
+  const { maybeEntryDespiteClock } = await import("../../backup/archive/arrival-times.js");
+  const step = end === "first" ? 1 : 0;
+  const index = await maybeEntryDespiteClock(disk, source.folder, point[end] - step, clock.wallNow());
+  return index === undefined ? point : { kind: "index", index: index + step };
+}
+
+/** Whether that is certain without reading the log. */
+function isAfter(from: Point, to: Point): boolean {
+  if (from.kind === "time" && to.kind === "time") return from.first > to.last;
+  if (from.kind === "revision" && to.kind === "revision") return from.revision > to.revision;
+  return from.kind === "index" && to.kind === "index" && from.index > to.index;
+}
+
+function rejectOrder(): number {
+  note("--from is after --to: give the earlier point to --from, and times with their date");
+  return EXIT_FAILED;
+}
+
+async function writeBytes(bytes: Uint8Array): Promise<void> {
+  if (!writeOutput(bytes)) await new Promise((drained) => process.stdout.once("drain", drained));
+}

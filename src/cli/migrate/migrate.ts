@@ -1,0 +1,68 @@
+/** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
+import { resolve } from "node:path";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { migrateStorage, readV2Content } from "../../recovery/restore/index.js";
+import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
+import type { Run } from "../command-line/command-context.js";
+import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
+import { quoteText } from "../command-line/go-text.js";
+import { parseInteger64 } from "../keys/requests.js";
+import { findDataDir, whenUnlocked, withPlainErrors } from "../sources/file-access.js";
+import { type MigrateFlags, requiredFlags, type V2StoreFlags } from "../command-line/file-flags.js";
+
+const V2_PATHS_SHOWN = 5;
+
+/** `migrate` */
+export const migrate: Run<MigrateFlags> = async ({ io, globals }, _args, flags) => {
+  const given = requiredFlags({ "data-dir": flags.dataDir, "target-version": flags.targetVersion });
+  const target = parseTarget(given["target-version"]);
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const options = {
+    dataDir: await withPlainErrors(findDataDir(platform.disk, given["data-dir"])),
+    target,
+    newest: globals.behaviour.newestStorageVersion,
+    force: flags.force === true,
+  };
+  const migration = whenUnlocked(() => migrateStorage(platform, options), flags.timeout);
+  const { before, overridden } = await withPlainErrors(migration);
+  if (overridden !== undefined) io.err(`walnut: ignored because of --force: ${overridden}\n`);
+  const change = before === options.target ? "already" : `now, changed from ${minorVersion(before)}`;
+  io.err(`walnut: the storage version of ${options.dataDir} is ${minorVersion(options.target)} ${change}\n`);
+};
+
+/** `3.6.0` for `3.6`. */
+function parseTarget(text: string): string {
+  const invalid = (sentence: string): CommandFailure => new CommandFailure(ExitCode.badArguments, sentence);
+  const parts = text.split(".");
+  if (parts.length !== 2) throw invalid(`wrong target version format, expected "X.Y", got ${quoteText(text)}`);
+  // etcd reads what follows a sign as the suffix of a version.
+  const [core = ""] = text.split(/[+-]/);
+  if (core !== text) throw invalid(`failed to parse target version: ${core} is not in dotted-tri format`);
+  const numbers = parts.map((part) => parseInteger64(part, 10));
+  const fault = numbers.find((number) => typeof number === "string");
+  if (fault !== undefined) throw invalid(`failed to parse target version: ${fault}`);
+  const target = numbers.join(".");
+  if (!isOlderVersion(target, OLDEST_VERSION)) return `${target}.0`;
+  throw invalid(`target version "${target}" not supported. Minimal "${OLDEST_VERSION}"`);
+}
+
+/** `check v2store` */
+export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, walDir }) => {
+  const given = requiredFlags({ "data-dir": dataDir });
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const separate = walDir ? resolve(localPath("--wal-dir", walDir)) : undefined;
+  const directory = await withPlainErrors(findDataDir(platform.disk, given["data-dir"]));
+  const { paths, pathsInSnapshot } = await withPlainErrors(readV2Content(platform, directory, separate));
+  if (paths.length + pathsInSnapshot.length === 0) {
+    io.out("No custom content found in v2store.\n");
+    return;
+  }
+  const more = paths.length > V2_PATHS_SHOWN ? ` and ${paths.length - V2_PATHS_SHOWN} more` : "";
+  const shown = paths.slice(0, V2_PATHS_SHOWN).map((path) => quoteText(path.replace(/^\/1\//, "/")));
+  io.err(
+    paths.length === 0
+      ? "walnut: the keys of the v2 API were deleted, but the newest snapshot still has them\n"
+      : `walnut: keys of the v2 API: ${shown.join(", ")}${more}\n`,
+  );
+  throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
+};

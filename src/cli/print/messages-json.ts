@@ -1,0 +1,230 @@
+/** Messages as Go's encoding/json encodes etcd's structs: with the names of the definitions and without zero fields. */
+import type {
+  AlarmResponse,
+  DeleteRangeResponse,
+  HashKVResponse,
+  KeyValue,
+  Member,
+  MemberAddResponse,
+  MemberListResponse,
+  PutResponse,
+  RangeResponse,
+  ResponseHeader,
+  ResponseOp,
+  StatusResponse,
+  TxnResponse,
+  WatchResponse,
+} from "../../base/proto/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
+import type { GoJson } from "../command-line/go-text.js";
+
+/** How IDs of members and clusters are shown. */
+export type IdForm = (id: bigint) => GoJson;
+
+export const asNumber: IdForm = (id) => id;
+export const asHexText: IdForm = (id) => id.toString(16);
+
+export function headerJson(header: ResponseHeader | undefined, idForm = asNumber): GoJson {
+  return header === undefined ? undefined : { fields: headerFields(header, idForm) };
+}
+
+/** The header's fields, for messages that contain them directly. */
+export function headerFields(
+  header: ResponseHeader | undefined,
+  idForm = asNumber,
+): (readonly [name: string, value: GoJson])[] {
+  if (header === undefined) return [];
+  return [
+    ["cluster_id", idForm(header.clusterId)],
+    ["member_id", idForm(header.memberId)],
+    ["revision", header.revision],
+    ["raft_term", header.raftTerm],
+  ];
+}
+
+function keyValueJson(kv: KeyValue): GoJson {
+  return {
+    fields: [
+      ["key", kv.key],
+      ["create_revision", kv.createRevision],
+      ["mod_revision", kv.modRevision],
+      ["version", kv.version],
+      ["value", kv.value],
+      ["lease", kv.lease],
+    ],
+  };
+}
+
+export function rangeJson(response: RangeResponse): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["kvs", response.kvs.map(keyValueJson)],
+      ["more", response.more],
+      ["count", response.count],
+    ],
+  };
+}
+
+export function putJson(response: PutResponse): GoJson {
+  const { prevKv } = response;
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["prev_kv", prevKv === undefined ? undefined : keyValueJson(prevKv)],
+    ],
+  };
+}
+
+export function deleteJson(response: DeleteRangeResponse): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["deleted", response.deleted],
+      ["prev_kvs", response.prevKvs.map(keyValueJson)],
+    ],
+  };
+}
+
+export function txnJson(response: TxnResponse): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["succeeded", response.succeeded],
+      [
+        "responses",
+        response.responses.map((operation): GoJson => ({ fields: [["Response", operationJson(operation), "always"]] })),
+      ],
+    ],
+  };
+}
+
+function operationJson({ response }: ResponseOp): GoJson {
+  switch (response?.$case) {
+    case "responseRange":
+      return { fields: [["response_range", rangeJson(response.value)]] };
+    case "responsePut":
+      return { fields: [["response_put", putJson(response.value)]] };
+    case "responseDeleteRange":
+      return { fields: [["response_delete_range", deleteJson(response.value)]] };
+    case "responseTxn":
+      return { fields: [["response_txn", txnJson(response.value)]] };
+    case undefined:
+      return undefined;
+  }
+}
+
+/** Also the responses to all calls that change members. */
+export function membersJson(
+  { header, members }: Pick<MemberListResponse, "header" | "members">,
+  idForm: IdForm,
+): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(header, idForm)],
+      ["members", members.map((each) => memberJson(each, idForm))],
+    ],
+  };
+}
+
+export function memberAddJson({ header, member, members }: MemberAddResponse, idForm: IdForm): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(header, idForm)],
+      ["member", member === undefined ? undefined : memberJson(member, idForm)],
+      ["members", members.map((each) => memberJson(each, idForm))],
+    ],
+  };
+}
+
+function memberJson(member: Member, idForm: IdForm): GoJson {
+  return {
+    fields: [
+      ["ID", idForm(member.ID)],
+      ["name", member.name],
+      ["peerURLs", member.peerURLs],
+      ["clientURLs", member.clientURLs],
+      ["isLearner", member.isLearner],
+    ],
+  };
+}
+
+export function alarmJson(response: AlarmResponse): GoJson {
+  const alarms = response.alarms.map((member): GoJson => ({
+    fields: [
+      ["memberID", member.memberID],
+      ["alarm", member.alarm],
+    ],
+  }));
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["alarms", alarms],
+    ],
+  };
+}
+
+/** etcd's client converts these responses to its own struct, whose fields keep Go's names and are never omitted. */
+export function watchJson(response: WatchResponse, { watchJsonHasCancelReason }: CommandBehaviour): GoJson {
+  const { header, events, compactRevision, canceled, created, cancelReason } = response;
+  const shown = events.map(({ type, kv, prevKv }): GoJson => ({
+    fields: [
+      ["type", type],
+      ["kv", kv === undefined ? undefined : keyValueJson(kv)],
+      ["prev_kv", prevKv === undefined ? undefined : keyValueJson(prevKv)],
+    ],
+  }));
+  return {
+    fields: [
+      ["Header", headerJson(header) ?? { fields: [] }, "always"],
+      ["Events", shown, "always"],
+      ["CompactRevision", compactRevision, "always"],
+      ["Canceled", canceled, "always"],
+      ["Created", created, "always"],
+      ...(watchJsonHasCancelReason ? [["CancelReason", cancelReason, "always"] as const] : []),
+    ],
+  };
+}
+
+export function statusJson(status: StatusResponse, { statusShowsStorage }: CommandBehaviour): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(status.header)],
+      ["version", status.version],
+      ["dbSize", status.dbSize],
+      ["leader", status.leader],
+      ["raftIndex", status.raftIndex],
+      ["raftTerm", status.raftTerm],
+      ["raftAppliedIndex", status.raftAppliedIndex],
+      ["errors", status.errors],
+      ["dbSizeInUse", status.dbSizeInUse],
+      ["isLearner", status.isLearner],
+      ...(statusShowsStorage ? storageFields(status) : []),
+    ],
+  };
+}
+
+function storageFields({ storageVersion, dbSizeQuota, downgradeInfo }: StatusResponse): (readonly [string, GoJson])[] {
+  const downgrade: GoJson = downgradeInfo && {
+    fields: [
+      ["enabled", downgradeInfo.enabled],
+      ["targetVersion", downgradeInfo.targetVersion],
+    ],
+  };
+  return [
+    ["storageVersion", storageVersion],
+    ["dbSizeQuota", dbSizeQuota],
+    ["downgradeInfo", downgrade],
+  ];
+}
+
+export function hashKvJson(response: HashKVResponse, { hashShowsRevision }: CommandBehaviour): GoJson {
+  return {
+    fields: [
+      ["header", headerJson(response.header)],
+      ["hash", response.hash],
+      ["compact_revision", response.compactRevision],
+      ["hash_revision", hashShowsRevision ? response.hashRevision : undefined],
+    ],
+  };
+}

@@ -1,0 +1,90 @@
+/** The expected texts were recorded from etcdctl and etcdutl 3.6.14 and 3.7.1, with the commands in the titles. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HashKVResponse, MemberAddResponse, MemberListResponse, StatusResponse } from "../../base/proto/index.js";
+import { COMMANDS, type EtcdVersion } from "../../base/versions/index.js";
+import type { CommandIo } from "../command-line/command-io.js";
+import { createPrinter, type Printer } from "./printer.js";
+
+function printed(version: EtcdVersion, format: string, print: (printer: Printer) => void): string {
+  let text = "";
+  const io = { out: (data: string) => void (text += data) } as CommandIo;
+  const [writeOut = "", hex] = format.split(" ");
+  print(createPrinter({ writeOut, hex: hex === "--hex", behaviour: COMMANDS[version] }, io));
+  return text;
+}
+
+const endpoint = "http://127.0.0.1:24870";
+const header = { clusterId: 0xcdf818194e3a8c32n, memberId: 0x8e9e05c52164694dn, revision: 2, raftTerm: 2 };
+
+test("endpoint status, -w json", () => {
+  const response = StatusResponse.create({
+    header,
+    version: "3.7.1",
+    dbSize: 20480,
+    dbSizeInUse: 16384,
+    leader: header.memberId,
+    raftIndex: 14,
+    raftTerm: 2,
+    raftAppliedIndex: 14,
+    storageVersion: "3.7.0",
+    dbSizeQuota: 100_000,
+    downgradeInfo: {},
+  });
+  const print = (printer: Printer): void => printer.endpointStatus([{ endpoint, response }]);
+  assert.equal(
+    printed("3.5", "simple", print),
+    `${endpoint}, 8e9e05c52164694d, 3.7.1, 20 kB, true, false, 2, 14, 14, \n`,
+  );
+  assert.equal(
+    printed("3.6", "simple", print),
+    `${endpoint}, 8e9e05c52164694d, 3.7.1, 3.7.0, 20 kB, 16 kB, 20%, 100 kB, true, false, 2, 14, 14, , , false\n`,
+  );
+  assert.ok(printed("3.5", "json", print).endsWith('"dbSizeInUse":16384}}]\n'));
+  assert.ok(
+    printed("3.7", "json", print).endsWith(
+      '16384,"storageVersion":"3.7.0","dbSizeQuota":100000,"downgradeInfo":{}}}]\n',
+    ),
+  );
+  assert.deepEqual(
+    (["3.5", "3.6"] as const).map((version) => printed(version, "json", (printer) => printer.endpointStatus([]))),
+    ["[]\n", "null\n"],
+  );
+});
+
+test("endpoint hashkv -w table", () => {
+  const response = HashKVResponse.create({ header, hash: 2587454935, hashRevision: 2 });
+  const print = (printer: Printer): void => printer.endpointHashKv([{ endpoint, response }]);
+  assert.deepEqual(printed("3.6", "table", print).split("\n"), [
+    "+------------------------+------------+---------------+",
+    "|        ENDPOINT        |    HASH    | HASH REVISION |",
+    "+------------------------+------------+---------------+",
+    "| http://127.0.0.1:24870 | 2587454935 |             2 |",
+    "+------------------------+------------+---------------+",
+    "",
+  ]);
+  assert.deepEqual(printed("3.7", "table", print).split("\n"), [
+    "┌────────────────────────┬────────────┬───────────────┐",
+    "│        ENDPOINT        │    HASH    │ HASH REVISION │",
+    "├────────────────────────┼────────────┼───────────────┤",
+    "│ http://127.0.0.1:24870 │ 2587454935 │             2 │",
+    "└────────────────────────┴────────────┴───────────────┘",
+    "",
+  ]);
+});
+
+test("member add --learner, member list --hex", () => {
+  const member = { ID: 0xe22b379ece2418f2n, peerURLs: ["http://x:1"], isLearner: true };
+  const added = MemberAddResponse.create({ header, member });
+  assert.equal(
+    printed("3.6", "simple", (printer) => printer.memberAdd(added)),
+    "Member e22b379ece2418f2 added as learner to cluster cdf818194e3a8c32\n",
+  );
+  const list = MemberListResponse.create({ header: { ...header, revision: 0 }, members: [member] });
+  const print = (printer: Printer): void => printer.memberList(list);
+  assert.match(printed("3.5", "json --hex", print), /"name":"","peerURLs":\["http:\/\/x:1"\],"clientURLS":null\}/);
+  assert.match(printed("3.6", "json --hex", print), /"clientURLs":null\}/);
+  assert.match(printed("3.7", "json --hex", print), /\{"ID":"e22b379ece2418f2","peerURLs":\[".*"\],"isLearner":true\}/);
+  assert.match(printed("3.5", "fields --hex", print), /^"MemberID" : 10276657743932975437\n"Revision" : 0\n/m);
+  assert.match(printed("3.6", "fields --hex", print), /^"MemberID" : 8e9e05c52164694d\n"RaftTerm" : 2\n/m);
+});

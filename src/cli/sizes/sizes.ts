@@ -1,0 +1,209 @@
+/** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
+import { columnsTable } from "../../base/columns.js";
+import { type Command, InvalidArgumentError } from "commander";
+import type { Source } from "../../tools/inspect/source.js";
+import { shellWord } from "../../base/shell-word.js";
+import { dataDirOfDb } from "../../storage/data-directory/layout.js";
+import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
+import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/database-view/index.js";
+import { gibibytes } from "../../base/units.js";
+import { humanBytes } from "../command-line/go-text.js";
+import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { checkBackupFlags, withDatabase } from "../sources/sources.js";
+import { addClientFlags, clientsOf, flagsToRepeat, withClientErrors } from "../connection/client-flags.js";
+import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
+import { note, print } from "../print/print.js";
+import { withBar } from "../print/progress-bar.js";
+import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
+import { base64, shownKey } from "../print/shown-key.js";
+import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+
+const EXIT_FAILED = 1;
+/** Lines for prefixes and for keys, so that everything fits a screen; and for `--json`. */
+const LINES = { partsMax: 12, keysMax: 3 };
+const JSON_LINES = { partsMax: 200, keysMax: 20 };
+
+interface SizesFlags extends BackupFlags {
+  readonly endpoints?: string;
+  readonly prefix?: string;
+  readonly depth?: number;
+  readonly json: boolean;
+}
+
+/** Adds `sizes`. */
+export function registerSizes(program: Command, { platform, exit }: OfflineContext): void {
+  const command = addCommand(program, "sizes")
+    .argument("[path]", SOURCE_HELP.any)
+    .option("--endpoints <url>", "read the database of this running server instead")
+    .option("--prefix <prefix>", "list only keys that begin with it")
+    .option(
+      "--depth <number>",
+      "group keys by this many levels of their path; by default the levels are chosen by size",
+      parseDepth,
+    )
+    .option("--json", "print a JSON object for each line, with keys in base64", false);
+  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: SizesFlags) => {
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => sizes(reading, path, flags)),
+      ),
+    );
+  });
+}
+
+function connectionFlags(endpoints: string, flags: SizesFlags): string {
+  const all = Object.entries({ endpoints, ...flagsToRepeat({ ...flags }) });
+  return all.map(([name, value]) => `--${name}=${shellWord(value)}`).join(" ");
+}
+
+function parseDepth(text: string): number {
+  const depth = Number(text);
+  if (!/^\d+$/.test(text) || depth < 1 || depth > 16)
+    throw new InvalidArgumentError("It must be a number from 1 to 16.");
+  return depth;
+}
+
+async function sizes(platform: ReadingPlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
+  const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
+  checkBackupFlags([named], flags);
+  return withDatabase(platform, named, flags, (source) => printSizes(platform, source, flags));
+}
+
+async function printSizes(platform: ReadingPlatform, named: Source, flags: SizesFlags): Promise<number> {
+  const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
+  const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
+  const place = await databasePlace(platform.disk, named, note, clients);
+  try {
+    const database = await withBar("Copying", (show) => openDatabase(platform, place, show));
+    try {
+      const { prefix, depth, json } = flags;
+      const options = {
+        ...(json ? JSON_LINES : LINES),
+        ...(prefix === undefined ? {} : { prefix: Buffer.from(prefix) }),
+        ...(depth === undefined ? {} : { depth }),
+      };
+      const report = await withBar("Reading", (onProgress) => measureSizes(database, { ...options, onProgress }));
+      const isDirectory = dataDirOfDb(database.name) !== undefined;
+      const advice = adviseOnSizes(report, {
+        endpointFlag: named.kind === "server" ? connectionFlags(named.given, flags) : "",
+        stoppedPath: isDirectory && !database.isInUse ? named.given : undefined,
+      });
+      print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));
+    } finally {
+      await database.close();
+    }
+  } finally {
+    clients?.close();
+  }
+  return 0;
+}
+
+// ---- text -----------------------------------------------------------------------------------------------------------
+
+const ADVICE: Readonly<Record<Advice["reason"], (bytes: number) => string>> = {
+  compact: (bytes) =>
+    `Delete older versions (${humanBytes(bytes)}) while the server is running; their space becomes free pages:`,
+  defragment: (bytes) => `Return free pages (${humanBytes(bytes)}) to the file system:`,
+  quota: (bytes) =>
+    `Above its quota, by default ${bytes / gibibytes(1)} GiB, a server rejects writes. Start it with a larger one:`,
+  alarm: () => "Writes are rejected until the alarm is cleared, after the commands above:",
+};
+
+function textLines(name: string, report: SizesReport, advice: readonly Advice[]): string[] {
+  const { bytes, revision, compactRevision, keys, versions, file, problems } = report;
+  const compacted = compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`;
+  const lines = [
+    `${name}: ${humanBytes(bytes)}`,
+    `${count(keys, "key")}, ${count(versions, "version")}, revision ${revision}, ${compacted}`,
+    "",
+    ...table(
+      ["size", "share", "what"],
+      FILE_PARTS.map(([part, what]) => [humanBytes(file[part]), share(file[part], bytes), what]),
+      FILE_PARTS.map(([part]) => file[part] / bytes),
+    ),
+  ];
+  const listed = report.prefixes.filter((part) => part.versions > 0);
+  const listedBytes = listed.reduce((sum, part) => sum + bytesOf(part), 0);
+  if (listed.length > 0) {
+    const rows = listed.map((part) => [
+      humanBytes(bytesOf(part)),
+      share(bytesOf(part), listedBytes),
+      humanBytes(part.liveBytes),
+      humanBytes(part.historyBytes),
+      String(part.keys),
+      String(part.versions),
+      describePart(part),
+    ]);
+    const headings = ["size", "share", "newest", "older", "keys", "versions", "prefix"];
+    const shares = listed.map((part) => bytesOf(part) / listedBytes);
+    lines.push("", ...table(headings, rows, shares));
+  }
+  lines.push(...keyLines("Most versions", report.mostVersions, ({ versions: number }) => String(number)));
+  lines.push(...keyLines("Largest values", report.largestValues, ({ valueBytes }) => humanBytes(valueBytes)));
+  if (problems > 0) lines.push("", "The file is damaged, and the sizes may be too low: walnut db check shows where.");
+  for (const { reason, bytes: freed, command } of advice) {
+    lines.push("", ADVICE[reason](freed), `  ${command}`);
+  }
+  return lines;
+}
+
+function describePart({ prefix, kind, prefixes }: PrefixPart): string {
+  const name = prefix.length === 0 ? "" : shownKey(prefix);
+  if (kind === "others") return `${name}… (${count(prefixes, "smaller prefix", "smaller prefixes")})`;
+  if (kind === "directly") return name === "" ? "(keys without /)" : `${name} (keys without another /)`;
+  return name === "" ? "(all keys)" : name;
+}
+
+function keyLines(title: string, keys: readonly KeyHistory[], figureOf: (key: KeyHistory) => string): string[] {
+  if (keys.length === 0) return [];
+  const rows = keys.map((each) => [figureOf(each), shownKey(each.key)]);
+  return ["", title, ...columnsTable(rows, 1)];
+}
+
+/** Numbers are right-aligned, the last column is text. On a terminal, a bar shows the share of each row. */
+function table(headings: readonly string[], rows: readonly (readonly string[])[], shares: readonly number[]): string[] {
+  const last = headings.length - 1;
+  const withBar = (cells: readonly string[], text: string): readonly string[] =>
+    process.stdout.isTTY ? cells.toSpliced(last, 0, text.padEnd(BAR_CELLS)) : cells;
+  return columnsTable([withBar(headings, ""), ...rows.map((row, i) => withBar(row, bar(shares[i]!)))], last);
+}
+
+const BAR_CELLS = 10;
+/** A cell that is filled by eighths. */
+const EIGHTHS = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
+
+function bar(part: number): string {
+  const eighths = Math.round(Math.max(0, part) * BAR_CELLS * 8);
+  return "█".repeat(Math.floor(eighths / 8)) + EIGHTHS[eighths % 8]!;
+}
+
+function share(part: number, whole: number): string {
+  const percent = whole === 0 ? 0 : (part / whole) * 100;
+  return percent > 0 && percent < 0.5 ? "<1 %" : `${Math.round(percent)} %`;
+}
+
+function count(number: number, one: string, many = `${one}s`): string {
+  return `${number} ${number === 1 ? one : many}`;
+}
+
+const bytesOf = ({ liveBytes, historyBytes }: PrefixPart): number => liveBytes + historyBytes;
+
+// ---- JSON -----------------------------------------------------------------------------------------------------------
+
+function jsonLines(name: string, report: SizesReport, advice: readonly Advice[]): string[] {
+  const { bytes, file, revision, compactRevision, keys, versions, hasSpaceAlarm, problems } = report;
+  const keyLine = (type: string) => (key: KeyHistory) => ({
+    type,
+    key: base64(key.key),
+    versions: key.versions,
+    bytes: key.totalBytes,
+    valueBytes: key.valueBytes,
+  });
+  return [
+    { type: "file", name, bytes, ...file, revision, compactRevision, keys, versions, hasSpaceAlarm, problems },
+    ...report.prefixes.map(({ prefix, ...part }) => ({ type: "prefix", prefix: base64(prefix), ...part })),
+    ...report.mostVersions.map(keyLine("mostVersions")),
+    ...report.largestValues.map(keyLine("largestValue")),
+    ...advice.map((line) => ({ type: "advice", ...line })),
+  ].map((line) => JSON.stringify(line));
+}

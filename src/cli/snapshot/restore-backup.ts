@@ -1,0 +1,85 @@
+/** `snapshot restore URL`. */
+import { memberIdText } from "../../storage/membership/index.js";
+import { Catalog, restoreBackup, timeText, type BackupRestored } from "../../backup/continuous/index.js";
+import { accessCommands, type Restored, type RestoreOptions } from "../../recovery/restore/index.js";
+import { CodedError } from "../../base/errors.js";
+import { parseInitialCluster } from "../../base/initial-cluster.js";
+import { shellPath, shellWord } from "../../base/shell-word.js";
+import { withRemovalAtExit } from "../temporary-folders.js";
+import { offlinePlatform } from "../command-line/offline-command.js";
+import { backupPointOf } from "../sources/point.js";
+import type { SourceFlags } from "./restore-flags.js";
+import { COPY_ADVICE } from "./restore-places.js";
+import { withPhases, withStore } from "../sources/backup-store.js";
+
+/** What a restore shows: sentences, and then commands for a shell, which the last sentence introduces. */
+export interface RestoreReport {
+  readonly lines: string[];
+  readonly commands: string[];
+}
+
+/** @throws BackupError, RestoreError, DiskError */
+export async function restoreFromUrl(
+  url: string,
+  options: Omit<RestoreOptions, "snapshot">,
+  flags: SourceFlags,
+): Promise<RestoreReport> {
+  const { lines, later, memberId, clusterId, storeUrl } = await restoreStateAt(url, options, flags);
+  const start = `with the same --name and --data-dir, and with --backup-url ${shellWord(storeUrl)}, which gets a new timeline`;
+  const advice =
+    parseInitialCluster(options.initialCluster).size === 1
+      ? `start it ${start}; with --autopilot, the other members of the server's --initial-cluster then join it`
+      : `restore all other members before you start any: each must print this cluster's ID. Then start them ${start}`;
+  return {
+    lines: [
+      ...lines,
+      `${options.dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}`,
+      options.copyOf === undefined ? advice : COPY_ADVICE,
+      ...later.lines,
+    ],
+    commands: later.commands,
+  };
+}
+
+/** Going back in time revives users and permissions that were withdrawn since. */
+function laterChanges({ access }: BackupRestored, { clusterDir }: SourceFlags, isCopy: boolean): RestoreReport {
+  if (access === undefined) return { lines: [], commands: [] };
+  const { restored, newest } = access;
+  if (newest instanceof CodedError) {
+    const line = `later changes of users and roles are undone, and cannot be listed (${newest.code}): check them with \`walnut user list\``;
+    return { lines: [line], commands: [] };
+  }
+  const target = [
+    ...(clusterDir === undefined ? [] : [`--cluster-dir ${shellPath(clusterDir)}`]),
+    ...(isCopy ? ['--endpoints "${COPY_URL:?}"'] : []), // without it, the commands could reach the source
+  ];
+  const commands = accessCommands(restored, newest, target.join(" "));
+  const line =
+    "users or roles were changed after that state, so access that was withdrawn may be back. When the cluster runs, repeat the changes " +
+    "that were intended, as root; the commands ask for new passwords:";
+  return { lines: commands.length === 0 ? [] : [line], commands };
+}
+
+/** Creates the data directory. The lines say which state it has. @throws BackupError, RestoreError, DiskError */
+export async function restoreStateAt(
+  url: string,
+  options: Omit<RestoreOptions, "snapshot">,
+  flags: SourceFlags,
+): Promise<Restored & { readonly lines: string[]; readonly later: RestoreReport; readonly storeUrl: string }> {
+  return withStore(offlinePlatform(), url, flags, async (d) => {
+    const catalog = await Catalog.open(d);
+    const chosen = { timeline: flags.timeline, point: backupPointOf(flags.to), bumpRevisionMin: options.bumpRevision };
+    const restored = await withRemovalAtExit((onFolder) =>
+      withPhases((onProgress) => restoreBackup(d, catalog, { ...options, ...chosen, onFolder, onProgress })),
+    );
+    const { timeline, index, at, revision, raisedBy, memberId, clusterId, warnings } = restored;
+    const lines = [
+      ...warnings,
+      ...(options.skipHashCheck ? ["--skip-hash-check has no effect: the objects of a backup are always checked"] : []),
+      `restored the state after entry ${index} of timeline ${timeline} (${timeText(at)}); ` +
+        `its revision ${revision - raisedBy} is raised to ${revision}, and marked as compacted`,
+    ];
+    const later = laterChanges(restored, flags, options.copyOf !== undefined);
+    return { lines, later, memberId, clusterId, storeUrl: d.store.url };
+  });
+}

@@ -1,0 +1,62 @@
+/** Which members a restored cluster has, by the flags of `snapshot restore` and the cluster directory. */
+import { randomUUID } from "node:crypto";
+import { initialClusterOf, type ListedMember } from "../../base/member-list.js";
+import type { RestoreOptions } from "../../recovery/restore/index.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { PEER_URL_DEFAULT, type RestoreFlags } from "./restore-flags.js";
+
+type Places = Pick<RestoreOptions, "initialCluster" | "initialAdvertisePeerUrls" | "initialClusterToken" | "copyOf">;
+
+/** What to do with the directory of a copy. */
+export const COPY_ADVICE =
+  "it is a copy, and never writes to its source's backup. Start it with this --data-dir: with the source's settings it runs alone, " +
+  "and with peer URLs of its own, further members can join it";
+
+/** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
+export async function restoredPlaces(flags: RestoreFlags, clusterDir: string | undefined): Promise<Places> {
+  const { name, initialCluster, initialAdvertisePeerUrls, initialClusterToken } = flags;
+  const given = { initialCluster, initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(","), initialClusterToken };
+  const isDefault = initialCluster === `default=${PEER_URL_DEFAULT}` && initialAdvertisePeerUrls === PEER_URL_DEFAULT;
+  const members = isDefault ? await membersIn(clusterDir) : [];
+  if (members.length === 0) return given;
+  const { peerUrls } = mustFind(members, name, clusterDir!);
+  return { ...given, initialCluster: initialClusterOf(members), initialAdvertisePeerUrls: peerUrls };
+}
+
+/** A copy has a random ID, which no second machine could repeat, so it begins with one member. */
+export async function copyPlaces(flags: RestoreFlags, clusterDir: string | undefined): Promise<Places> {
+  const { name, initialAdvertisePeerUrls: advertised } = flags;
+  const members = await membersIn(clusterDir);
+  // Without a member's name, the folder is the source's. An old snapshot may not have its present addresses.
+  const isDrill = members.length > 0 && name === "default" && members.every((member) => member.name !== name);
+  const ownUrls = (): readonly string[] => {
+    if (members.length === 0 || advertised !== PEER_URL_DEFAULT) return advertised.split(",");
+    return isDrill ? [advertised.replace("http:", "https:")] : mustFind(members, name, clusterDir!).peerUrls;
+  };
+  const backupUrl = isDrill ? (await import("../cluster-dir/backup-url.js")).maybeBackupUrlIn(clusterDir!) : undefined;
+  return {
+    initialCluster: ownUrls()
+      .map((url) => `${name}=${url}`)
+      .join(","),
+    initialAdvertisePeerUrls: ownUrls(),
+    initialClusterToken: randomUUID(),
+    copyOf: {
+      peerUrls: isDrill ? members.flatMap(({ peerUrls }) => peerUrls) : [],
+      backupUrl: backupUrl?.replace(/\/+$/, ""),
+    },
+  };
+}
+
+/** None without a folder, or with one that has only the authorities. */
+async function membersIn(clusterDir: string | undefined): Promise<ListedMember[]> {
+  if (clusterDir === undefined) return [];
+  const folder = new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
+  return folder.maybeEndpoints() === undefined ? [] : folder.members();
+}
+
+function mustFind(members: readonly ListedMember[], name: string, clusterDir: string): ListedMember {
+  const own = members.find((member) => member.name === name);
+  if (own !== undefined) return own;
+  const names = members.map((member) => member.name).join(", ");
+  throw new CommandFailure(ExitCode.badArguments, `--name must be a member of ${clusterDir}: ${names}`);
+}

@@ -1,0 +1,95 @@
+/** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
+import { createHash } from "node:crypto";
+import { resolve } from "node:path";
+import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
+import { isBackupUrl } from "../../base/url-as-path.js";
+import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
+import { memberIdText } from "../../storage/membership/index.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
+import type { Run } from "../command-line/command-context.js";
+import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
+import { parseUnsigned, quoteText } from "../command-line/go-text.js";
+import { findDatabaseFile, withPlainErrors } from "../sources/file-access.js";
+import { requiredFlags } from "../command-line/file-flags.js";
+import { emulatedVersion } from "../emulated-version.js";
+import type { RestoreFlags } from "./restore-flags.js";
+import { COPY_ADVICE, copyPlaces, restoredPlaces } from "./restore-places.js";
+import { sourceAt } from "../sources/source.js";
+
+/** `snapshot restore` */
+export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, flags) => {
+  const bumpRevision = parseUnsigned(flags.bumpRevision);
+  if (typeof bumpRevision === "string") {
+    const quoted = quoteText(flags.bumpRevision);
+    throw new CommandFailure(ExitCode.error, `invalid argument ${quoted} for "--bump-revision" flag: ${bumpRevision}`);
+  }
+  if (globals.behaviour.restoreNeedsDataDir) requiredFlags({ "data-dir": flags.dataDir });
+  const clusterDir = maybeClusterDir(globals.clusterDirFlag, io.env);
+  const [given = clusterDir === undefined ? undefined : OWN_BACKUP] = args;
+  if (given === undefined || args.length > 1) {
+    throw new CommandFailure(ExitCode.badArguments, "snapshot restore requires exactly one argument");
+  }
+  const snapshot =
+    given === OWN_BACKUP
+      ? (await import("../cluster-dir/backup-url.js")).mustBackupUrlIn(mustClusterDir(globals.clusterDirFlag, io.env))
+      : given;
+  const isBackup = isBackupUrl(snapshot);
+  if (!isBackup && (flags.to ?? flags.timeline) !== undefined) {
+    throw new CommandFailure(
+      ExitCode.badArguments,
+      "--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first",
+    );
+  }
+  if (!isBackup && bumpRevision > 0 !== (flags.markCompacted === true)) {
+    throw new CommandFailure(ExitCode.badArguments, "--mark-compacted required if --revision-bump > 0");
+  }
+  const dataDir = resolve(localPath("--data-dir", flags.dataDir || `${flags.name}.etcd`));
+  const walDir = flags.walDir ? resolve(localPath("--wal-dir", flags.walDir)) : undefined;
+  const options = {
+    dataDir,
+    walDir,
+    name: flags.name,
+    ...(await (flags.copy === true ? copyPlaces(flags, clusterDir) : restoredPlaces(flags, clusterDir))),
+    skipHashCheck: flags.skipHashCheck === true,
+    bumpRevision,
+    emulate: emulatedVersion(globals.emulateFlag, io.env),
+  };
+  if (flags.backupIdentityFile) localPath("--backup-identity-file", flags.backupIdentityFile);
+  if (isBackup) {
+    const { restoreFromUrl } = await import("./restore-backup.js");
+    const restored = restoreFromUrl(snapshot, options, { ...flags, clusterDir: globals.clusterDirFlag });
+    const { lines, commands } = await withPlainErrors(restored);
+    io.err([...lines.map((line) => `walnut: ${line}\n`), ...commands.map((line) => `  ${line}\n`)].join(""));
+    return;
+  }
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
+  const { memberId, clusterId } = await withPlainErrors(
+    restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot: file }),
+  );
+  io.err(
+    `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +
+      `${flags.copy === true ? COPY_ADVICE : "start it with the same --name and --data-dir"}\n`,
+  );
+};
+
+/** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
+export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
+  const source = await sourceAt(disk, given);
+  const file = source.kind === "unknown" ? source.path : maybeDatabaseFile(source);
+  if (file === undefined) throw wrongKind(source, "a snapshot file", snapshotAdvice(source));
+  return file;
+}
+
+/** `snapshot status` */
+export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, args) => {
+  const [path] = args;
+  if (path === undefined || args.length !== 1) {
+    throw new CommandFailure(ExitCode.badArguments, "snapshot status requires exactly one argument");
+  }
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
+  printer.snapshotStatus(await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)));
+};

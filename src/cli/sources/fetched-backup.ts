@@ -1,0 +1,80 @@
+/** Fetches what a command needs of a backup into a temporary folder. Its files are decrypted, and messages do not name them. */
+import { join } from "node:path";
+import { CodedError } from "../../base/errors.js";
+import { layoutOfMember } from "../../storage/data-directory/index.js";
+import { listSnapshots, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
+import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../backup/continuous/index.js";
+import type { Source } from "../../tools/inspect/source.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import type { NodePlatform } from "../command-line/offline-command.js";
+import { note } from "../print/print.js";
+import type { BackupFlags } from "./backup-flags.js";
+import type { Local } from "./local.js";
+import { withPhases, withStore } from "./backup-store.js";
+
+export function withFetchedLog<Value>(
+  platform: NodePlatform,
+  url: string,
+  flags: BackupFlags,
+  need: Need,
+  work: (local: Local) => Promise<Value>,
+): Promise<Value> {
+  return withHiddenFolder(url, async (folder, shown) => {
+    const { timeline, warnings, hasGap } = await withStore(platform, url, flags, async (d) => {
+      const catalog = await Catalog.open(d);
+      return withPhases((onProgress) =>
+        fetchBackup(d, catalog, { folder, need, timeline: flags.timeline, onProgress }),
+      );
+    });
+    for (const warning of warnings) note(warning);
+    const [snapshot] = await listSnapshots(platform.disk, folder);
+    const members = snapshot === undefined ? {} : { membersDb: join(folder, SNAPSHOTS_FOLDER, snapshot.name) };
+    const source = { kind: "archive", given: url, path: folder, folder, layout: layoutOfMember(folder) } as const;
+    return work({ source, folder, timeline, members, hasGap, shown });
+  });
+}
+
+export function withFetchedDatabase<Value>(
+  platform: NodePlatform,
+  url: string,
+  flags: BackupFlags,
+  work: (source: Source) => Promise<Value>,
+): Promise<Value> {
+  return withHiddenFolder(url, async (folder) => {
+    const database = join(folder, "newest.db");
+    const { warnings } = await withStore(platform, url, flags, async (d) => {
+      const catalog = await Catalog.open(d);
+      return withPhases((onProgress) => rebuildPoint(d, catalog, { database, timeline: flags.timeline, onProgress }));
+    });
+    for (const warning of warnings) note(warning);
+    return work({ kind: "file", given: url, path: database });
+  });
+}
+
+/** Errors name the URL in place of the folder. Those of the disk keep their paths, which show where room is needed. */
+function withHiddenFolder<Value>(
+  url: string,
+  work: (folder: string, shown: Local["shown"]) => Promise<Value>,
+): Promise<Value> {
+  return withTemporaryFolder(async (folder) => {
+    const shown = (text: string): string =>
+      text
+        .split(folder)
+        .map((part, nth) => (nth === 0 ? part : part.replace(/^(?:\/[\w.-]*\w)+/, placeText)))
+        .join(url);
+    try {
+      return await work(folder, shown);
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      if (error.code === "DISK_FULL") error.addAdvice("Set TMPDIR to a folder with room for the database and the log");
+      else if (!String(error.code).startsWith("DISK_"))
+        Object.assign(error, { detail: shown(error.detail), message: shown(error.message) });
+      throw error;
+    }
+  });
+}
+
+function placeText(path: string): string {
+  const index = /^\/snapshots\/([\da-f]{16})-/.exec(path)?.[1];
+  return index === undefined ? "" : ` at entry ${Number.parseInt(index, 16)}`;
+}

@@ -1,0 +1,123 @@
+/** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { DatabasePlace } from "../../tools/database-view/index.js";
+import type { DbView } from "../../tools/history/index.js";
+import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
+import { findSource, type Source } from "../../tools/inspect/source.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
+import type { Clients } from "../connection/client-flags.js";
+import type { ReadingPlatform } from "./damage-notes.js";
+
+/** Help for the argument, by what the command needs. */
+export const SOURCE_HELP = {
+  log: "a data directory or a part of it, or an archive",
+  files: "a data directory or a part of it, a snapshot file, or an archive",
+  logOrBackup: "a data directory or a part of it, an archive, or the URL of a backup",
+  filesOrBackup: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup",
+  any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup or of a running server",
+} as const;
+
+/** For the help of `--wal-dir`. */
+export const WAL_DIR_HELP = "the directory of the log, if it is not in the data directory";
+
+const HOST_AND_PORT = /^[^/]+:\d+$/;
+
+/** @param given an argument as it was typed @throws SourceError for a URL that is not that of a server or a backup; BackupError for an invalid one */
+export async function sourceAt(disk: Disk, given: string): Promise<Source> {
+  const source = await findSource(disk, given, resolve(given));
+  if (source.kind === "backup") {
+    const { parseBackupUrl } = await import("../../backup/continuous/node/url.js");
+    return { ...source, given: parseBackupUrl(given).url }; // one with credentials is never printed
+  }
+  const wayOut = "copy the files to this machine first; for an archive, with `walnut archive fetch`";
+  const fault = source.kind === "server" ? undefined : urlAsPathFault(given, wayOut);
+  if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
+  if (await isFolderOfBackup(disk, given))
+    throw new SourceError("INSPECT_NOT_FOUND", `${given} is a backup: give its URL, ${pathToFileURL(given).href}`);
+  return source;
+}
+
+async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {
+  const names = (await disk.list(resolve(path)).catch(() => [])).map(({ name }) => name); // a file, or no path at all
+  return (
+    names.includes("timelines") && names.includes("snapshots") && !names.includes("wal") && !names.includes("member")
+  );
+}
+
+/** The same for a flag that may be missing, such as `--wal-dir`. */
+export async function maybeSourceAt(disk: Disk, given: string | undefined): Promise<Source | undefined> {
+  return given === undefined ? undefined : sourceAt(disk, given);
+}
+
+/** For a command that also reads a server. @throws SourceError for an address without its scheme */
+export async function sourceOrServerAt(disk: Disk, given: string): Promise<Source> {
+  const source = await sourceAt(disk, given);
+  if (source.kind !== "unknown" || source.exists || !HOST_AND_PORT.test(given)) return source;
+  const detail = `no db at ${given}: for a running server, write http://${given} (https:// with TLS)`;
+  throw new SourceError("INSPECT_NOT_FOUND", detail);
+}
+
+/** For a command with an optional argument and `--endpoints`. @throws SourceError unless exactly one of them is given */
+export async function sourceOrEndpoint(
+  disk: Disk,
+  given: string | undefined,
+  endpoints: string | undefined,
+): Promise<Source> {
+  const [endpoint = ""] = (endpoints ?? "").split(",");
+  if ((given === undefined) === (endpoint === "")) {
+    const detail = "name either a data directory, a database file, a snapshot or an archive, or --endpoints URL";
+    throw new SourceError("INSPECT_NOT_FOUND", detail);
+  }
+  return given === undefined ? { kind: "server", given: endpoint } : sourceOrServerAt(disk, given);
+}
+
+/**
+ * The path of the source's database.
+ *
+ * @param note is told when that is a snapshot in an archive, which may be older than the end of its log
+ * @throws SourceError
+ */
+export async function databasePath(disk: Disk, source: Source, note: (text: string) => void): Promise<string> {
+  const { path, archived } = await databaseOf(disk, source);
+  if (archived !== undefined) {
+    note(
+      `${source.given} is an archive: reading its newest snapshot, of revision ${archived.revision}. ` +
+        `For the changes after it, ${snapshotAdvice(source)}`,
+    );
+  }
+  return path;
+}
+
+/** The same for a command that also reads a server. @param clients must be given for a server */
+export async function databasePlace(
+  disk: Disk,
+  source: Source,
+  note: (text: string) => void,
+  clients: Clients | undefined,
+): Promise<DatabasePlace> {
+  if (source.kind === "file" && isBackupUrl(source.given)) return { path: source.path, name: source.given };
+  if (source.kind !== "server") return { path: await databasePath(disk, source, note) };
+  return { client: clients!.open(source.given), endpoint: source.given };
+}
+
+/**
+ * Opens a database that a running member may have locked: the `viewOf` of a `DbSource`.
+ *
+ * @param reading for a command that goes on with what is left of a damaged one
+ */
+export async function openView(disk: Disk, path: string, reading?: ReadingPlatform): Promise<DbView> {
+  const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.js");
+  const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.js");
+  const { file } = await openStable(path, { disk, temporaryFolder: tmpdir(), clone: cloneFile });
+  const viewOfFile = (opened: DiskFile): DbView => ({ disk: oneFileDisk(opened), close: () => opened.close() });
+  const salvage = async (error: unknown): Promise<DbView | undefined> => {
+    const { isDamage, maybeSalvage } = await import("../../tools/database-view/salvaged-file.js");
+    const copy =
+      reading && isDamage(error) && (await maybeSalvage({ ...reading, temporaryFolder: tmpdir() }, path, file));
+    return copy ? viewOfFile(copy) : undefined;
+  };
+  return { ...viewOfFile(file), salvage };
+}

@@ -1,0 +1,341 @@
+/** What `walnut undo` prints: the plan, the keys that were not restored, the counts, and what is missing or uncertain. */
+import { shellPath, shellWord } from "../../base/shell-word.js";
+import { textFromUtf8 } from "../../base/text.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import type {
+  Doubt,
+  KeyChange,
+  HistoryPosition,
+  Plan,
+  Points,
+  PutBackOutcome,
+  Warning,
+} from "../../tools/undo/index.js";
+import { counted, note, print, writeSlowly } from "../print/print.js";
+import { base64, shownKey } from "../print/shown-key.js";
+
+/** Lines that are written together. */
+const LINES_AT_ONCE = 256;
+
+/** What was asked for. */
+export interface UndoRequest {
+  readonly dir: string;
+  readonly points: Points | undefined;
+  /** Whether the points are one request, named by `--index` or `--revision`. */
+  readonly isSingle: boolean;
+  readonly prefix?: string | undefined;
+  readonly namespace?: string | undefined;
+  readonly base?: string;
+  readonly walDir?: string;
+  /** For a backup. */
+  readonly timeline?: number | undefined;
+  readonly backupIdentityFile?: string;
+  readonly clusterDir?: string | undefined;
+  readonly force: boolean;
+  readonly skipExpired: boolean;
+}
+
+export interface ReportOptions extends UndoRequest {
+  readonly isWriting: boolean;
+  readonly showValues: boolean;
+  readonly json: boolean;
+}
+
+type Kind = "deleted" | "overwritten" | "created";
+
+const kindOf = ({ before, after }: KeyChange): Kind =>
+  before === "missing" ? "created" : after === "missing" ? "deleted" : "overwritten";
+
+const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
+  backup: "from the backup, may be outdated",
+  request: "from a request that may have failed",
+};
+
+const SKIP_TEXTS: Partial<Record<PutBackOutcome, string>> = {
+  newer: "changed again later",
+  expired: "its lease is gone",
+  unknown: "old value unknown",
+};
+
+export class UndoReport {
+  readonly #plan: Plan;
+  readonly #options: ReportOptions;
+  readonly #kinds: Record<Kind, number> = { deleted: 0, overwritten: 0, created: 0 };
+  readonly #doubts: Record<Doubt, number> = { backup: 0, request: 0 };
+  readonly #outcomes: Record<PutBackOutcome, number> = {
+    restored: 0,
+    present: 0,
+    newer: 0,
+    created: 0,
+    expired: 0,
+    unknown: 0,
+  };
+  #changedLater = 0;
+  #unknown = 0;
+  #isListed = false;
+  #lines: string[] = [];
+
+  constructor(plan: Plan, options: ReportOptions) {
+    this.#plan = plan;
+    this.#options = options;
+  }
+
+  /** The number of keys that were counted: all of them after `listPlan`. */
+  get planned(): number {
+    return this.#kinds.deleted + this.#kinds.overwritten + this.#kinds.created;
+  }
+
+  /** The number of keys that have an outcome. */
+  get handled(): number {
+    return Object.values(this.#outcomes).reduce((sum, count) => sum + count);
+  }
+
+  get restored(): number {
+    return this.#outcomes.restored;
+  }
+
+  /** False if the old value of a key is not known, or it is not even known which keys were changed. */
+  get isComplete(): boolean {
+    return this.#unknown === 0 && !(this.#plan.isIncomplete && this.planned === 0);
+  }
+
+  async listPlan(): Promise<void> {
+    for (const stage of this.#plan.stages()) {
+      for (const change of stage) {
+        this.#count(change);
+        this.#lines.push(this.#options.json ? this.#json(change) : lineOf(change));
+        if (this.#lines.length >= LINES_AT_ONCE) await this.flush();
+      }
+    }
+    await this.flush();
+    this.#isListed = true;
+    if (!this.#options.json) print(...(this.#changedNothing ? [] : [""]), this.#summary(true));
+  }
+
+  /** Restored keys are only counted, unless JSON was asked for or their value is in doubt. */
+  onKey(change: KeyChange, outcome: PutBackOutcome): void {
+    if (!this.#isListed) this.#count(change);
+    this.#outcomes[outcome]++;
+    const why = SKIP_TEXTS[outcome];
+    const doubt = typeof change.before === "string" ? undefined : change.before.doubt;
+    if (this.#options.json) this.#lines.push(this.#json(change, outcome));
+    else if (why !== undefined) this.#lines.push(`skipped      ${shownKey(change.key)}  ${why}`);
+    else if (outcome === "restored" && doubt !== undefined && !this.#isListed) {
+      this.#lines.push(`restored     ${shownKey(change.key)}  ${DOUBT_TEXTS[doubt]}`);
+    }
+  }
+
+  async flush(): Promise<void> {
+    if (this.#lines.length === 0) return;
+    const text = `${this.#lines.join("\n")}\n`;
+    this.#lines = [];
+    await writeSlowly(text);
+  }
+
+  async interrupted(): Promise<void> {
+    await this.flush();
+    note(
+      `${counted(this.#outcomes.restored, "key")} restored before the error; the same command continues with the others`,
+    );
+  }
+
+  async end(): Promise<void> {
+    await this.flush();
+    const { json, isWriting, force } = this.#options;
+    if (json) print(JSON.stringify(this.#summaryJson()));
+    else if (isWriting) {
+      if (!this.#isListed) print(this.#summary(false));
+      if (!this.#changedNothing) print(this.#result());
+    } else if (this.#kinds.deleted + this.#kinds.overwritten > this.#unknown) {
+      print(
+        `Nothing was written. Put the old values back, ${force ? "also" : "except"} for keys that were changed later:`,
+        `  ${commandOf(this.#options)} --endpoints URL`,
+      );
+    }
+    for (const text of [...this.#notesOnGap(), ...this.#plan.warnings.map((each) => this.#warningText(each))])
+      note(text);
+  }
+
+  #count(change: KeyChange): void {
+    const { before, isChangedLater } = change;
+    this.#kinds[kindOf(change)]++;
+    if (isChangedLater) this.#changedLater++;
+    if (before === "unknown") this.#unknown++;
+    else if (before !== "missing" && before.doubt !== undefined) this.#doubts[before.doubt]++;
+  }
+
+  get #changedNothing(): boolean {
+    return this.planned === 0 && (!this.#options.isSingle || this.#plan.from.revision === undefined);
+  }
+
+  #summary(isPlan: boolean): string {
+    const { from, to, refusal, isIncomplete } = this.#plan;
+    const { isSingle, prefix, namespace } = this.#options;
+    const name = isSingle ? placeText(from) : `${placeText(from)} to ${placeText(to)}`;
+    if (this.#changedNothing) {
+      if (isSingle && refusal !== undefined) return `${name} was rejected: ${refusal.detail}`;
+      const which = isIncomplete ? " that are still known" : (prefix ?? namespace) === undefined ? "" : " that match";
+      return `${name} changed no keys${which}`;
+    }
+    const { deleted, overwritten, created } = this.#kinds;
+    const later = isPlan && this.#changedLater > 0 ? `, ${this.#changedLater} of them changed again later` : "";
+    return `${name}: ${counted(deleted, "key")} deleted, ${overwritten} overwritten, ${created} created${later}`;
+  }
+
+  #result(): string {
+    const { restored, newer, created, present, expired, unknown } = this.#outcomes;
+    const parts = [
+      `${counted(restored, "key")} restored, ${newer} skipped because ${newer === 1 ? "it was" : "they were"} changed later`,
+    ];
+    const add = (count: number, one: string, several: string): void => {
+      if (count > 0) parts.push(`${count} ${count === 1 ? one : several}`);
+    };
+    const maker = this.#options.isSingle ? "it" : "the requests";
+    add(present, "already had its old value", "already had their old values");
+    add(expired, "left out because its lease is gone", "left out because their leases are gone");
+    add(unknown, "without a known old value", "without known old values");
+    add(created, `that ${maker} created stays`, `that ${maker} created stay`);
+    return parts.join("; ");
+  }
+
+  #summaryJson(): object {
+    const { from, to, refusal, isIncomplete } = this.#plan;
+    const { isSingle, isWriting } = this.#options;
+    const { restored, present, expired, newer } = this.#outcomes;
+    return {
+      ...(isSingle ? { ...from, refusal: refusal?.detail } : { from, to }),
+      ...this.#kinds,
+      newer: isWriting ? newer : this.#changedLater,
+      ...(isWriting ? { restored, present, expired } : {}),
+      unknown: this.#unknown,
+      incomplete: isIncomplete,
+    };
+  }
+
+  #json(change: KeyChange, outcome?: PutBackOutcome): string {
+    const { key, before, newestRevision, isChangedLater } = change;
+    const old =
+      typeof before === "string"
+        ? undefined
+        : {
+            modRevision: before.revision,
+            lease: before.lease === 0n ? undefined : leaseText(before.lease),
+            valueBytes: before.value.length,
+            value: this.#options.showValues ? base64(before.value) : undefined,
+            doubt: before.doubt,
+          };
+    return JSON.stringify({
+      key: base64(key),
+      change: kindOf(change),
+      newestRevision,
+      changedLater: isChangedLater,
+      old,
+      outcome,
+    });
+  }
+
+  *#notesOnGap(): Generator<string> {
+    const { gap, isIncomplete, from } = this.#plan;
+    if (gap === undefined) return;
+    const { firstIndex, backup } = gap;
+    const start = `entry ${firstIndex}, where the log begins`;
+    const advice =
+      backup === undefined
+        ? "add a backup from before the mistake, with --base FILE"
+        : `a backup that is newer than ${backup.name} may have more`;
+    if (this.#unknown > 0) {
+      yield `the old value of ${counted(this.#unknown, "key")} was written before ${start}, and db is compacted: ${advice}`;
+    }
+    if (isIncomplete && from.index === undefined && backup !== undefined) {
+      const points = { from: { revision: backup.revision + 1 }, to: { index: firstIndex - 1 } };
+      yield (
+        `the requests before ${start}, are not known one by one. This lists all changes between the backup and the log:\n` +
+        `  ${commandOf({ ...this.#options, isSingle: false, points })}`
+      );
+    } else if (isIncomplete)
+      yield `keys that were last written before ${start}, may be missing from the list: ${advice}`;
+    if (this.#doubts.backup > 0) {
+      yield `${counted(this.#doubts.backup, "old value")} from ${backup?.name} may be outdated: changes between that backup and ${start}, are not known`;
+    }
+    if (this.#doubts.request > 0) {
+      yield `for ${counted(this.#doubts.request, "old value")} it is not certain that the server accepted the request that wrote it: \`walnut history\` shows the other versions`;
+    }
+  }
+
+  #warningText({ kind, key }: Warning): string {
+    const shown = shownKey(key);
+    switch (kind) {
+      case "terminating": {
+        const namespace = textFromUtf8(key).split("/").at(-1);
+        const command = commandOf({ ...this.#options, points: undefined, prefix: undefined, namespace });
+        return `the old value of ${shown} is a terminating namespace, which Kubernetes deletes again. This undoes its whole deletion:\n  ${command}`;
+      }
+      case "deleted-volume":
+        return `${shown} was deleted: only the object comes back. With the reclaim policy Delete, the data on the volume is probably gone`;
+      case "unreadable-volume":
+        return `${shown} may have been bound to the namespace, but is left out: its old value is encrypted or not known`;
+    }
+  }
+}
+
+/** The command without the flags for the server. Times are replaced by their entries, so that it means the same tomorrow. */
+function commandOf({
+  dir,
+  points,
+  isSingle,
+  prefix,
+  namespace,
+  base,
+  walDir,
+  timeline,
+  backupIdentityFile,
+  clusterDir,
+  force,
+  skipExpired,
+}: UndoRequest): string {
+  const textOf = (point: Points["to"]): string =>
+    point === "end" ? point : "index" in point ? String(point.index) : `rev:${point.revision}`;
+  const words = ["walnut undo", shellPath(dir)];
+  if (points !== undefined) {
+    const { from, to } = points;
+    if (!isSingle) words.push(`--from ${textOf(from)} --to ${textOf(to)}`);
+    else words.push("index" in from ? `--index ${from.index}` : `--revision ${from.revision}`);
+  }
+  const ofBackup =
+    timeline === undefined ? {} : { timeline: String(timeline), "backup-identity-file": backupIdentityFile };
+  for (const [name, value] of Object.entries({
+    prefix,
+    namespace,
+    base,
+    "wal-dir": walDir,
+    "cluster-dir": clusterDir,
+    ...ofBackup,
+  })) {
+    if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
+  }
+  return [...words, ...(force ? ["--force"] : []), ...(skipExpired ? ["--skip-expired"] : [])].join(" ");
+}
+
+function placeText({ index, revision }: HistoryPosition): string {
+  if (index === undefined) return revision === undefined ? "the start of the log" : `revision ${revision}`;
+  return revision === undefined ? `entry ${index}` : `entry ${index} (revision ${revision})`;
+}
+
+function leaseText(lease: bigint): string {
+  return memberIdText(BigInt.asUintN(64, lease));
+}
+
+function lineOf(change: KeyChange): string {
+  const { key, before, isChangedLater, newestRevision } = change;
+  const parts = [`${kindOf(change).padEnd(12)} ${shownKey(key)}`];
+  if (before === "unknown") parts.push("old value unknown");
+  else if (before !== "missing") {
+    const revision = before.revision === undefined ? "" : `, revision ${before.revision}`;
+    const lease = before.lease === 0n ? "" : ` with lease ${leaseText(before.lease)}`;
+    parts.push(`old value: ${counted(before.value.length, "byte")}${revision}${lease}`);
+    if (before.doubt !== undefined) parts.push(DOUBT_TEXTS[before.doubt]);
+  }
+  if (isChangedLater)
+    parts.push(`changed again ${newestRevision === undefined ? "later" : `at revision ${newestRevision}`}`);
+  return parts.join("  ");
+}

@@ -1,0 +1,238 @@
+/**
+ * `walnut undo`: lists the keys that some requests deleted or overwrote, and with `--endpoints` puts their old values back. The data directory stays
+ * as it is. Exit codes: 0; 1 an old value is not known, or the command failed.
+ */
+import { join, resolve } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { InvalidArgumentError, type Command } from "commander";
+import { utf8FromText } from "../../base/text.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import type { ReplayProgress } from "../../recovery/replay/index.js";
+import type { Plan, Points, PutBackServer } from "../../tools/undo/index.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import type { Local } from "../sources/local.js";
+import { withLog } from "../sources/sources.js";
+import { addClientFlags, clientsOf, withClientErrors } from "../connection/client-flags.js";
+import { entryUpTo } from "../sources/entry-up-to.js";
+import { LOCAL_TIME } from "../print/local-time.js";
+import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
+import { note } from "../print/print.js";
+import { openBar } from "../print/progress-bar.js";
+import { addSourceFlags, replaySources, type SourceFlags } from "../sources/replay-sources.js";
+import { sourceAt } from "../sources/source.js";
+import { UndoReport } from "./report.js";
+
+const EXIT_FAILED = 1;
+/** Time for the controllers of Kubernetes to see the objects of one stage, before those of the next are written. */
+const STAGE_PAUSE_MS = 2_000;
+
+interface UndoFlags extends SourceFlags {
+  readonly index?: number;
+  readonly revision?: number;
+  readonly from?: Point;
+  readonly to?: Point | "end";
+  readonly prefix?: string;
+  readonly namespace?: string;
+  readonly endpoints?: string;
+  readonly force: boolean;
+  readonly skipExpired: boolean;
+  readonly showValues: boolean;
+  readonly json: boolean;
+}
+
+/** Adds `undo`. */
+export function registerUndo(program: Command, { platform, exit }: OfflineContext): void {
+  const command = addSourceFlags(addCommand(program, "undo"));
+  command
+    .option("--index <index>", "index of the request's entry in the log", parseIndex)
+    .option("--revision <revision>", "the revision that the request made, instead of --index", parseIndex)
+    .option("--from <point>", `the first of several requests: ${POINT_HELP}`, parsePoint)
+    .option("--to <point>", "the last request, in the same forms as --from, or end for the end of the log", (text) =>
+      text === "end" ? text : parsePoint(text),
+    )
+    .option("--prefix <prefix>", "only keys with this prefix")
+    .option(
+      "--namespace <name>",
+      "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
+      parseName,
+    )
+    .option("--endpoints <urls>", "put the old values back into this cluster; without it nothing is written")
+    .option("--force", "overwrite keys that were changed again later, too", false)
+    .option("--skip-expired", "leave out keys whose lease is gone, instead of restoring them without it", false)
+    .option("--show-values", "include the old values, which may be secrets, in the JSON output", false)
+    .option("--json", "print a JSON object for each key, and one for the requests", false)
+    .action(async (dir: string, flags: UndoFlags) => {
+      const ways = [flags.index, flags.revision, flags.from ?? flags.to].filter((each) => each !== undefined).length;
+      if (ways > 1 || (ways === 0 && flags.namespace === undefined)) {
+        command.error(
+          "error: name the request, with either --index or --revision; several with --from and --to; or a deleted namespace with --namespace",
+        );
+      }
+      if ((flags.from === undefined) !== (flags.to === undefined)) {
+        command.error("error: give both --from and --to; `--to end` includes the newest request");
+      }
+      exit(await withClientErrors(EXIT_FAILED, () => undo(platform, dir, flags)));
+    });
+  addClientFlags(command);
+}
+
+function parseName(text: string): string {
+  if (/^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text)) return text;
+  throw new InvalidArgumentError("It must be the name of a namespace, such as shop.");
+}
+
+async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Promise<number> {
+  const { index, revision } = flags;
+  const from = index !== undefined ? { index } : revision !== undefined ? { revision } : backupPointOf(flags.from);
+  // The entries up to the end show which keys were changed again.
+  const need = { kind: "log", from, to: undefined, isReplayed: true } as const;
+  return withLog(platform, await sourceAt(platform.disk, dir), flags, need, (local) =>
+    withTemporaryFolder((scratch) => undoIn(platform, local, scratch, flags)),
+  );
+}
+
+async function undoIn(
+  platform: NodePlatform,
+  { source, timeline }: Local,
+  scratch: string,
+  flags: UndoFlags,
+): Promise<number> {
+  const { visitPlan } = await import("../../tools/undo/index.js");
+  const dir = source.given;
+  const sources = await replaySources(platform.disk, source, flags);
+  const path = source.kind === "archive" ? source.folder : resolve(dir);
+  const points = await pointsOf(flags, (ms, use) => entryUpTo(platform, path, sources.walFolder, ms, use));
+  const server = flags.endpoints === undefined ? undefined : await connect(platform, flags, sources.walFolder);
+  const bar = openBar("Reading");
+  try {
+    const options = {
+      ...sources,
+      points,
+      backup: flags.base === undefined || resolve(flags.base) === sources.base ? undefined : resolve(flags.base),
+      prefix: flags.prefix === undefined ? undefined : utf8FromText(flags.prefix),
+      namespace: flags.namespace,
+      scratch: join(scratch, "db"),
+      onProgress: ({ bytesDone, bytesTotal }: ReplayProgress) => bar?.show(bytesDone, bytesTotal),
+    };
+    let isComplete = true;
+    await visitPlan(platform, options, async (plan) => {
+      bar?.close();
+      const isSingle = flags.index !== undefined || flags.revision !== undefined;
+      const report = new UndoReport(plan, {
+        ...flags,
+        dir,
+        timeline,
+        points,
+        isSingle,
+        isWriting: server !== undefined,
+      });
+      if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
+      if (server !== undefined) await write(server, plan, report, flags, isSingle);
+      await report.end();
+      isComplete = report.isComplete;
+    });
+    return isComplete ? 0 : EXIT_FAILED;
+  } finally {
+    bar?.close();
+    server?.close();
+  }
+}
+
+/** Undefined if only a namespace is given. @param upTo finds the last entry up to a time */
+async function pointsOf(
+  flags: UndoFlags,
+  upTo: (ms: number, use: "range start" | "range end") => Promise<number>,
+): Promise<Points | undefined> {
+  const { index, revision, from, to } = flags;
+  if (index !== undefined) return { from: { index }, to: { index } };
+  if (revision !== undefined) return { from: { revision }, to: { revision } };
+  if (from === undefined || to === undefined) return undefined;
+  const period =
+    from.kind === "time" && to !== "end" && to.kind === "time" ? ([from.first, to.last] as const) : undefined;
+  const { HistoryError } = await import("../../tools/history/errors.js");
+  const [start, end] = period?.map((ms) => LOCAL_TIME.local(ms)) ?? [];
+  if (period !== undefined && period[0] > period[1]) {
+    const detail = `--from (${start}) is after --to (${end}): a time without a date is the last such one that has begun. \`--to end\` includes the newest request`;
+    throw new HistoryError("HISTORY_TIME_NOT_FOUND", detail);
+  }
+  const points = {
+    from: from.kind === "time" ? { index: (await upTo(from.first - 1, "range start")) + 1 } : from,
+    to: to !== "end" && to.kind === "time" ? { index: await upTo(to.last, "range end") } : to,
+  };
+  const [first, last] = [points.from, points.to].map((point) =>
+    point !== "end" && "index" in point ? point.index : NaN,
+  );
+  if (period !== undefined && first! > last!) {
+    throw new HistoryError("HISTORY_TIME_NOT_FOUND", `the log has no entry from ${start} to ${end}`);
+  }
+  return points;
+}
+
+async function write(
+  server: PutBackServer,
+  plan: Plan,
+  report: UndoReport,
+  flags: UndoFlags,
+  isSingle: boolean,
+): Promise<void> {
+  const { isMeantToExpire, PutBack } = await import("../../tools/undo/index.js");
+  const bar = report.planned === 0 ? undefined : openBar("Writing");
+  const putBack = new PutBack(server, {
+    force: flags.force,
+    outlivesLease: (key) => !flags.skipExpired && (isSingle || !isMeantToExpire(key)),
+    onKey: (change, outcome) => report.onKey(change, outcome),
+    onMissingLease: (lease) => {
+      const id = memberIdText(BigInt.asUintN(64, lease));
+      note(`lease ${id} does not exist any more: its keys are restored without it`);
+    },
+    onWritten: () => {
+      bar?.show(report.handled, report.planned);
+      return report.flush();
+    },
+  });
+  try {
+    for (const [nth, stage] of plan.stages().entries()) {
+      if (nth > 0 && report.restored > 0) await pause(STAGE_PAUSE_MS);
+      await putBack.write(stage);
+    }
+  } catch (error) {
+    await report.interrupted();
+    throw error;
+  } finally {
+    bar?.close();
+  }
+}
+
+/** @throws CommandFailure if the server belongs to another cluster than the log */
+async function connect(
+  platform: NodePlatform,
+  flags: UndoFlags,
+  walFolder: string | undefined,
+): Promise<PutBackServer & { close(): void }> {
+  const [{ clusterIdOf }, { CommandFailure, ExitCode }] = await Promise.all([
+    import("../../tools/undo/index.js"),
+    import("../command-line/failure.js"),
+  ]);
+  const clients = await clientsOf({ ...flags });
+  const [endpoint = ""] = flags.endpoints!.split(",");
+  const client = clients.open(endpoint.trim());
+  try {
+    const { header } = await client.status(endpoint.trim());
+    const expected = walFolder === undefined ? undefined : await clusterIdOf(platform, walFolder);
+    if (expected !== undefined && header !== undefined && BigInt.asUintN(64, header.clusterId) !== expected) {
+      throw new CommandFailure(
+        ExitCode.error,
+        `${endpoint} is a member of cluster ${memberIdText(header.clusterId)}, but the log is from cluster ${memberIdText(expected)}: nothing was written`,
+      );
+    }
+  } catch (error) {
+    clients.close();
+    throw error;
+  }
+  return {
+    txn: (request) => client.txn(request),
+    hasLease: async (ID) => (await client.leaseTimeToLive({ ID, keys: false })).TTL >= 0,
+    close: () => clients.close(),
+  };
+}

@@ -1,0 +1,269 @@
+/** Whether the continuous backup is current, and can be restored. */
+import { formatDuration } from "../../../../base/go-duration.js";
+import { shellWord } from "../../../../base/shell-word.js";
+import { utcText } from "../../../../base/utc-time.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.js";
+import { type Outcome, type Problem, type Step, step } from "../finding.js";
+
+const LAG_WARNING_SECONDS = 10;
+const LAG_CRITICAL_SECONDS = 300;
+/** A rehearsal of a large `db` takes minutes, and may wait for a snapshot. */
+const OVERDUE_SECONDS = 3600;
+/** A restored state that was older than this suggests a backup that had stopped. */
+const STALE_STATE_SECONDS = 24 * 3600;
+
+interface BackedUp {
+  readonly member: Answering;
+  readonly page: BackupPage;
+}
+
+/** By the code of a problem. */
+const WAYS_OUT: Readonly<Record<string, string>> = {
+  BACKUP_UNREACHABLE:
+    "Check the folder's disk or share, or the bucket's store, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
+  BACKUP_FULL:
+    "Enlarge the backup's volume or quota, or remove other data from it. Do not delete files of the backup: a shorter --backup-retention makes it smaller. The backup catches up by itself",
+  BACKUP_DENIED: "Correct the credentials or their rights, or create the bucket or folder",
+  BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
+  BACKUP_OTHER_CLUSTER: "Give this cluster a --backup-url of its own, and restart its members one at a time",
+  BACKUP_WRONG_KEY:
+    "Keep all keys that were used in the file of --backup-identity-file. The leader uploads a snapshot for its recipients by itself",
+  BACKUP_DAMAGED: "Find out what else changes or removes objects there, such as a lifecycle rule",
+  BACKUP_DIFFERS: "See whether the check hashes names a member, and save a snapshot of another one now",
+  BACKUP_THREAD_ENDED: "If it lasts, check the member's memory and the disks that the backup uses, and restart it",
+  BACKUP_SOURCE_FAILED: "Make room in the folder of --backup-scratch-dir, or check the member's disk",
+};
+
+export function checkBackup(cluster: ClusterView): Outcome {
+  const all = cluster.answering.flatMap((member): BackedUp[] => {
+    const page = backupOf(member);
+    return page === undefined ? [] : [{ member, page }];
+  });
+  const leading = all.find(({ page }) => page.duty === "leader");
+  const findings = [
+    ...withoutBackup(cluster, all),
+    ...differentUrls(all),
+    ...all.flatMap((each) => lag(cluster, each)),
+    ...problems(cluster, all),
+    ...(leading === undefined ? [] : rehearsal(leading)),
+    ...unconditional(all),
+    ...unencrypted(all),
+    ...differentRecipients(all),
+    ...restored(all),
+  ];
+  const gaps = cluster.gaps(({ backup }) => backup ?? {});
+  if (leading !== undefined) return { seen: seenOf(leading.page), findings, gaps };
+  return { seen: "no leader uploads", findings, gaps: findings.length > 0 ? gaps : [...gaps, "no leader uploads"] };
+}
+
+/**
+ * Why the backup's old key cannot be given up yet, in sentences without the last full stop; undefined if it can.
+ *
+ * @param recipientsId of the old and the new key together
+ */
+export function whyOldKeyIsNeeded({ members, listProblem }: ClusterFacts, recipientsId: string): string | undefined {
+  if (listProblem !== null || members.length === 0) return "The members could not be asked; `walnut doctor` says why";
+  const unknown = members.filter(({ state }) => !isKnown(state) || (state.backup !== null && !isKnown(state.backup)));
+  if (unknown.length > 0) return `The backup keys of ${namesOf(unknown)} are unknown. Each member must answer`;
+  const behind = members.filter(
+    (member) => backupOf(member) !== undefined && backupOf(member)!.recipientsId !== recipientsId,
+  );
+  if (behind.length > 0)
+    return `Copy the cluster directory to ${namesOf(behind)}, where the backup keys differ. A member of an earlier release also needs a restart`;
+  const pages = members.flatMap((member) => backupOf(member) ?? []);
+  const isComplete = ({ duty, snapshotAgeSeconds, problems: found }: BackupPage): boolean =>
+    duty === "leader" && snapshotAgeSeconds !== null && found.length === 0;
+  if (pages.length === 0 || pages.some(isComplete)) return undefined;
+  return "The backup has no snapshot for the new key yet, or has a problem. Wait until `walnut doctor` shows it as ok";
+}
+
+const timeText = (seconds: number): string => formatDuration(Math.round(seconds) * 1000);
+
+function seenOf({ uploadAgeSeconds, rehearsalAgeSeconds, rehearsalOutcome }: BackupPage): string {
+  const upload = uploadAgeSeconds === null ? "no upload yet" : `last upload ${timeText(uploadAgeSeconds)} ago`;
+  if (rehearsalAgeSeconds === null) return `${upload}, no rehearsal yet`;
+  return `${upload}, last rehearsal ${timeText(rehearsalAgeSeconds)} ago (${rehearsalOutcome ?? "unknown"})`;
+}
+
+function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
+  const lacking = cluster.answering.filter(({ state }) => state.backup === null);
+  if (lacking.length === 0) return [];
+  const members = idsOf(lacking);
+  const restart = step(`Restart ${namesOf(lacking)} with the --backup-* flags of the others, one at a time`);
+  const leader = lacking.find(({ state }) => state.isLeader);
+  if (leader === undefined) {
+    const summary = `There is no --backup-url on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
+    return [{ code: "backup-not-on-member", severity: "warning", members, summary, steps: [restart] }];
+  }
+  const move = all
+    .filter(({ member }) => !member.isLearner)
+    .slice(0, 1)
+    .map(({ member }) => step(`Let ${nameOf(member)} lead`, cluster.command(["move-leader", member.id], [leader])));
+  const summary = `Nothing is backed up: the leader, ${nameOf(leader)}, has no --backup-url.`;
+  return [{ code: "backup-not-on-leader", severity: "critical", members, summary, steps: [...move, restart] }];
+}
+
+function differentUrls(all: readonly BackedUp[]): Problem[] {
+  const urls = [...new Set(all.flatMap(({ page }) => page.url ?? []))];
+  if (urls.length < 2) return [];
+  const places = urls.map((url) => `${url} on ${namesOf(membersOf(all.filter(({ page }) => page.url === url)))}`);
+  return [
+    {
+      code: "backup-urls-differ",
+      severity: "warning",
+      members: idsOf(membersOf(all)),
+      summary: `The members have different backup URLs (${places.join("; ")}). Each gets writes only while its member leads.`,
+      steps: [step("Give all members the same --backup-url, and restart them one at a time")],
+    },
+  ];
+}
+
+function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): Problem[] {
+  if (lagSeconds <= LAG_WARNING_SECONDS) return [];
+  return [
+    {
+      code: "backup-lags",
+      severity: lagSeconds > LAG_CRITICAL_SECONDS ? "critical" : "warning",
+      members: [member.id],
+      summary: `The backup of ${nameOf(member)} lacks the writes of the last ${timeText(lagSeconds)}.`,
+      steps: [
+        step(
+          "End the backup's other problems. Without one, the store is too slow, or a first snapshot is being uploaded",
+        ),
+        step(
+          "Until then, keep a snapshot on another machine",
+          cluster.command(["snapshot", "save", "backup.db"], [member]),
+        ),
+      ],
+    },
+  ];
+}
+
+/** Members and tasks with the same reason share a finding. */
+function problems(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
+  const found = all.flatMap((each) => each.page.problems.map((problem) => ({ ...each, ...problem })));
+  const keyOf = ({ code, reason }: (typeof found)[number]): string => `${code} ${reason}`;
+  return [...new Set(found.map(keyOf))].map((key): Problem => {
+    const same = found.filter((each) => keyOf(each) === key);
+    const { code, reason, page } = same[0]!;
+    const members = membersOf(same);
+    const tasks = [...new Set(same.map(({ task }) => task))].join(", ");
+    const isRejected = code === "BACKUP_OTHER_CLUSTER";
+    return {
+      code: `backup-${code
+        .replace(/^BACKUP_/, "")
+        .replaceAll("_", "-")
+        .toLowerCase()}`,
+      severity: isRejected ? "critical" : "warning",
+      members: idsOf(members),
+      summary: `The backup fails on ${namesOf(members)} (${tasks}): ${reason ?? code}.`,
+      steps: [
+        ...(reason === null ? [step('The reason is in the log there, in the lines about "the backup"')] : []),
+        step(Object.hasOwn(WAYS_OUT, code) ? WAYS_OUT[code]! : WAYS_OUT["BACKUP_SOURCE_FAILED"]!),
+        ...(isRejected ? handOver(cluster, page) : []),
+      ],
+    };
+  });
+}
+
+function handOver({ facts: { clusterId } }: ClusterView, { url }: BackupPage): Step[] {
+  if (url === null || clusterId === null) return [];
+  return [
+    {
+      ...step(
+        "Or, if this cluster should have the backup's data, stop its members and move their data directories away. With --autopilot they then restore the backup; without it, use `walnut snapshot restore`",
+      ),
+      loses: "the writes of this cluster",
+    },
+    {
+      title: "Or, if this cluster replaces the other one, give it the backup",
+      loses: "the other cluster's backup, once retention removes it",
+      commands: [`walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`],
+    },
+  ];
+}
+
+function rehearsal({ member, page }: BackedUp): Problem[] {
+  const { url, rehearsalOutcome, rehearsalOverdueSeconds: overdue } = page;
+  const members = [member.id];
+  const verify = step(
+    "See what can be restored. This needs the store's credentials, and WALNUT_BACKUP_IDENTITY_FILE for an encrypted backup",
+    ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`]),
+  );
+  if (rehearsalOutcome === "failed") {
+    const summary =
+      "The last rehearsal of a restore has failed. The leader uploads a new snapshot, and rehearses again.";
+    return [{ code: "backup-rehearsal-failed", severity: "critical", members, summary, steps: [verify] }];
+  }
+  if (overdue <= OVERDUE_SECONDS) return [];
+  const summary = `A rehearsal of a restore has been due for ${timeText(overdue)}.`;
+  const steps = [step(`End the backup's other problems; the log of ${nameOf(member)} has them, too`), verify];
+  return [{ code: "backup-rehearsal-overdue", severity: "warning", members, summary, steps }];
+}
+
+function unconditional(all: readonly BackedUp[]): Problem[] {
+  const members = membersOf(all.filter(({ page }) => page.isConditional === false));
+  if (members.length === 0) return [];
+  return [
+    {
+      code: "backup-unconditional",
+      severity: "warning",
+      members: idsOf(members),
+      summary:
+        "The backup's store has no conditional writes: a second cluster or a deposed leader can overwrite objects.",
+      steps: [step("Upgrade the store, or use one that supports If-None-Match")],
+    },
+  ];
+}
+
+function unencrypted(all: readonly BackedUp[]): Problem[] {
+  const members = membersOf(all.filter(({ page }) => page.isEncrypted === false));
+  if (members.length === 0) return [];
+  const summary = `The backup is not encrypted on ${namesOf(members)}: whoever can read the store can read all keys and values.`;
+  const steps = [
+    step(
+      "Make a key with `age-keygen -o FILE`, unless other members have one, and keep a copy of it off these machines",
+    ),
+    step(`Restart ${namesOf(members)} with --backup-identity-file FILE, one at a time`),
+  ];
+  return [{ code: "backup-not-encrypted", severity: "warning", members: idsOf(members), summary, steps }];
+}
+
+function differentRecipients(all: readonly BackedUp[]): Problem[] {
+  const ids = [...new Set(all.flatMap(({ page }) => page.recipientsId ?? []))];
+  if (ids.length < 2) return [];
+  const groups = ids.map((id) => membersOf(all.filter(({ page }) => page.recipientsId === id)));
+  const summary =
+    `The members encrypt the backup for different recipients (${groups.map((group) => namesOf(group)).join("; ")}), ` +
+    "so the identity of one member may not open what another has uploaded.";
+  const steps = [
+    step("Give all members the same --backup-recipient and --backup-identity-file, and restart them one at a time"),
+  ];
+  return [{ code: "backup-recipients-differ", severity: "warning", members: idsOf(groups.flat()), summary, steps }];
+}
+
+function restored(all: readonly BackedUp[]): Problem[] {
+  const [restore] = all.flatMap(({ page }) => page.restore ?? []);
+  if (restore === undefined) return [];
+  const date = (at: number): string => `${utcText(Math.floor(at / 1000))}Z`;
+  const ageSeconds = (restore.at - restore.stateAt) / 1000;
+  const age = ageSeconds < 0 ? "a later time, so a clock was wrong" : `then ${timeText(ageSeconds)} old`;
+  return [
+    {
+      code: "backup-restored",
+      severity: Math.abs(ageSeconds) > STALE_STATE_SECONDS ? "warning" : "note",
+      members: idsOf(membersOf(all)),
+      summary:
+        `Autopilot restored this cluster from its backup at ${date(restore.at)}, to the state of ${date(restore.stateAt)} ` +
+        `(${age}; entry ${restore.index}). Any later writes to the old cluster are not in this one.`,
+      steps: [
+        step(
+          "Find out why all members were empty. If their old data directories still exist, keep them: they may have later writes",
+        ),
+      ],
+    },
+  ];
+}
+
+const membersOf = (some: readonly BackedUp[]): Answering[] => [...new Set(some.map(({ member }) => member))];

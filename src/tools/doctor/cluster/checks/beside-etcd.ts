@@ -1,0 +1,108 @@
+/** What can go wrong when Walnut runs beside members of etcd, or takes their place. `doctor` and `check switch` both report it. */
+import {
+  chargesNestedPutsDifferently,
+  isOlderVersion,
+  listsMembersForAnybody,
+  maybeUpgradeForAuth,
+  SWITCH_WARNINGS,
+  updatesLearnersDifferently,
+} from "../../../../base/versions/index.js";
+import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.js";
+import { type Problem, step } from "../finding.js";
+
+/** Entries that these members of etcd would apply differently from Walnut. */
+export function applyProblems(members: readonly Answering[], cluster: ClusterView, hasAuth: boolean): Problem[] {
+  const problems: Problem[] = [];
+  const lax = members.filter(({ state }) => maybeUpgradeForAuth(state.version) !== undefined);
+  if (lax.length > 0) {
+    const upgrade = `Upgrade etcd to ${maybeUpgradeForAuth(lax[0]!.state.version)} or a later patch`;
+    problems.push({
+      code: "etcd-applies-differently",
+      severity: hasAuth ? "critical" : "note",
+      members: idsOf(lax),
+      summary: `With authentication, ${releasesOf(lax)} accepts transactions that Walnut rejects, such as a put on another user's lease. The members then have different data, and no error shows it.`,
+      steps: [
+        step(
+          hasAuth
+            ? `${upgrade}. If you cannot, stop all clients that lack the role root until every member runs Walnut`
+            : "Leave authentication disabled until every member runs Walnut",
+        ),
+      ],
+    });
+  }
+  const updating = members.filter(({ state }) => updatesLearnersDifferently(state.version));
+  if (cluster.hasLearner && updating.length > 0) {
+    problems.push({
+      code: "learner-update-differs",
+      severity: "note",
+      members: idsOf(updating),
+      summary: `Walnut and ${releasesOf(updating)} disagree on whether a learner is still a learner after \`member update\`.`,
+      steps: [step("Do not change the peer URLs of a learner until every member runs Walnut")],
+    });
+  }
+  // The cluster has the version of its oldest member.
+  const oldest = cluster.answering
+    .map(({ state }) => state.version)
+    .find((version, _, all) => !all.some((other) => isOlderVersion(other, version)));
+  const charging = members.filter(({ state }) => chargesNestedPutsDifferently(state.version, oldest));
+  if (charging.length > 0) {
+    problems.push({
+      code: "nested-puts-differ",
+      severity: cluster.hasAlarm("NOSPACE") ? "critical" : "warning",
+      members: idsOf(charging),
+      summary: `Walnut and ${releasesOf(charging)} disagree on whether a put in a nested transaction counts for the quota. If etcd receives one during the alarm NOSPACE, the members then have different data, and no error shows it.`,
+      steps: [
+        step(
+          "Keep the database below its quota until every member runs Walnut, or stop the clients that nest transactions",
+        ),
+      ],
+    });
+  }
+  return problems;
+}
+
+/** Clients that work with these members of etcd, and would not with Walnut. */
+export function clientProblems(members: readonly Answering[], hasAuth: boolean): Problem[] {
+  const problems: Problem[] = [];
+  const open = members.filter(({ state }) => listsMembersForAnybody(state.version));
+  if (hasAuth && open.length > 0) {
+    problems.push({
+      code: "member-list-needs-login",
+      severity: "warning",
+      members: idsOf(open),
+      summary: `${releasesOf(open)} lists the members without a login. Walnut requires one, as newer releases of etcd do, so a client that asks before it logs in stops working.`,
+      steps: [
+        step(SWITCH_WARNINGS["member-list-needs-login"].advice),
+        step(
+          "Let other clients log in before they ask for members, status, alarms or leases, and give the role root to those that compact",
+        ),
+      ],
+    });
+  }
+  const used = members.filter(({ state }) => state.v2Requests > 0);
+  if (used.length > 0) {
+    problems.push({
+      code: "v2-clients",
+      severity: "warning",
+      members: idsOf(used),
+      summary: `Clients have used the v2 API of ${namesOf(used)} since etcd was started. Walnut does not serve that API.`,
+      steps: [step("Move these clients to the v3 API. etcd's metric etcd_http_received_total counts their requests")],
+    });
+  }
+  return problems;
+}
+
+/** What members of Walnut have warned of since their start. They are notes, because the cause may be gone. */
+export function loggedProblems(members: readonly Answering[]): Problem[] {
+  return Object.entries(SWITCH_WARNINGS).flatMap(([code, { message, advice }]) => {
+    const warned = members.filter(({ state }) => state.switchWarnings.includes(code));
+    const summary = `On ${namesOf(warned)}, ${message}.`;
+    return warned.length === 0
+      ? []
+      : { code, severity: "note", members: idsOf(warned), summary, steps: [step(advice)] };
+  });
+}
+
+function releasesOf(members: readonly Answering[]): string {
+  return `etcd ${[...new Set(members.map(({ state }) => state.version))].join(" or ")} on ${namesOf(members)}`;
+}

@@ -1,0 +1,118 @@
+/** The size of `db` against its quota, and the free pages in it. */
+import { humanBytes } from "../../../../base/human-bytes.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { LONG_COMMAND } from "../command-lines.js";
+import { isKnown, type MemberState } from "../facts.js";
+import { type Outcome, type Step, step } from "../finding.js";
+import { DEFRAGMENT_OFFLINE } from "../machine-lines.js";
+
+/** The limits of the alerts in docs/operate/without-autopilot.md. */
+const QUOTA_SHARE_MAX = 0.8;
+const FREE_SHARE_MAX = 0.5;
+/** Less is not worth the pause of a defragmentation. */
+const FREE_BYTES_MIN = 100_000_000;
+
+const quotaOf = ({ quota }: MemberState): number => (isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity);
+const shareOf = (state: MemberState): number => state.dbBytes / quotaOf(state);
+const freeBytesOf = ({ dbBytes, dbBytesInUse }: MemberState): number => Math.max(0, dbBytes - dbBytesInUse);
+const isNearQuota = ({ state }: Answering): boolean => shareOf(state) >= QUOTA_SHARE_MAX;
+
+/** Members whose `db` is near its quota. */
+export function checkSize(cluster: ClusterView): Outcome {
+  const fullest = cluster.answering.toSorted(
+    (a, b) => shareOf(b.state) - shareOf(a.state) || b.state.dbBytes - a.state.dbBytes,
+  )[0]!;
+  const outcome = { seen: describeSize(fullest.state), gaps: cluster.gaps(({ quota }) => quota) };
+  const full = cluster.answering.filter(isNearQuota);
+  if (full.length === 0) return outcome;
+  const sizes = full.map((member) => `${nameOf(member)} has ${describeSize(member.state)}`).join("; ");
+  // An alarm has the same steps, and without a quorum they fail.
+  const steps = cluster.alarms.length > 0 || cluster.serving.length === 0 ? [] : freeSpace(cluster);
+  const summary = `Writes are rejected when db reaches its quota: ${sizes}.`;
+  return { ...outcome, findings: [{ code: "near-quota", severity: "warning", members: idsOf(full), summary, steps }] };
+}
+
+function describeSize(state: MemberState): string {
+  if (quotaOf(state) === Infinity) return humanBytes(state.dbBytes);
+  return `${humanBytes(state.dbBytes)} of ${humanBytes(quotaOf(state))} (${Math.round(shareOf(state) * 100)} %)`;
+}
+
+/** Members of which a defragmentation would free much. */
+export function checkReclaimable(cluster: ClusterView): Outcome {
+  const most = Math.max(...cluster.answering.map(({ state }) => freeBytesOf(state)));
+  const outcome = { seen: `at most ${humanBytes(most)}`, gaps: cluster.gaps() };
+  const sparse = cluster.answering.filter(
+    ({ state }) => freeBytesOf(state) >= Math.max(FREE_BYTES_MIN, state.dbBytes * FREE_SHARE_MAX),
+  );
+  if (sparse.length === 0) return outcome;
+  const sizes = sparse.map(
+    (member) => `${humanBytes(freeBytesOf(member.state))} of ${humanBytes(member.state.dbBytes)} on ${nameOf(member)}`,
+  );
+  const summary = `Much of db is free pages: ${sizes.join("; ")}.`;
+  const isCovered = cluster.hasAlarm("NOSPACE") || cluster.answering.some(isNearQuota);
+  const steps = isCovered ? [] : defragment(cluster, sparse);
+  return {
+    ...outcome,
+    findings: [{ code: "free-pages", severity: "warning", members: idsOf(sparse), summary, steps }],
+  };
+}
+
+/**
+ * Brings `db` below its quota. The history is given up only if the free pages are not enough.
+ *
+ * @param then follows as soon as there is space
+ */
+export function freeSpace(cluster: ClusterView, ...then: readonly Step[]): Step[] {
+  const { answering } = cluster;
+  const contacts = cluster.contacts();
+  if (answering.every((member) => cluster.hasAutopilot(member, "space"))) {
+    const title = "Autopilot compacts, defragments, and clears the alarm when there is room. Check again";
+    return [cluster.checkAgain(title), whatFills(cluster, contacts)];
+  }
+  const fits = (bytesOf: (state: MemberState) => number): boolean =>
+    answering.every(({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX);
+  if (fits(({ dbBytes }) => dbBytes)) return [...then, whatFills(cluster, contacts)];
+  if (fits(({ dbBytesInUse }) => dbBytesInUse)) return [...defragment(cluster, answering), ...then];
+  return [...compact(cluster, contacts), ...defragment(cluster, answering), ...then, whatFills(cluster, contacts)];
+}
+
+function compact(cluster: ClusterView, contacts: readonly Answering[]): Step[] {
+  const revision = Math.max(...cluster.answering.map(({ state }) => state.revision));
+  if (cluster.answering.some(({ state }) => (state.compactRevision ?? 0) >= revision)) return [];
+  const flags = { physical: "", ...LONG_COMMAND.flags };
+  const command = cluster.command(["compaction", String(revision)], contacts, { flags });
+  return [
+    {
+      title: "Compact the history",
+      loses: `the older versions of keys, before revision ${revision}`,
+      commands: [command],
+    },
+  ];
+}
+
+/** The leader last, so that at most one election follows. */
+function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
+  const piloted = all.filter((member) => cluster.hasAutopilot(member, "space"));
+  const members = all.filter((member) => !piloted.includes(member));
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const commands = voters
+    .toSorted((a, b) => Number(a.state.isLeader) - Number(b.state.isLeader))
+    .map((member) => cluster.command(["defrag"], [member], LONG_COMMAND));
+  const title = "Return the free pages to the file system, one member at a time: etcd does not serve meanwhile";
+  return [
+    ...(piloted.length === 0 ? [] : [cluster.checkAgain(`Autopilot defragments ${namesOf(piloted)}. Check again`)]),
+    ...(voters.length === 0 ? [] : [step(title, ...commands)]),
+    ...members
+      .filter(({ isLearner }) => isLearner)
+      .map((learner) => ({
+        ...step(`A learner rejects defrag: stop ${nameOf(learner)}, and defragment its data directory`),
+        template: DEFRAGMENT_OFFLINE,
+      })),
+  ];
+}
+
+function whatFills(cluster: ClusterView, contacts: readonly Answering[]): Step {
+  const title =
+    "If db is still near its quota, or fills again, see what fills it. Delete keys, or raise --quota-backend-bytes on all members";
+  return step(title, cluster.command(["sizes"], contacts.slice(0, 1)));
+}

@@ -1,0 +1,162 @@
+/** The facts of a cluster as all checks need them: who answers, who leads, and the steps that several findings share. */
+import { majorityOf } from "../../../base/majority.js";
+import { commandLine, type CommandOptions, type Connection } from "./command-lines.js";
+import {
+  type Alarm,
+  type ClusterFacts,
+  isKnown,
+  type MemberFacts,
+  type MemberState,
+  type PilotFacts,
+  type Unknown,
+} from "./facts.js";
+import { type Step, step } from "./finding.js";
+
+/** A member that has answered. */
+export interface Answering extends MemberFacts {
+  readonly state: MemberState;
+}
+
+/** Answers questions on the facts. */
+export class ClusterView {
+  readonly facts: ClusterFacts;
+  readonly answering: readonly Answering[];
+  readonly silent: readonly MemberFacts[];
+  readonly voters: readonly MemberFacts[];
+  readonly #connection: Connection;
+
+  constructor(facts: ClusterFacts, connection: Connection) {
+    this.facts = facts;
+    this.answering = facts.members.filter((member): member is Answering => isKnown(member.state));
+    this.silent = facts.members.filter(({ state }) => !isKnown(state));
+    this.voters = facts.members.filter(({ isLearner }) => !isLearner);
+    this.#connection = connection;
+  }
+
+  get answeringVoters(): Answering[] {
+    return this.answering.filter(({ isLearner }) => !isLearner);
+  }
+
+  /** Those that answer, and are not known to be Walnut. */
+  get etcdMembers(): Answering[] {
+    return this.answering.filter(({ state }) => state.walnutVersion === null);
+  }
+
+  get hasLearner(): boolean {
+    return this.voters.length < this.facts.members.length;
+  }
+
+  /** False if a member has shown that authentication is disabled. */
+  get mayHaveAuth(): boolean {
+    return !this.answering.some(({ state }) => state.servesAnybody || state.security?.isAuthEnabled === false);
+  }
+
+  get leader(): Answering | undefined {
+    return this.answering.find(({ state }) => state.isLeader);
+  }
+
+  /** The number of voters that make a quorum. Too low if the member list is unknown. */
+  get majority(): number {
+    return majorityOf(this.voters.length);
+  }
+
+  /** The members through which a quorum has confirmed a read. */
+  get serving(): Answering[] {
+    return this.answering.filter(({ state: { read } }) => isKnown(read) && read.failure === null);
+  }
+
+  /** The alarms that any member knows of. */
+  get alarms(): Alarm[] {
+    return this.answering.flatMap(({ state: { alarms } }) => (isKnown(alarms) ? alarms : []));
+  }
+
+  /** Whether another member has a connection to it, so that its process exists. */
+  isConnected({ id }: MemberFacts): boolean {
+    return this.answering.some(({ state }) => state.connectedPeers.includes(id));
+  }
+
+  pilotOf({ id }: MemberFacts): PilotFacts | undefined {
+    return this.facts.autopilot.find(({ memberId }) => memberId === id);
+  }
+
+  /** Whether a member does this by itself. */
+  hasAutopilot(member: MemberFacts, part: "space" | "members" | "repair"): boolean {
+    return this.pilotOf(member)?.parts.includes(part) === true;
+  }
+
+  /** Whether members are added and promoted by autopilot. One voter with it is enough: it asks for the leadership. */
+  get managesMembers(): boolean {
+    return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
+  }
+
+  hasAlarm(type: string): boolean {
+    return this.alarms.some((alarm) => alarm.type === type);
+  }
+
+  /** What a check of every member lacks: those that do not answer, and those of which the fact is unknown. */
+  gaps(factOf?: (state: MemberState) => object | Unknown, among = this.facts.members): string[] {
+    const byReason = new Map<string, MemberFacts[]>();
+    for (const member of among) {
+      const fact = isKnown(member.state) ? (factOf?.(member.state) ?? {}) : { unknown: "no answer" };
+      if (isKnown(fact)) continue;
+      const { unknown } = fact as Unknown;
+      byReason.set(unknown, [...(byReason.get(unknown) ?? []), member]);
+    }
+    const gaps = [...byReason].map(([reason, members]) => `${namesOf(members)}: ${reason}`);
+    return this.facts.listProblem === null ? gaps : [...gaps, "members that are not in --endpoints: no member list"];
+  }
+
+  /** A command for these members. */
+  command(words: readonly string[], at: readonly Answering[], options?: CommandOptions): string {
+    const endpoints = at.map(({ state }) => state.endpoint);
+    return commandLine(this.#connection, words, endpoints, options);
+  }
+
+  /** Where to send a request for the whole cluster: the members that serve, but for those that the steps take away. */
+  contacts(except: readonly MemberFacts[] = []): Answering[] {
+    const remaining = (members: readonly Answering[]): Answering[] => members.filter((each) => !except.includes(each));
+    return remaining(this.serving).length > 0 ? remaining(this.serving) : remaining(this.answeringVoters);
+  }
+
+  /** A step that ends with this same check. */
+  checkAgain(title: string): Step {
+    const { endpoints, skipped } = this.facts;
+    const flags = skipped.length === 0 ? {} : { skip: skipped.join(",") };
+    return step(title, commandLine(this.#connection, ["doctor"], endpoints, { flags }));
+  }
+
+  /** Adds a member that was removed. As a learner: a voter that then does not start could cost the quorum. */
+  addAgain(member: MemberFacts, at: readonly Answering[]): Step {
+    const flags = { learner: "", "peer-urls": member.peerUrls.join(",") };
+    return step(
+      `Add ${nameOf(member)} again, as a learner; on another machine, change the peer URL. Start it with an empty data directory and the settings that this prints`,
+      this.command(["member", "add", nameOf(member)], at, { flags }),
+    );
+  }
+}
+
+/** The name of a member, or else its endpoint or its ID. */
+export function nameOf({ name, id, state }: MemberFacts): string {
+  return name || (isKnown(state) ? state.endpoint : id);
+}
+
+/** The name of a process with autopilot, or else its endpoint. */
+export function pilotName({ name, endpoint }: PilotFacts): string {
+  return name ?? endpoint;
+}
+
+/** For example `m1, m2 and m3`. */
+export function namesOf(members: readonly MemberFacts[]): string {
+  const names = members.map(nameOf);
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+/** For `members` of a finding. */
+export function idsOf(members: readonly MemberFacts[]): string[] {
+  return members.map(({ id }) => id);
+}
+
+/** A number with its noun: `1 entry`, `2 entries`. */
+export function counted(count: number, one: string, many = `${one}s`): string {
+  return `${count} ${count === 1 ? one : many}`;
+}

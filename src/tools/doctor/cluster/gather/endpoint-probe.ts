@@ -1,0 +1,217 @@
+/**
+ * The questions to one endpoint. None of them writes to the cluster's log.
+ *
+ * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
+ */
+import { describeError } from "../../../../base/errors.js";
+import { SECURITY_PATH } from "../../../../base/security-page.js";
+import { fetchPage, usesTls } from "../../../../client/http-page.js";
+import {
+  Client,
+  type ClientOptions,
+  type Member,
+  RangeRequest,
+  RpcError,
+  UnreachableError,
+} from "../../../../client/index.js";
+import { isTokenProblem } from "../../../../client/calls/login.js";
+import { isTransient } from "../../../../client/errors.js";
+import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
+import { parseBackupPage } from "./backup-page.js";
+import { parseJournal } from "./journal.js";
+import { Metrics } from "./metrics.js";
+import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
+import { parseSecurityPage } from "./security-page.js";
+
+/** The first answers of an endpoint. */
+export interface Visit {
+  readonly probe: EndpointProbe;
+  readonly sample: Sample;
+  readonly read: MemberState["read"];
+  readonly list: { readonly clusterId: string; readonly members: readonly Member[] } | Unknown;
+  readonly metrics: Metrics | Unknown;
+  readonly backup: MemberState["backup"];
+  readonly security: MemberState["security"];
+}
+
+/** Any key would do: the read counts it, and returns no value. */
+const READ = RangeRequest.create({ key: new TextEncoder().encode("health"), countOnly: true });
+
+/** Asks one endpoint. Close it after use. */
+export class EndpointProbe {
+  readonly endpoint: string;
+  readonly #options: ClientOptions;
+  readonly #client: Client;
+  #needsLogin = false;
+  #hasRead = false;
+
+  /** @param options with a token, if one is needed: a login of its own would double the time of a call */
+  constructor(endpoint: string, options: ClientOptions) {
+    this.endpoint = endpoint;
+    this.#options = options;
+    this.#client = singleClient(endpoint, options);
+  }
+
+  /** Whether the member has rejected the token, or asked for one. */
+  get needsLogin(): boolean {
+    return this.#needsLogin;
+  }
+
+  /** Whether `visit` could read a key without a certificate and without a user. */
+  get servesAnybody(): boolean {
+    const { token, tls } = this.#options;
+    return this.#hasRead && !token && !(tls?.cert !== undefined && usesTls(this.endpoint, this.#options));
+  }
+
+  /** Takes at most three timeouts. The read waits for the end of an election, so a later `sample` shows the result. */
+  async visit(): Promise<Visit | Unknown> {
+    const { list, isUnreachable } = await this.list();
+    if (isUnreachable && !isKnown(list)) return list;
+    const [read, sample, metrics, backup, security] = await Promise.all([
+      this.#read(),
+      this.sample(),
+      this.metrics(),
+      this.#backup(),
+      this.#security(),
+    ]);
+    if (!isKnown(sample)) return sample;
+    return { probe: this, sample, read, list, metrics, backup, security };
+  }
+
+  /** The member's own list of the members, which needs no quorum. */
+  async list(): Promise<{ readonly list: Visit["list"]; readonly isUnreachable: boolean }> {
+    try {
+      const { header, members } = await this.#client.memberList(false);
+      return { list: { clusterId: (header?.clusterId ?? 0n).toString(16), members }, isUnreachable: false };
+    } catch (error) {
+      this.#needsLogin ||= isTokenProblem(error);
+      return { list: { unknown: reasonOf(error) }, isUnreachable: unreachableIn(error) !== undefined };
+    }
+  }
+
+  /** Takes at most two timeouts. */
+  async sample(): Promise<Sample | Unknown> {
+    try {
+      return sampleOfStatus(await this.#client.status(this.endpoint));
+    } catch (error) {
+      this.#needsLogin ||= isTokenProblem(error);
+      const metrics = await this.metrics();
+      const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
+      return sample ?? { unknown: unreachableIn(error)?.reason ?? `${this.endpoint}: ${reasonOf(error)}` };
+    }
+  }
+
+  /** For a user who may not read the status. `/health` names only the first alarm. */
+  async alarms(): Promise<readonly Alarm[] | Unknown> {
+    const health = await this.#health("serializable=true");
+    if (!isKnown(health)) return health;
+    const type = /^ALARM (\w+)/.exec(health.failure ?? "")?.[1];
+    if (type !== undefined) return [{ type, member: null }];
+    return health.failure === null ? [] : { unknown: `/health: ${health.failure}` };
+  }
+
+  /** @param revision 0 for the newest */
+  async hash(revision: number): Promise<KeysHash | Unknown> {
+    try {
+      const { hash, compactRevision, header } = await this.#client.hashKv(this.endpoint, revision);
+      return { value: hash, compactRevision, revision: revision === 0 ? (header?.revision ?? 0) : revision };
+    } catch (error) {
+      return { unknown: reasonOf(error) };
+    }
+  }
+
+  /** Undefined without autopilot, and without an answer. */
+  async journal(): Promise<Journal | undefined> {
+    const page = await this.#pageAsUser("/walnut/autopilot");
+    return isKnown(page) && page.status === 200 ? parseJournal(page.text) : undefined;
+  }
+
+  async metrics(): Promise<Metrics | Unknown> {
+    const page = await this.#page("/metrics");
+    if (!isKnown(page)) return page;
+    return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  async #backup(): Promise<MemberState["backup"]> {
+    const page = await this.#pageAsUser("/walnut/backup");
+    if (!isKnown(page)) return page;
+    if (page.status === 200) return parseBackupPage(page.text);
+    return page.status === 404 ? null : { unknown: `/walnut/backup: HTTP status ${page.status}` };
+  }
+
+  async #security(): Promise<MemberState["security"]> {
+    const page = await this.#pageAsUser(SECURITY_PATH);
+    return isKnown(page) && page.status === 200 ? parseSecurityPage(page.text) : null;
+  }
+
+  async #read(): Promise<MemberState["read"]> {
+    try {
+      await this.#client.range(READ);
+      this.#hasRead = true;
+      return { failure: null };
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason.includes("not supported for learner")) return { unknown: reason };
+      if (isTransient(error)) return { failure: reason };
+      // The user may not read the key. `/health` makes the same read with the server's own rights.
+      const health = await this.#health("exclude=NOSPACE&exclude=CORRUPT");
+      return isKnown(health) ? health : { unknown: reason };
+    }
+  }
+
+  async #health(query: string): Promise<{ readonly failure: string | null } | Unknown> {
+    const page = await this.#page("/health", `?${query}`);
+    if (!isKnown(page)) return page;
+    if (/"health":"true"/.test(page.text)) return { failure: null };
+    const reason = /"reason":"([^"]+)/.exec(page.text)?.[1];
+    return reason === undefined ? { unknown: `/health: HTTP status ${page.status}` } : { failure: reason };
+  }
+
+  #pageAsUser(path: string): Promise<{ readonly status: number; readonly text: string } | Unknown> {
+    const { token } = this.#options;
+    return this.#page(path, "", token ? { authorization: token } : {});
+  }
+
+  async #page(
+    path: string,
+    query = "",
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<{ readonly status: number; readonly text: string } | Unknown> {
+    try {
+      return await fetchPage(this.endpoint, path + query, this.#options, timeout(this.#options.callTimeoutMs), headers);
+    } catch (error) {
+      return { unknown: `${path}: ${reasonOf(error)}` };
+    }
+  }
+}
+
+/** A client for one endpoint, which gives up on a connection after the dial timeout. */
+export function singleClient(endpoint: string, options: ClientOptions): Client {
+  return new Client({ ...options, endpoints: [endpoint], connectTimeoutMs: options.dialTimeoutMs });
+}
+
+/** A signal that aborts after a time in milliseconds, which may be any number. */
+export function timeout(ms: number): AbortSignal {
+  return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), 2 ** 31 - 1));
+}
+
+/** Why a request has failed, with the flag that helps. */
+export function reasonOf(error: unknown): string {
+  const unreachable = unreachableIn(error);
+  if (unreachable !== undefined) return unreachable.reason;
+  const isLate =
+    error instanceof Error && (error.name === "TimeoutError" || error.message === "context deadline exceeded");
+  if (isLate) return "no answer in time";
+  const text = error instanceof RpcError ? error.text : describeError(error);
+  if (text.endsWith("user name is empty")) return "authentication is enabled, and no user is logged in";
+  return text.endsWith("permission denied") ? "permission denied, the user needs the role root" : text;
+}
+
+function unreachableIn(error: unknown): UnreachableError | undefined {
+  if (error instanceof UnreachableError) return error;
+  return error instanceof Error ? unreachableIn(error.cause) : undefined;
+}

@@ -1,0 +1,129 @@
+/** Decides which endpoint belongs to which member: by the ID that it answers with, since a member has many addresses. No I/O. */
+import { parseEndpoint } from "../../../../client/index.js";
+import { isKnown, type MemberFacts, type PilotFacts, type StrayEndpoint, type Unknown } from "../facts.js";
+import type { Visit } from "./endpoint-probe.js";
+
+/** What each endpoint has answered. */
+export type Visits = ReadonlyMap<string, Visit | Unknown>;
+
+/** A member without its state. */
+export type Listed = Omit<MemberFacts, "state">;
+
+/** The members of a cluster. */
+export interface Roster {
+  readonly clusterId: string | null;
+  readonly listProblem: string | null;
+  readonly members: readonly Listed[];
+}
+
+/** The member list of the cluster that most endpoints belong to, from the member that has applied the most. */
+export function rosterOf(visits: Visits): Roster {
+  const answers = [...visits.values()].filter(isKnown);
+  const votes = (visit: Visit): number => answers.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
+  const clusterId = answers.toSorted((a, b) => votes(b) - votes(a)).map(clusterIdOf)[0] ?? null;
+  const own = answers
+    .filter((visit) => belongsTo(clusterId, visit))
+    .toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex);
+  const list = own.map((visit) => visit.list).find(isKnown);
+  if (list !== undefined) {
+    const members = list.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
+      id: ID.toString(16),
+      name,
+      peerUrls: peerURLs,
+      clientUrls: clientURLs,
+      isLearner,
+    }));
+    return { clusterId: list.clusterId, listProblem: null, members: members.sort(byName) };
+  }
+  const found = new Map(own.map(({ sample }) => [sample.id, sample.isLearner]));
+  return {
+    clusterId,
+    listProblem: (own[0]?.list as Unknown | undefined)?.unknown ?? "no member answers",
+    members: [...found]
+      .map(([id, isLearner]) => ({ id, name: "", peerUrls: [], clientUrls: [], isLearner }))
+      .sort(byName),
+  };
+}
+
+/** The client URLs of the members that have not answered yet, without those that were tried. */
+export function urlsToVisit(roster: Roster, visits: Visits): string[] {
+  const urls = roster.members.flatMap((member) => (isKnown(visitOf(member, roster, visits)) ? [] : member.clientUrls));
+  return [...new Set(urls)].filter((url) => ![...visits.keys()].some((tried) => isSameAddress(tried, url)));
+}
+
+/** The first endpoint at which the member has answered, or why it has not. */
+export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit | Unknown {
+  const found = [...visits.values()].find((visit) => isKnown(visit) && isVisitOf(member, roster, visit));
+  if (found !== undefined) return found;
+  const reasons = [...visits]
+    .filter(([endpoint]) => member.clientUrls.some((url) => isSameAddress(url, endpoint)))
+    .map(([endpoint, visit]) =>
+      isKnown(visit) ? `${endpoint}: another member answers, ${visit.sample.id}` : visit.unknown,
+    );
+  return { unknown: reasons.join("; ") || "it has no client URL" };
+}
+
+/** Those of the endpoints that neither answer as a member nor are an address of a silent one. */
+export function straysAmong(
+  endpoints: readonly string[],
+  roster: Roster,
+  visits: Visits,
+  pilots: readonly PilotFacts[],
+): StrayEndpoint[] {
+  return endpoints.flatMap((endpoint): StrayEndpoint[] => {
+    const visit = visits.get(endpoint)!;
+    const pilot = pilots.find((each) => each.endpoint === endpoint);
+    if (memberAt(endpoint, roster, visits, pilot?.name) !== undefined) return [];
+    return [{ endpoint, answer: isKnown(visit) ? { id: visit.sample.id, clusterId: clusterIdOf(visit) } : visit }];
+  });
+}
+
+/**
+ * The member that answers at an endpoint, or else the silent one that is meant by it.
+ *
+ * @param pilotName the name that autopilot reports there, if it does
+ */
+export function memberAt(
+  endpoint: string,
+  roster: Roster,
+  visits: Visits,
+  pilotName?: string | null,
+): Listed | undefined {
+  const visit = visits.get(endpoint)!;
+  if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
+  const isSilent = (member: Listed): boolean => !isKnown(visitOf(member, roster, visits));
+  const advertising = roster.members.filter(({ clientUrls }) => clientUrls.some((url) => isSameAddress(url, endpoint)));
+  if (advertising.length > 0) return advertising.find(isSilent);
+  const meant = roster.members.filter(({ name, clientUrls }) =>
+    pilotName ? name === pilotName : clientUrls.some((url) => isShortFor(endpoint, url) || isShortFor(url, endpoint)),
+  );
+  return meant.length === 1 ? meant.find(isSilent) : undefined;
+}
+
+/** As `db-0.db:2379` is for `db-0.db.default.svc:2379`. DNS cannot tell, since the name of a pod that is down has no address. */
+function isShortFor(short: string, full: string): boolean {
+  const [, host, port] = /^(.+)(:\d+)$/.exec(parseEndpoint(short).target) ?? [];
+  const { target } = parseEndpoint(full);
+  return port !== undefined && target.startsWith(`${host}.`) && target.endsWith(port);
+}
+
+function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean {
+  return visit.sample.id === member.id && belongsTo(clusterId, visit);
+}
+
+/** Metrics do not name the cluster. */
+function belongsTo(clusterId: string | null, visit: Visit): boolean {
+  return clusterId === null || (clusterIdOf(visit) ?? clusterId) === clusterId;
+}
+
+function clusterIdOf({ sample, list }: Visit): string | null {
+  return sample.clusterId ?? (isKnown(list) ? list.clusterId : null);
+}
+
+function isSameAddress(a: string, b: string): boolean {
+  return parseEndpoint(a).target === parseEndpoint(b).target;
+}
+
+function byName(a: Listed, b: Listed): number {
+  return a.name.localeCompare(b.name, "en", { numeric: true }) || a.id.localeCompare(b.id, "en");
+}

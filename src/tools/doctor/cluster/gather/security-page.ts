@@ -1,0 +1,66 @@
+/** Reads the page `/walnut/security`. No I/O. */
+import type { CertificateSummary, FolderFile, PortSecurity, SecurityPage } from "../../../../base/security-page.js";
+import { fieldsOf, parseJson, textOf } from "./journal.js";
+
+const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
+const text = (value: unknown): string => textOf(value) ?? "";
+
+/** Null for any other page, such as that of a proxy. */
+export function parseSecurityPage(body: string): SecurityPage | null {
+  const { isAuthEnabled, plainClientUrls, client, peer, folder } = fieldsOf(parseJson(body));
+  if (typeof isAuthEnabled !== "boolean") return null;
+  return {
+    isAuthEnabled,
+    plainClientUrls: listOf(plainClientUrls).map(text),
+    client: portOf(client),
+    peer: portOf(peer),
+    ...(Array.isArray(folder) ? { folder: folder.map(fileOf) } : {}),
+  };
+}
+
+function fileOf(value: unknown): FolderFile {
+  const { name, fingerprint, keyedWith, awaitsRestart } = fieldsOf(value);
+  return {
+    name: text(name),
+    fingerprint: textOf(fingerprint),
+    keyedWith: textOf(keyedWith) ?? undefined,
+    awaitsRestart: awaitsRestart === true,
+  };
+}
+
+function portOf(value: unknown): PortSecurity {
+  const { openUrls, authorities, inUse } = fieldsOf(value);
+  return {
+    openUrls: listOf(openUrls).map(text),
+    authorities: listOf(authorities)
+      .map(fieldsOf)
+      .map(({ id, isSigner, ...rest }) => ({ ...summaryOf(rest), id: text(id), isSigner: isSigner === true })),
+    inUse: listOf(inUse)
+      .map(fieldsOf)
+      .map(({ authorityId, address, tokenUsers, firstConnectedAt, connectedAt, connections, ...rest }) => ({
+        ...summaryOf(rest),
+        authorityId: textOf(authorityId),
+        address: text(address),
+        tokenUsers: listOf(tokenUsers).map(text),
+        firstConnectedAt: textOf(firstConnectedAt) ?? undefined,
+        connectedAt: text(connectedAt),
+        connections: typeof connections === "number" ? connections : 0,
+      })),
+  };
+}
+
+function summaryOf({
+  subject,
+  issuer,
+  notBefore,
+  notAfter,
+  canSign,
+}: Readonly<Record<string, unknown>>): CertificateSummary {
+  return {
+    subject: text(subject),
+    issuer: text(issuer),
+    notBefore: text(notBefore),
+    notAfter: text(notAfter),
+    canSign: canSign === true,
+  };
+}

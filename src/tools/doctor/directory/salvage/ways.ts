@@ -1,0 +1,45 @@
+/** The ways out that salvage a damaged `db`. Pure. */
+import { shellPath } from "../../../../base/shell-word.js";
+import { joinPath } from "../../../../base/platform/index.js";
+import { lossSummary, type SalvageLoss } from "../../../../recovery/salvage/index.js";
+import { identityOf, lossAfter, ownerOf, type Verdict } from "../../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
+import { restoreCommands, UNKNOWN_SEAT, unusedPath } from "../ways/new-directory.js";
+import { commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.js";
+
+/** The flags that name the same sources again, each with a space before it. */
+export function fromFlags({ salvage }: DirectoryFacts): string {
+  return (salvage?.sources ?? []).map((path) => ` --from ${shellPath(path)}`).join("");
+}
+
+/** What a cluster of one loses by a salvage: keys, and entries if the log is damaged, too. */
+export function salvageLoss(facts: DirectoryFacts, loss: SalvageLoss, reach: number): StatedLoss {
+  const keys = losing("keys", lossSummary(loss));
+  const entries = stateLoss(lossAfter(facts, reach));
+  if (entries.loses === null) return keys;
+  return { loses: `${keys.loses}; ${entries.loses}`, loss: entries.loss.kind === "entries" ? entries.loss : keys.loss };
+}
+
+/** A member that has lost keys would differ from the others, so its salvage can only begin a new cluster. */
+export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
+  const loss = facts.salvage?.report.loss ?? null;
+  if (loss === null || recovery !== undefined) return [];
+  const { directory, walDir } = facts;
+  const self = ownerOf(facts);
+  const seat = self ?? UNKNOWN_SEAT;
+  const path = unusedPath(facts, joinPath(directory, "recovered"), ".db");
+  const flags = `${walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`}${fromFlags(facts)}`;
+  const salvage = `walnut db salvage ${shellPath(directory)}${flags} --accept-loss -o ${shellPath(path)}`;
+  const token = `salvaged-${identityOf(facts).cluster ?? "cluster"}`;
+  const { make, install } = restoreCommands(facts, { path, hasHash: true }, seat, [seat], token);
+  const remarks = self === undefined ? ["Replace NAME and URLS with the name and the peer URLs of this member."] : [];
+  return [
+    {
+      action: "salvage-new-cluster",
+      title:
+        "Only if no other member has a whole db: make a new cluster of one from what is left of this db, then add the other members with empty directories",
+      ...losing("keys", `${lossSummary(loss)}; writes that only other members had`),
+      ...commandsOf(remarks, [salvage, ...make, ...install]),
+    },
+  ];
+}

@@ -1,0 +1,194 @@
+/** A member of its own with a purged log: what keeps it from serving, and the order and the loss of the ways out. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../../sim/index.js";
+import type { Disk } from "../../../base/platform/index.js";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+} from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import {
+  DATA_DIR,
+  machineOf,
+  putRequest,
+  startMember,
+  stopMember,
+  timePassesUntil,
+} from "../../../server/member/testing/fixture.js";
+import { layoutOf } from "../../../storage/data-directory/index.js";
+import type { Examined } from "../../../recovery/verdict/clusters.js";
+import { historyOf, isEtcdStuck } from "../../../recovery/verdict/judge.js";
+import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
+import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
+import { waysOut } from "./ways-out.js";
+import { LOSES_NOTHING, withoutEndpointsVariable } from "./ways/way-out.js";
+
+const { dbPath, walDir, memberDir } = layoutOf(DATA_DIR);
+
+let made: Promise<{ disk: SimDisk; oldDb: Uint8Array }> | undefined;
+
+/** The directory, not yet purged, and its `db` after the first put. */
+async function used(): Promise<{ disk: SimDisk; oldDb: Uint8Array }> {
+  made ??= (async (): Promise<{ disk: SimDisk; oldDb: Uint8Array }> => {
+    const running = await startMember(machineOf(new SimDisk()));
+    await timePassesUntil(running, running.member.writes.put(putRequest("first", "v")));
+    await running.clock.run(200);
+    const oldDb = running.disk.readAll(dbPath).slice(0, 64 * 4096);
+    for (let i = 0; i < 90; i++) {
+      await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "v".repeat(80))));
+    }
+    await stopMember(running);
+    return { disk: running.disk, oldDb };
+  })();
+  return { ...(await made), disk: (await made).disk.copy() };
+}
+
+const waysOf = ({ facts, verdict }: Examined): string[] =>
+  waysOut(facts, verdict).map(({ action, loss }) => `${action}: ${loss.kind}`);
+
+test("a backup with the log comes before everything that loses entries", async () => {
+  const { disk, oldDb } = await used();
+  await purge(disk);
+  disk.writeAll(dbPath, oldDb);
+  const old = await examine(disk);
+  const last = "restore-backup: since-backup";
+  assert.deepEqual(waysOf(old), ["recover-base: nothing", "fix: entries", "restore-db: entries", last]);
+  await disk.removeFile(dbPath);
+  const missing = await examine(disk);
+  assert.deepEqual(waysOf(missing), ["recover-base: nothing", last]);
+  const { low } = missing.facts.start!.log.ranges[0]!;
+  assert.equal(waysOut(missing.facts, missing.verdict)[0]!.backupIndexMin, low - 1);
+  assert.ok(missing.verdict.refusal!.detail.endsWith(`from before entry ${low}`));
+});
+
+test("where the end of the log is unknown, no way claims to lose nothing", async () => {
+  const running = await startMember(machineOf((await used()).disk));
+  await running.clock.run(200);
+  const killed = running.disk.copy();
+  await stopMember(running);
+  await killed.removeTree(walDir);
+  assert.deepEqual(waysOf(await examine(killed)), ["fix: possible", "restore-db: possible"]);
+});
+
+test("on a log that was cut off, a start comes before a restore of an older db", async () => {
+  const { disk, oldDb } = await used();
+  disk.writeAll(dbPath, oldDb);
+  const path = (await segmentsOf(disk)).at(-1)!;
+  const bytes = disk.readAll(path);
+  disk.writeAll(path, bytes.slice(0, bytes.findLastIndex((byte) => byte !== 0) - 2));
+  assert.deepEqual(waysOf(await examine(disk)), ["start: possible", "restore-db: entries"]);
+});
+
+test("where ETCDCTL_ENDPOINTS is set, only the commands with --endpoints run without it", () => {
+  const commands = ["walnut doctor /d --fix", "walnut alarm disarm --endpoints=http://a:2379"];
+  assert.deepEqual(withoutEndpointsVariable({ action: "fix", title: "", ...LOSES_NOTHING, commands }).commands, [
+    commands[0],
+    `env -u ETCDCTL_ENDPOINTS ${commands[1]}`,
+  ]);
+});
+
+test("--fix does for etcd what Walnut's start would do", async () => {
+  const { disk, oldDb } = await used();
+  disk.writeAll(dbPath, oldDb);
+  const before = await examine(disk);
+  assert.deepEqual([before.verdict.kind, isEtcdStuck(before.facts)], ["repairable", true]);
+  const after = await fix(disk, before);
+  assert.deepEqual([after.verdict.kind, isEtcdStuck(after.facts)], ["healthy", false]);
+  assert.equal(after.facts.start!.log.lastIndex, before.facts.start!.log.lastIndex);
+});
+
+test("a full disk is not healthy; --fix removes temporary files, and no segment", async () => {
+  const { disk } = await used();
+  const leftover = `${dbPath}.tmp.123`;
+  disk.writeAll(leftover, new Uint8Array(10));
+  const space: Disk["space"] = async () => ({ freeBytes: disk.exists(leftover) ? 0 : 1e9, canCreateFiles: true });
+  const full = await examine(Object.assign(disk, { space }));
+  assert.deepEqual([full.verdict.kind, waysOf(full)], ["blocked", ["free-space: nothing", "remove-segments: history"]]);
+  const segments = await segmentsOf(disk);
+  assert.equal((await fix(disk, full)).verdict.kind, "healthy");
+  assert.deepEqual(await segmentsOf(disk), segments);
+  const [, ...removed] = waysOut(full.facts, full.verdict)[1]!.commands[0]!.split(" ");
+  for (const path of removed) await disk.removeFile(path);
+  assert.equal((await examine(disk)).verdict.kind, "healthy");
+});
+
+for (const [name, ways] of [
+  ["NOSPACE", ["raise-quota: nothing", "compact: history"]],
+  ["CORRUPT", ["disarm: nothing"]],
+] as const) {
+  test(`the alarm ${name} counts until it is cleared, also while that is only in the log`, async () => {
+    const running = await startMember(machineOf((await used()).disk), { batchIntervalMs: 60_000 });
+    const alarm = { memberID: running.member.memberId, alarm: AlarmType[name] };
+    await timePassesUntil(running, running.member.maintenance.alarm({ ...alarm, action: AlarmAction.ACTIVATE }));
+    assert.deepEqual(waysOf(await examine(running.disk.copy())), ways);
+    await stopMember(running);
+    assert.equal((await examine(running.disk)).verdict.kind, "blocked");
+    const again = await startMember(machineOf(running.disk), { batchIntervalMs: 60_000 });
+    await timePassesUntil(again, again.member.maintenance.alarm({ ...alarm, action: AlarmAction.DEACTIVATE }));
+    assert.equal((await examine(again.disk.copy())).verdict.kind, "healthy");
+    await stopMember(again);
+  });
+}
+
+test("root is told of a db that the service user cannot write", async () => {
+  const ownership: Disk["ownership"] = async (path) => ({ uid: path === dbPath ? 0 : 111, gid: 112, mode: 0o600 });
+  const { facts, verdict } = await examine(Object.assign((await used()).disk, { ownership }));
+  assert.deepEqual(verdict.conditions, [{ kind: "owner", uid: 111, paths: [dbPath] }]);
+  assert.equal(waysOut(facts, verdict)[0]!.commands[0], `chown -R 111:112 ${memberDir}`);
+});
+
+test("a restore gives the files to the service user, and moves nothing onto an earlier attempt", async () => {
+  const { disk } = await used();
+  await disk.removeTree(walDir);
+  await disk.makeFolder(`${memberDir}.broken`);
+  const ownership: Disk["ownership"] = async () => ({ uid: 111, gid: 112, mode: 0o700 });
+  const { facts, verdict } = await examine(Object.assign(disk, { ownership }));
+  const [, chown, moves] = waysOut(facts, verdict)[1]!.commands;
+  assert.equal(chown, `chown -R 111 ${DATA_DIR}/restored`);
+  assert.ok(moves!.startsWith(`test -d ${DATA_DIR}/restored/member && mv ${memberDir} ${memberDir}.2.broken && `));
+});
+
+test("after a gap in the log, the way from a backup names the last entry, so that an older backup is refused", async () => {
+  const { disk } = await used();
+  await purge(disk);
+  await disk.removeFile((await segmentsOf(disk))[1]!);
+  await disk.removeFile(dbPath);
+  const { facts, verdict } = await examine(disk);
+  const { ranges, lastIndex } = historyOf(facts)!;
+  assert.equal(ranges.length, 2);
+  assert.match(waysOut(facts, verdict)[0]!.template!.join("\n"), new RegExp(`--to ${lastIndex} --base BACKUP`));
+});
+
+test("a new log does not leave a snapshot of another cluster beside it", async () => {
+  const { disk } = await used();
+  await disk.removeTree(walDir);
+  const { facts, verdict } = await examine(disk);
+  const foreign = { ...facts.snapshots[0]!, state: "of another cluster" } as const;
+  const after = await fix(disk, { facts: { ...facts, snapshots: facts.snapshots.with(0, foreign) }, verdict });
+  assert.equal(after.verdict.kind, "healthy");
+  assert.ok(after.facts.snapshots.every(({ name }) => name !== foreign.name));
+});
+
+test("damage in earlier segments, however much, does not hide the way from a backup", async () => {
+  const { disk } = await used();
+  const [first] = await segmentsOf(disk);
+  disk.writeAll(first!, disk.readAll(first!).slice(0, 1_500));
+  await disk.removeFile(dbPath);
+  assert.equal(waysOf(await examine(disk))[0], "recover-base: nothing");
+});
+
+test("the db of another cluster is not salvaged, although its damage hides from a start whose it is", async () => {
+  const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "other" });
+  await timePassesUntil(other, other.member.writes.put(putRequest("foreign", "v")));
+  await stopMember(other);
+  const { disk } = await used();
+  await purge(disk);
+  const isSalvaged = async (db: Uint8Array): Promise<boolean> => {
+    disk.writeAll(dbPath, db.slice(0, 64 * 4096).fill(0, 0, 2 * 4096));
+    const machine = machineOf(disk);
+    const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(disk)).facts));
+    return facts.salvage !== undefined;
+  };
+  assert.equal(await isSalvaged(disk.readAll(dbPath)), true);
+  assert.equal(await isSalvaged(other.disk.readAll(dbPath)), false);
+});

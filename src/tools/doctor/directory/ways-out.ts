@@ -1,0 +1,108 @@
+/**
+ * The ways out of a verdict, with commands for a shell. Pure.
+ *
+ * The commands work exactly as printed, for root and for the user of the server: names, URLs and IDs come from the directory, paths are quoted,
+ * and new files get the right owner. What needs values from the user is a `template`.
+ */
+import { shellPath } from "../../../base/shell-word.js";
+import type { Member } from "../../../storage/membership/member.js";
+import { conditionOf } from "../../../recovery/verdict/conditions.js";
+import { adviceFor } from "../../../recovery/verdict/other-location.js";
+import type { Recovery, Verdict } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
+import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";
+import { restoreWays } from "./ways/alone.js";
+import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
+import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
+import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
+
+export { describeLoss, type WayOut } from "./ways/way-out.js";
+
+/**
+ * The way that loses least comes first. Empty when a start succeeds and needs no help.
+ *
+ * Only the next obstacle is treated: nothing works on a full disk, and an alarm can be cleared only when the member runs.
+ *
+ * @param inferred the member of a directory that does not name it, from `inferOwner`
+ */
+export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Member): WayOut[] {
+  const { refusal, conditions } = verdict;
+  if (refusal?.code === "DATA_DIR_LOCKED") return [];
+  if (facts.elsewhere !== undefined)
+    return facts.elsewhere.map((place) => ({
+      action: "use-found-files",
+      ...adviceFor(facts.layout, place),
+      ...LOSES_NOTHING,
+    }));
+  if (refusal?.code === "DATA_DIR_NEWER" || refusal?.code === "CLUSTER_DOWNGRADING") {
+    const title = refusal.detail.charAt(0).toUpperCase() + refusal.detail.slice(1);
+    return [{ action: "change-version", title, ...LOSES_NOTHING, commands: [] }];
+  }
+  if (refusal?.code === "DATA_DIR_UNUSABLE" || conditionOf(conditions, "owner")) return [ownerWay(facts)];
+  const full = conditionOf(conditions, "disk-full");
+  if (full !== undefined) return spaceWays(facts, verdict, full.folder);
+  const ways = damageWays(facts, verdict, inferred);
+  const alarm = conditionOf(conditions, "alarm");
+  const isAlarmNext = alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
+  return byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways);
+}
+
+function damageWays(facts: DirectoryFacts, verdict: Verdict, inferred: Member | undefined): WayOut[] {
+  const { starts, kind, memberCount, conditions } = verdict;
+  // Replacing the wrong member would lose the right content.
+  if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
+  const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
+  const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
+  if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
+  if (memberCount <= 1) return [...repairs, ...startWays(verdict), ...restoreWays(facts, verdict)];
+  return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
+}
+
+/** Where a start succeeds although something may be lost, it keeps all that the files have. */
+function startWays({ plan, lost }: Verdict): WayOut[] {
+  if (plan === undefined) return [];
+  return [{ action: "start", title: "Start the member as before", ...stateLoss(lost), commands: [] }];
+}
+
+/** @param mayHaveLeader whether the other members may be running with a leader */
+function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, mayHaveLeader: boolean): WayOut[] {
+  const isBehind = recovery === undefined ? plan?.damagedEnd !== undefined : recovery.healedAt !== undefined;
+  if (recovery === undefined) return isBehind && mayHaveLeader ? [changeLeaderWay(facts, [])] : [];
+  const { source } = recovery;
+  const check =
+    source === undefined
+      ? checkCommand(facts)
+      : `walnut doctor ${source.compared.map(shellPath).join(" ")}${searchFlag(facts)}`;
+  const isSalvage = recovery.from === "salvage";
+  const keys = isSalvage ? facts.salvage!.report.loss : null;
+  const commands = [`${check}${isSalvage ? fromFlags(facts) : ""} --fix${lost === null ? "" : " --accept-loss"}`];
+  const way = {
+    action: "fix",
+    title: titleOf(recovery),
+    ...(keys === null ? stateLoss(lost) : salvageLoss(facts, keys, recovery.reach)),
+    commands,
+  } as const;
+  if (!isBehind || !mayHaveLeader) return [way];
+  return [changeLeaderWay(facts, commands), { ...way, title: `${way.title}, while the other members are stopped` }];
+}
+
+function titleOf({ from, keepsLog, source }: Recovery): string {
+  switch (from) {
+    case "previous":
+      return "Set db back to its previous transaction: the next start applies the later entries from the log";
+    case "salvage":
+      return "Salvage db: write a new one with everything that can be found";
+    case "member":
+      return `Replace db with a copy of ${source!.path}`;
+    case "received":
+      return "Install the database that the leader had sent";
+    case "without-db":
+      return "Move db aside: the next start makes it again from the log";
+    case "db":
+    case "log":
+      if (keepsLog) return "Cut off the torn end of the log";
+      return from === "db"
+        ? "Replace the log with a new one that starts from db"
+        : "Apply the log again from its beginning";
+  }
+}

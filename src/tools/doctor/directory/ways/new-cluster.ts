@@ -1,0 +1,96 @@
+/** The ways out for a cluster that has no majority left. Pure. */
+import { inferOwner, type Examined } from "../../../../recovery/verdict/clusters.js";
+import { historyOf, identityOf, membersOf, ownContentOf, ownerOf } from "../../../../recovery/verdict/judge.js";
+import { isRunning, type ClusterVerdict } from "../../../../recovery/verdict/members/judge-cluster.js";
+import { usableContentOf } from "../../../../recovery/verdict/members/read-comparison.js";
+import { accessClause, endpointsFlag } from "./membership.js";
+import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
+import { byLoss, commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "./way-out.js";
+
+const ADD_OTHERS = "add the other members one at a time, each with an empty data directory";
+
+/** The way that loses least comes first. Empty unless the outlook is `check-others` or `no-majority`. */
+export function clusterWays(cluster: ClusterVerdict): WayOut[] {
+  const { outlook, members, sound } = cluster;
+  if (outlook !== "check-others" && outlook !== "no-majority") return [];
+  const byKept = (a: Examined, b: Examined): number => keptBy(cluster, b) - keptBy(cluster, a);
+  const survivor = sound.toSorted(byKept)[0];
+  const source = members
+    .filter((each) => each.verdict.kind !== "diverged" && (sound.includes(each) || usableContentOf(each)))
+    .sort(byKept)[0];
+  const ways = survivor === undefined ? [] : [forceWay(cluster, survivor)];
+  // The files of a running member must not be replaced.
+  return members.some(isRunning) ? ways : byLoss([...ways, restoreWay(cluster, source)]);
+}
+
+/** The last entry that a member knows to be committed. */
+function committedAt({ facts }: Examined): number {
+  return Math.max(historyOf(facts)?.hardState.commit ?? 0, ownContentOf(facts)?.facts.consistentIndex ?? 0);
+}
+
+/** The last entry that a new cluster gets from a member: its log counts only if it starts. */
+function keptBy({ sound }: ClusterVerdict, member: Examined): number {
+  return sound.includes(member) ? committedAt(member) : (usableContentOf(member)?.facts.consistentIndex ?? 0);
+}
+
+function lossFrom(cluster: ClusterVerdict, member: Examined): StatedLoss {
+  const kept = keptBy(cluster, member);
+  const committed = Math.max(...cluster.members.map(committedAt));
+  if (kept < committed) return stateLoss({ entries: { low: kept + 1, high: committed } });
+  return losing("possible", `the writes after entry ${kept}, if there were any`);
+}
+
+function forceWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
+  const self = [ownerOf(survivor.facts) ?? []].flat();
+  const endpoints = endpointsFlag(self);
+  const start = `${isRunning(survivor) ? "Restart" : "Start"} the member of ${survivor.facts.directory} once`;
+  return {
+    action: "force-new-cluster",
+    title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). Check that it is the only member, then ${ADD_OTHERS}${accessClause(self)}`,
+    ...lossFrom(cluster, survivor),
+    needs: "running",
+    commands: endpoints === "" ? [] : [`walnut member list ${endpoints}`],
+  };
+}
+
+/** A new cluster of the members that are at hand, with the same names and URLs. @param source undefined for a backup */
+function restoreWay(cluster: ClusterVerdict, source: Examined | undefined): WayOut {
+  const { members, memberCount, sound } = cluster;
+  const listed = membersOf((source ?? members.find(({ facts }) => membersOf(facts).length > 0) ?? members[0]!).facts);
+  const seats = members.flatMap(({ facts }) => {
+    const self = listed.find(({ id }) => id === ownerOf(facts)?.id) ?? inferOwner(facts, members);
+    // A member that has been removed stays out. One that is not identified is needed only if all are at hand.
+    const isWanted = self !== undefined || (identityOf(facts).member === null && members.length >= memberCount);
+    return isWanted ? [{ facts, self }] : [];
+  });
+  if (seats.length === 0) seats.push({ facts: (source ?? members[0]!).facts, self: undefined });
+  const isAll = seats.length >= listed.length && listed.length > 0;
+  const founders = isAll ? listed : seats.map(({ self }) => self ?? UNKNOWN_SEAT);
+  const recover = source !== undefined && sound.includes(source) ? recoverCommand(source.facts) : undefined;
+  const file: SnapshotSource = recover?.source ?? {
+    path: source?.facts.layout.dbPath ?? "BACKUP",
+    hasHash: source === undefined,
+  };
+  // With the old token, an old member that comes back would be taken for one of the new cluster.
+  const token = `restored-${cluster.id ?? "cluster"}`;
+  const steps = seats.map(({ facts, self }) => restoreCommands(facts, file, self ?? UNKNOWN_SEAT, founders, token));
+  const remarks = [
+    ...(source === undefined ? ["Replace BACKUP with the path of the newest backup."] : []),
+    ...seats
+      .filter(({ self }) => self === undefined)
+      .map(({ facts }) => `Replace NAME and URLS with the name and the peer URLs of the member of ${facts.directory}.`),
+  ];
+  const lines = [
+    ...(recover === undefined ? [] : [recover.command]),
+    ...steps.flatMap(({ make }) => make),
+    ...steps.flatMap(({ install }) => install),
+  ];
+  return {
+    action: "new-cluster",
+    title: `Make a new cluster from ${source?.facts.directory ?? "a backup"}, and start it as before${isAll ? "" : `. Then ${ADD_OTHERS}`}`,
+    ...(source === undefined
+      ? { ...losing("since-backup", "all writes since that backup"), needs: "backup" }
+      : lossFrom(cluster, source)),
+    ...commandsOf(remarks, lines),
+  };
+}

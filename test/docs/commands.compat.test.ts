@@ -27,7 +27,6 @@ const HOW_TO = pathsOf(
   "recover/key-is-gone",
   "recover/member-does-not-start",
   "recover/quorum-is-lost",
-  "recover/who-did-this",
 );
 
 /** Pages on tools that read a directory. They share one, with copies and a snapshot. */

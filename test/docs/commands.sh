@@ -305,12 +305,6 @@ fill_database() {
   return 1
 }
 
-# Enables authentication. The user ann may write below app/.
-with_users() {
-  etcdctl user add root:top && etcdctl user grant-role root root && etcdctl user add ann:pass && etcdctl role add editor
-  etcdctl role grant-permission editor --prefix=true readwrite app/ && etcdctl user grant-role ann editor && etcdctl auth enable
-}
-
 # `14:02` in later commands of walnut is this moment.
 call_this_moment_14:02() { MOMENT=$(date +%T.%3N); }
 

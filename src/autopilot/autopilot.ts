@@ -49,11 +49,11 @@ export interface AutopilotDependencies {
   readonly platform: Platform;
   readonly journal: Journal;
   readonly loadDoctor: LoadDoctor;
-  /** Backs the member up whenever it serves. With the part `members`, it is restored when all members are empty. */
+  /** Backs the member up while it serves. With the part `members`, the backup is restored when all members are empty. */
   readonly backup?: BackupService | undefined;
   /** Opens the ports again, for a further start. */
   readonly reopen: () => Promise<Ports>;
-  /** The member has ended for a reason that autopilot cannot help, after it had begun to serve. Its ports are closed. */
+  /** Called when a member that has served ends for a reason that autopilot cannot fix. Its ports are closed by then. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -62,7 +62,7 @@ export class Autopilot {
   readonly #options: MemberOptions;
   readonly #d: AutopilotDependencies;
   #run: Run | undefined;
-  /** That of the current run's member, from when it has booted. */
+  /** Cluster ID of the running member; undefined until it has booted. */
   #clusterId: bigint | undefined;
   #running: Promise<void> | undefined;
   #stop: AutopilotError | undefined;
@@ -73,7 +73,7 @@ export class Autopilot {
   #served: Run | undefined;
   /** The last run whose start was forced. */
   #forced: Run | undefined;
-  /** Those of the current run's member, with the part `members`. */
+  /** The notes of the running member; undefined without the part `members`. */
   #notes: Notes | undefined;
   readonly #returns = new Returns();
 
@@ -84,7 +84,7 @@ export class Autopilot {
   }
 
   /**
-   * Resolves when the member serves for the first time, which may take as long as the others stay away. Call it once.
+   * Resolves when the member serves for the first time, which may take as long as the other members are down. Call it once.
    *
    * @throws MemberError, or the error of the module that failed; AutopilotError `AUTOPILOT_STOPPED`. The ports are closed then
    */
@@ -126,7 +126,7 @@ export class Autopilot {
     }
   }
 
-  /** Undefined if autopilot cannot help. @param last what the run began with */
+  /** Returns how to start again after a failed run, or undefined if autopilot cannot help. @param last how the failed run began */
   async #afterFailure(run: Run, last: NextStart, cause: unknown): Promise<NextStart | undefined> {
     if (last.kind === "repair" && last.suspicion.error === cause) return undefined;
     const hasServed = this.#served === run;
@@ -145,7 +145,7 @@ export class Autopilot {
     const [settings, options] = [this.#settings, this.#options];
     checkOptions(options);
     checkSettings(settings, options);
-    // Now, and not on the day when a member needs it to come back.
+    // Check the password file now, so that a mistake does not wait for the day when the member must rejoin.
     if (settings.rootPasswordFile !== undefined) {
       const doubt = passwordDoubt(await readRootPassword(platform.disk, settings.rootPasswordFile));
       if (doubt !== undefined) platform.log.warn(`the file of --autopilot-root-password-file ${doubt}`);
@@ -242,7 +242,7 @@ export class Autopilot {
       return (arrived = await arrive(run));
     };
     return run.ports.startMember(
-      // With `new`, a log without entries would be taken for that of a founder by the flags.
+      // With `new`, a log without entries would make the member bootstrap a cluster from its flags.
       { ...options, forceNewCluster, ...(managesMembers ? { initialClusterState: "existing" } : {}) },
       {
         identify: managesMembers ? identify : undefined,
@@ -250,7 +250,7 @@ export class Autopilot {
         onBooted: async (member) => {
           const isNew = arrived !== undefined;
           const clusterId = member.clusterId.toString(16);
-          // The backup must know a copy before its first write.
+          // The backup must learn that the cluster is a copy before the first write.
           if (!isNew || isCopyId(clusterId)) this.#d.backup?.answerFor(clusterId);
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
@@ -271,7 +271,7 @@ export class Autopilot {
     );
   }
 
-  /** Undefined if autopilot cannot help. */
+  /** Why the error makes the member's files unusable; undefined if autopilot cannot help. */
   async #unusableAfter({ settings, options, lists }: PilotContext, error: unknown): Promise<Unusable | undefined> {
     if (!(error instanceof CodedError) || !settings.parts.includes("members")) return undefined;
     const self = { name: options.name, peerUrls: options.initialAdvertisePeerUrls };
@@ -285,7 +285,7 @@ export class Autopilot {
   }
 }
 
-/** The checks of a new cluster's flags, with the list in place of `--initial-cluster`. A member that is not on a file's list waits for that. */
+/** Checks the flags as for a new cluster, with the list as `--initial-cluster`. A member that a members file lacks waits to be listed. */
 async function checkOwnAddress({ platform, settings, options, lists }: PilotContext): Promise<void> {
   const initialCluster = new Map(lists.list.addresses.map(({ name, peerUrls }) => [name, peerUrls]));
   if (settings.membersFile !== undefined && !initialCluster.has(options.name)) return;
@@ -294,7 +294,7 @@ async function checkOwnAddress({ platform, settings, options, lists }: PilotCont
   );
 }
 
-/** From now on, the member tells the others its history. */
+/** Opens the notes. From then on, the member reports its history to the others. */
 async function openNotes({ context, responder }: Run, member: Member, arrived: Arrived | undefined): Promise<Notes> {
   const notes = await Notes.read(context.platform, context.options.dataDir);
   notes.learnOwn(memberIdText(member.memberId), member.log.forks);

@@ -1,4 +1,4 @@
-/** Decides whether a member whose files are of no use any more moves them aside, and goes on as an empty one. */
+/** Decides whether a member moves its unusable files aside and continues as an empty member. */
 import { shellPath } from "../base/shell-word.js";
 import { isContained, relate } from "../backup/service/index.js";
 import { UNKNOWN_ID } from "./history/own-history.js";
@@ -18,8 +18,8 @@ const CAUSES: Readonly<Record<string, AsideCause>> = {
 };
 
 /**
- * Why the files are of no use after a run that has ended with this code; undefined if they stay. A member that is not on its list keeps its data
- * and ends. Without data it is an empty one, which waits to be listed.
+ * Why the files are unusable after a run that ended with this code; undefined if they are kept. A member that is not on its list keeps its data
+ * and ends. If it has no data, it waits as an empty member until it is listed.
  */
 export function asideCauseOf(code: string, isListed: boolean): AsideCause | undefined {
   const cause = CAUSES[code];
@@ -30,14 +30,14 @@ export interface SetAsideFacts extends Offerer {
   readonly cause: AsideCause;
   /** What is wrong with the files, as a clause. */
   readonly finding: string;
-  /** Undefined if the files do not tell. */
+  /** Undefined if the files do not show the cluster ID. */
   readonly clusterId: bigint | undefined;
-  /** Asked with `confirm` while this member was not running, so a quorum is one without it. */
+  /** The answers to a question with `confirm`. This member was not running, so a confirmed quorum does not include it. */
   readonly answers: readonly Answer[];
   readonly before: readonly FolderAside[];
   readonly wallNow: number;
   readonly waitedMs: number;
-  /** Time after which a missing quorum is no longer taken for an election. */
+  /** Time after which a missing quorum is no longer attributed to an election. */
   readonly quorumTimeoutMs: number;
   readonly backupUrl: string | undefined;
   /** The names of the members that were seen running with a history that lacks entries of this one. */
@@ -62,12 +62,12 @@ function supporters({ answers, clusterId }: Pick<SetAsideFacts, "answers" | "clu
   });
 }
 
-/** Those of them whose history does not contain that of this member. */
+/** The supporters whose history does not contain the history of this member. */
 export function rivalsAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" | "own">): Answer[] {
   return supporters(facts).filter((answer) => {
     const other = maybeHistoryOf(answer)!;
     const { own } = facts;
-    // Without a log, the files tell neither their cluster nor its forced starts.
+    // Without a log, the files show neither their cluster ID nor the forced starts.
     const known = own.memberId === UNKNOWN_ID ? { ...own, clusterId: other.clusterId, forks: undefined } : own;
     return !isContained(relate(known, other));
   });
@@ -95,7 +95,7 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
   });
 }
 
-/** Set when files were moved aside too often, for any cause. */
+/** Returns a wait if files were moved aside too often, for any cause. */
 export function repeatsWait(
   facts: Pick<SetAsideFacts, "finding" | "dataDir" | "before" | "wallNow">,
 ): Wait | undefined {

@@ -12,7 +12,7 @@ export interface Wait {
   readonly reason: string;
   /** Whether it lasts until a person acts, as far as can be known. */
   readonly needsPerson: boolean;
-  /** The commands that end it, the one that loses least first. */
+  /** The commands that end the wait, ordered so that the one that loses least comes first. */
   readonly choices?: readonly Choice[] | undefined;
   /** Set if a choice settles a conflict for all members: `sideOf` the two histories, and for how long the decision is told to the others. */
   readonly sides?: { readonly own: string; readonly other: string; readonly toldMs: number } | undefined;
@@ -59,7 +59,7 @@ export interface AutopilotMetrics {
 }
 
 const ACTIONS_KEPT = 50;
-/** Of one kind, so that frequent compactions do not push out the rare actions. */
+/** The number of actions of one kind that are kept, so that frequent compactions do not push out the rare actions. */
 const ALIKE_KEPT = 20;
 
 interface Total {
@@ -73,7 +73,7 @@ export class Journal {
   readonly #log: Log;
   readonly #actions: JournalRow[] = [];
   readonly #waits = new Map<AutopilotPart, JournalContent["waits"][number]>();
-  /** Kept here, because the metrics begin again when the member is started again. */
+  /** The totals are kept here, because the metrics are reset when the member is started again. */
   readonly #totals = new Map<string, Total>();
 
   constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }) {
@@ -92,7 +92,7 @@ export class Journal {
     this.#log.info("autopilot acts", { part, action, reason });
   }
 
-  /** Records it only if it differs from the last one of the part. @param wait undefined when there is nothing to do */
+  /** Records a wait if it differs from the part's last wait. @param wait undefined when there is nothing to do */
   onWait(part: AutopilotPart, wait: Wait | undefined): void {
     this.#total("walnut_autopilot_needs_person", { part }).value = wait?.needsPerson === true ? 1 : 0;
     if (wait === undefined) {

@@ -2,21 +2,21 @@
 import type { Suspicion } from "./repair/suspicion.js";
 import type { AsideCause } from "./set-aside.js";
 
-/** Why the files of the last run are of no use. */
+/** Why the files of the last run are unusable. */
 export interface Unusable {
   readonly kind: "set-aside";
   readonly cause: AsideCause;
-  /** As a clause. */
+  /** What is wrong with the files, as a clause. */
   readonly finding: string;
-  /** Undefined if the files do not tell. */
+  /** Undefined if the files do not show the cluster ID. */
   readonly clusterId?: bigint | undefined;
 }
 
 export type NextStart =
   | { readonly kind: "start" }
-  /** The member removes all others. The last run has checked that it may. */
+  /** A forced start, which removes all other members. The last run has checked that this is allowed. */
   | { readonly kind: "force" }
-  /** The same for files that start only by force, once no other member has a leader. */
+  /** A forced start of files that do not start otherwise. It waits until no other member has a leader. */
   | { readonly kind: "force-unread"; readonly refusal: unknown }
   | { readonly kind: "repair"; readonly suspicion: Suspicion }
   | Unusable;
@@ -27,7 +27,7 @@ export type RunEnd =
   /** `error` rejects a start that is still awaited. */
   | { readonly kind: "stopped" | "failed"; readonly error: unknown };
 
-/** After `walnut autopilot set-aside`. */
+/** Why the files are unusable after `walnut autopilot set-aside`. */
 export const GIVEN_UP: Unusable = {
   kind: "set-aside",
   cause: "kept",

@@ -8,7 +8,7 @@ import type { AutopilotSettings, Timing } from "./settings.js";
 import type { Answer } from "./survey.js";
 import type { ListSource } from "./wanted-list.js";
 
-/** The same for the whole process. */
+/** What the parts share for the lifetime of the process. */
 export interface PilotContext {
   readonly platform: Platform;
   readonly settings: AutopilotSettings;
@@ -25,7 +25,7 @@ export interface RunningPart {
   /**
    * Decides and acts. The next round waits for it, so work that takes long goes on in the background.
    *
-   * @param answers from the other members, and from the other places of the list
+   * @param answers from the other members, and from the other addresses of the list
    * @param all the same, and those from members whose history has another name
    * @returns whether something is not as wanted, so that the next round should come soon
    * @throws CodedError for an action that failed, which is logged; the next round decides again

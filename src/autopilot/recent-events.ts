@@ -14,7 +14,7 @@ export class RecentEvents {
     return this.#times.filter((at) => now - at < REPEAT_WINDOW_MS).length;
   }
 
-  /** Time of the last one; minus infinity without any. */
+  /** Time of the newest event; minus infinity if there is none. */
   get newest(): number {
     return this.#times.at(-1) ?? Number.NEGATIVE_INFINITY;
   }

@@ -10,17 +10,17 @@ import type { History } from "../backup/service/index.js";
 import { count, flag, fork, id, idText, list, object, optional, parse, text, type Reader } from "./json-readers.js";
 
 export interface Question {
-  /** The member ID of who asks; without one, its `Report.process`. */
+  /** The member ID of the asker, or its `Report.process` if it has no ID. */
   readonly id: bigint;
   /** Set by a member that runs. */
   readonly isRunning?: boolean | undefined;
   /** Asks for `Running.hasQuorum`. */
   readonly confirm?: boolean | undefined;
-  /** For a member that has said `needsRoot`. */
+  /** Sent to a member that has reported `needsRoot`. */
   readonly root?: { readonly clusterId: bigint; readonly password: string } | undefined;
   /** Asks for `RepairReport.files`. A damaged member draws this number once, and asks until it has the answer. */
   readonly check?: bigint | undefined;
-  /** For a member that has said `wanted`. The bytes are attached to the question. */
+  /** Sent to a member that has reported `wanted`. The bytes are attached to the question. */
   readonly piece?: Piece | undefined;
   /** Asks for `Report.writes`: the index of the last entry that two histories share. */
   readonly writesAfter?: number | undefined;
@@ -50,13 +50,13 @@ export interface RepairReport {
   readonly wanted?: Wanted | undefined;
 }
 
-/** From a member that has the part `space`. */
+/** What the part `space` adds to a report. */
 export interface SpaceReport {
   /** Undefined without a quota. */
   readonly quotaBytes?: number | undefined;
   /** Whether `--auto-compaction-retention` is set. */
   readonly hasRetention: boolean;
-  /** Whether it begins a defragmentation as soon as no other member objects, and whether one runs. */
+  /** Whether the member will defragment as soon as no other member objects, and whether it is defragmenting. */
   readonly claimsTurn: boolean;
   readonly isDefragmenting: boolean;
   /** The oldest revision that one of its watchers has still to receive; undefined without watchers. */
@@ -68,7 +68,7 @@ export interface Running {
   readonly kind: "running";
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** 0n without one. */
+  /** The ID of the leader; 0n if there is none. */
   readonly leader: bigint;
   readonly term: number;
   /** Entries up to this index are committed and on its disk, so its log never ends before it again. */
@@ -90,7 +90,7 @@ export interface Running {
 }
 
 export type ProcessState =
-  /** It has files, or has not looked yet. */
+  /** The member has files, or has not checked its directory yet. */
   | { readonly kind: "starting" }
   /** `agreed` is the ID of the cluster that it is ready to found, or 0n. */
   | { readonly kind: "empty"; readonly agreed: bigint }
@@ -113,7 +113,7 @@ export interface BackupReport {
   readonly keyIds: readonly string[];
 }
 
-/** The files that a person has set aside. */
+/** Identifies the member whose files a person has set aside. */
 export type GivenUp = Pick<MemberHistory, "clusterId" | "memberId">;
 
 /** A person's choice between two histories of one cluster. Each is given as its `sideOf`. */
@@ -132,9 +132,9 @@ export interface Report {
   readonly list: string;
   readonly standing: ProcessState;
   readonly repair?: RepairReport | undefined;
-  /** Set once the member has read its files, unless it has found them to be of no use. Walnut 0.1.0 does not send it. */
+  /** Set once the member has read its files, unless they are unusable. Walnut 0.1.0 does not send it. */
   readonly history?: MemberHistory | undefined;
-  /** The peer URLs that its list has ever had, of the present members. */
+  /** The peer URLs of current members that this member's list has ever contained. */
   readonly listedUrls?: readonly string[] | undefined;
   /** Set by a member without data, unless it is of an earlier release. */
   readonly backup?: BackupReport | undefined;
@@ -193,7 +193,7 @@ const running = object<Running>({
   asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
 });
 
-/** A kind of a later version counts as `starting`, on which nobody acts. */
+/** An unknown kind, as from a later release, counts as `starting`, on which no member acts. */
 const standing: Reader<ProcessState> = (value, where) => {
   const { kind } = object<{ kind: string }>({ kind: text })(value, where);
   if (kind === "running") return running(value, where);

@@ -48,7 +48,7 @@ export class Responder {
     return this.#process;
   }
 
-  /** Whether a running member has asked a moment ago: then a cluster has this one on its list. */
+  /** Whether a running member has recently sent a question, which shows that a cluster has this member on its list. */
   get isExpected(): boolean {
     const { platform, timing } = this.#context;
     return platform.clock.now() - this.#expectedAt < 3 * timing.calmRoundMs;
@@ -67,7 +67,7 @@ export class Responder {
     this.#state = { kind: "running", member, admissions };
   }
 
-  /** Remembers how far the others are, to recognize one that comes back on an old copy of its disk. */
+  /** Records the stored index of each other member, to recognize a member that comes back on an old copy of its disk. */
   onAnswers(answers: readonly Answer[], clusterId: bigint): void {
     for (const peer of answers.flatMap((answer) => runningOf(answer) ?? [])) {
       if (peer.clusterId !== clusterId) continue;

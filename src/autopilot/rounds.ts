@@ -39,7 +39,7 @@ function onActionFailed(run: Run, error: unknown): true {
   return true;
 }
 
-/** The places of the list, and the members that have other URLs. */
+/** The addresses of the other listed members, and of the members that have other URLs. */
 function otherAddresses(list: WantedList, member: Member): MemberAddress[] {
   const members = member.steering.members().filter(({ id }) => id !== member.memberId);
   return withUnlisted(list.addresses, members).filter(

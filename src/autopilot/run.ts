@@ -20,18 +20,18 @@ export interface Ports {
     options: MemberOptions,
     hooks: Pick<MemberHooks, "identify" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal">,
   ): Promise<Member>;
-  /** Lets clients in. */
+  /** Starts serving clients. */
   serve(member: Member): void;
   /** Stops the member, if its start succeeded, and closes the ports. */
   close(member: Member | undefined): Promise<void>;
 }
 
-/** It is also the signal that cancels the start of its member. */
+/** A run is also the abort signal for the start of its member. */
 export class Run implements AbortSignalLike {
   readonly context: PilotContext;
   readonly ports: Ports;
   readonly responder: Responder;
-  /** Resolves with the first end. */
+  /** Resolves with the argument of the first call of `end`. */
   readonly ended: Promise<RunEnd>;
   #resolve!: (end: RunEnd) => void;
   #end: { readonly cause: unknown } | undefined;
@@ -65,7 +65,7 @@ export class Run implements AbortSignalLike {
     this.end({ kind: "failed", error });
   }
 
-  /** Ends the run, and cancels the work of the caller like all other. */
+  /** Ends the run so that the member starts again. It throws, which also cancels the caller's work. */
   startAgain(next: NextStart = { kind: "start" }): never {
     this.end({ kind: "again", next });
     throw this.#end!.cause;
@@ -102,7 +102,7 @@ export class Run implements AbortSignalLike {
     return work;
   }
 
-  /** The same, but resolves with undefined after a time. */
+  /** Like `race`, but resolves with undefined after `ms`. */
   async within<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
     let timer: Timer | undefined;
     const timeout = new Promise<undefined>(

@@ -10,7 +10,7 @@ import { GIVEN_UP, type Unusable } from "./next-start.js";
 import type { Run } from "./run.js";
 import { foldersAside, nextSuffix, setAside } from "./set-aside.js";
 
-/** Resolves when the member may start: without its files, or with them after all. @throws DiskError; the cause of the run's end */
+/** Resolves when the member may start: without its files, or with them if they turn out to be usable. @throws DiskError; the cause of the run's end */
 export async function setAsideWhenSafe(run: Run, unusable: Unusable): Promise<void> {
   const { platform, options, journal, orders } = run.context;
   const { disk, clock } = platform;

@@ -22,7 +22,7 @@ export interface FolderAside {
   readonly cause: AsideCause;
   /** Milliseconds since 1970. */
   readonly at: number;
-  /** What follows `member`. */
+  /** The part of the folder's name after `member`. */
   readonly suffix: string;
 }
 
@@ -30,7 +30,7 @@ const NAME = new RegExp(
   `^${PART_NAMES.member}(\\.(removed|outdated|damaged|unused|kept)-(\\d{4})(\\d\\d)(\\d\\dT\\d\\d)(\\d\\d)(\\d\\d)Z)$`,
 );
 
-/** The oldest first. */
+/** Lists the folders that were moved aside, the oldest first. */
 export async function foldersAside(disk: Disk, { dataDir }: Layout): Promise<FolderAside[]> {
   if ((await disk.stat(dataDir))?.kind !== "folder") return [];
   const folders = (await disk.list(dataDir)).flatMap(({ name }) => {
@@ -41,7 +41,7 @@ export async function foldersAside(disk: Disk, { dataDir }: Layout): Promise<Fol
   return folders.sort((a, b) => a.at - b.at);
 }
 
-/** The suffix of the next move. Its time is after that of all others, even if the clock went back, so that the newest is never the one to go. */
+/** The suffix of the next move. Its time is after that of all others, even if the clock went back, so that the newest folder is never deleted. */
 export function nextSuffix(cause: AsideCause, wallNow: number, before: readonly FolderAside[]): string {
   const at = Math.max(wallNow, ...before.map((folder) => folder.at + 1000));
   return `.${cause}-${utcText(Math.floor(at / 1000))!.replaceAll(/[-:]/g, "")}Z`;

@@ -31,7 +31,7 @@ export interface Timing {
   readonly calmRoundMs: number;
   /** A voter that has answered a heartbeat within this time is working. */
   readonly workingMs: number;
-  /** A member that has not for this time is silent. */
+  /** A member that has not answered a heartbeat for this time is silent. */
   readonly silentMs: number;
   /** Time for which a learner must keep up before it is promoted, and a voter before it is made the leader. */
   readonly stableMs: number;
@@ -75,7 +75,7 @@ export function checkSettings({ parts, leaderPriority, membersFile }: AutopilotS
     if (membersFile !== undefined) refuse("--autopilot-members-file needs the part members of --autopilot");
     return;
   }
-  // Without it a lone founder raises its term, and the others could not tell that it has never had a quorum.
+  // Without pre-vote a lone founder raises its term, and the others could not tell that it has never had a quorum.
   if (!options.preVote)
     refuse("--pre-vote=false cannot be used with the part members of --autopilot: remove one of them");
 }

@@ -9,25 +9,25 @@ export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fe
   readonly autopilot: AutopilotTransport;
 }
 
-/** Where a member is expected. */
+/** The name and the peer URLs at which a member is expected. */
 export type MemberAddress = Pick<Member, "name" | "peerUrls">;
 
-/** What was found at a place. Without `cluster` and `report`, nothing answered. */
+/** What answered at an address. If `cluster` and `report` are both missing, nothing answered. */
 export interface Answer extends MemberAddress {
-  /** From a process with autopilot. */
+  /** Set if a process with autopilot answered. */
   readonly report?: Report;
-  /** From a running member, with or without autopilot. */
+  /** Set if a running member answered, with or without autopilot. */
   readonly cluster?: RemoteCluster;
   /** Set if a process is there, but a certificate is rejected. */
   readonly tlsFailure?: string;
 }
 
-/** The standing of a member with autopilot that runs. */
+/** The state that a running member with autopilot has reported; undefined for any other answer. */
 export function runningOf({ report }: Answer): Running | undefined {
   return report?.standing.kind === "running" ? report.standing : undefined;
 }
 
-/** Whether it is known if the member has data. */
+/** Whether the answer shows if the member has data. */
 export function hasAnswered({ report, cluster }: Answer): boolean {
   return cluster !== undefined || report?.standing.kind === "empty";
 }
@@ -43,7 +43,7 @@ export function maybeHistoryOf(answer: Answer): MemberHistory | undefined {
   return { clusterId, memberId, index, last: { index, term: peer.term }, revision: 0 };
 }
 
-/** These places, and then the members that have other URLs. */
+/** Returns the addresses, followed by the members whose URLs are not among them. */
 export function withUnlisted(addresses: readonly MemberAddress[], members: readonly MemberAddress[]): MemberAddress[] {
   return [...addresses, ...members.filter((member) => !addresses.some((address) => sharesUrl(address, member)))];
 }
@@ -51,7 +51,7 @@ export function withUnlisted(addresses: readonly MemberAddress[], members: reado
 export const sharesUrl = (a: MemberAddress, b: MemberAddress): boolean =>
   a.peerUrls.some((url) => b.peerUrls.includes(url));
 
-/** The names of places, for a sentence. */
+/** Joins the names of members for a sentence. */
 export function namesOf(addresses: readonly MemberAddress[]): string {
   return addresses.map(({ name, peerUrls }) => (name === "" ? peerUrls.join(",") : name)).join(", ");
 }

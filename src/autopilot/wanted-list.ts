@@ -5,11 +5,11 @@ import { MemberError } from "../server/member/index.js";
 import type { MemberAddress } from "./survey.js";
 
 export interface WantedList {
-  /** In the order of their names. */
+  /** The members, in the order of their names. */
   readonly addresses: readonly MemberAddress[];
   /** `--initial-cluster-token`. */
   readonly token: string;
-  /** Equal for equal lists and tokens, and readable. */
+  /** A readable text that is equal for equal lists and tokens. */
   readonly text: string;
 }
 
@@ -27,7 +27,7 @@ export function parseMembersFile(path: string, content: string, token: string): 
   return wantedList(new Map(members.map(({ name, peerUrls }) => [name, peerUrls])), token);
 }
 
-/** Whether two mean the same member: by its name, or by one of its URLs. A member that never started has no name. */
+/** Whether two addresses mean the same member, by the name or by one of the URLs. A member that never started has no name. */
 export function isSameMember(a: MemberAddress, b: MemberAddress): boolean {
   return (a.name !== "" && a.name === b.name) || a.peerUrls.some((url) => b.peerUrls.includes(url));
 }

@@ -1,4 +1,4 @@
-/** Compares a member's log with the backup, weighs the two if they differ, asks the backup's owner, and appends the entries that the log lacks. */
+/** Compares a member's log with the backup, counts the writes of both if they differ, asks the backup's owner, and appends the entries that the log lacks. */
 import { CodedError } from "../../base/errors.js";
 import type { Entry } from "../../base/proto/raft.js";
 import { mebibytes } from "../../base/units.js";
@@ -21,12 +21,12 @@ import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 import type { Notes } from "./notes.js";
 
-/** The longest time by which a store that does not answer delays a start. */
+/** An unreachable store delays a start by at most this time. */
 export const STORE_TIMEOUT_MS = 5000;
 /** The next start holds the entries in memory. A member that lacks more, or more than `snapshotBytes`, is better restored. */
 const CATCH_UP_BYTES_MAX = mebibytes(256);
 const ENTRY_OVERHEAD_BYTES = 200;
-/** Counts of a backup that has writes of its own may be this old. A count of zero is always fresh. */
+/** Maximum age of the write counts if the backup has writes that the log lacks. A count of zero is never reused. */
 const WEIGHTS_MS_MAX = 60_000;
 
 interface Failure {
@@ -37,7 +37,7 @@ interface Failure {
 const NOT_REACHED: Failure = { code: "BACKUP_NOT_FOUND", detail: "its log does not reach back to this member's" };
 const TOO_MANY: Failure = { code: "BACKUP_NOT_FOUND", detail: "the entries would need too much memory" };
 
-/** What the last look at the backup has shown. */
+/** The result of the last check of the backup. */
 export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
@@ -53,11 +53,11 @@ export class BackupCheck {
   readonly #service: BackupService;
   readonly #member: Member;
   readonly #notes: Notes;
-  /** A comparison that has taken too long. It goes on, so that a slow store gives an answer in the end. */
+  /** A comparison that has timed out. It keeps running, so that even a slow store answers eventually. */
   #pending: Promise<BackupFacts> | undefined;
   #isTooFarBehind = false;
   #weighed: { readonly weights: Weights; readonly at: number } | undefined;
-  /** The cluster to which a question is open, and when the owner last answered one. */
+  /** The cluster whose owner is being asked, and when the owner last answered. */
   #askedId: string | undefined;
   #answeredAt = -Infinity;
 
@@ -111,7 +111,7 @@ export class BackupCheck {
     return decision.entries.at(-1)!.index;
   }
 
-  /** With a failure there are entries only if the rest is damaged: a later attempt would get no further. */
+  /** After a failure, entries are returned only if the rest is damaged: a later attempt would get no further. */
   async #readEntries(
     index: number,
     end: NonNullable<BackupFacts["end"]>,

@@ -6,11 +6,11 @@ import type { Member } from "../../server/member/index.js";
 const COMPARED_ENTRIES_MAX = 16;
 
 export type CatchUp =
-  /** The entries may be none. */
+  /** `entries` may be empty. */
   | { readonly kind: "append"; readonly entries: readonly Entry[] }
-  /** The log has another entry that may have been acknowledged. */
+  /** The log has a different entry, which may have been acknowledged. */
   | { readonly kind: "forked" }
-  /** The entries do not reach back to the log. */
+  /** Entries are missing between the end of the log and the first entry of the backup. */
   | { readonly kind: "gap" };
 
 /**

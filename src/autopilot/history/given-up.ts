@@ -1,5 +1,5 @@
 /**
- * Carries a person's `set-aside` to the rest of the conflict. The member tells the others whose files were given up, so that none of them advises
+ * Applies a person's `set-aside` to the rest of a conflict. The member tells the others whose files were given up, so that none of them advises
  * to drop the side that was chosen, and it hands its backup to the side that it will join.
  */
 import { CodedError } from "../../base/errors.js";
@@ -16,7 +16,7 @@ import { STORE_TIMEOUT_MS } from "./backup-check.js";
 
 const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
 
-/** Call it after the move. The note only orders choices, so a failure to write or read it is ignored. */
+/** Records whose files were given up; call it after the move. The note only orders choices, so its I/O errors are ignored. */
 export async function noteGivenUp(disk: Disk, layout: Layout, suffix: string, own: GivenUp): Promise<void> {
   await writeJson(disk, pathOf(layout, suffix), { clusterId: own.clusterId, memberId: own.memberId }).catch(
     ignoreFailure,
@@ -31,9 +31,9 @@ export async function maybeGivenUp(disk: Disk, layout: Layout): Promise<GivenUp 
 }
 
 /**
- * Whether all members with a leader have another history of this cluster, and the backup has this member's beyond the fork.
+ * Whether all members with a leader have another history of this cluster, and the backup has this member's history beyond the fork.
  *
- * @param led the histories of those members
+ * @param led the histories of the members that have a leader
  */
 export function mustYield(
   own: MemberHistory,

@@ -10,7 +10,7 @@ import { maybeReadJson, writeJson } from "../setting-files.js";
 const NOTES_FILE = "autopilot.json";
 
 export interface NotesContent {
-  /** The log loses its forced starts when it is purged, and that of a new member never has them. */
+  /** The forced starts. They are kept here because a purge removes them from the log, and the log of a new member never has them. */
   readonly forks: readonly Fork[];
   /** See `History`. */
   readonly replaced: readonly string[];
@@ -22,7 +22,7 @@ export interface NotesContent {
   readonly uncheckedAfter?: number | undefined;
   /** The `--name` of the last start. */
   readonly name?: string | undefined;
-  /** Whether the last start had `--force-new-cluster`, which is then a left-over at this one. */
+  /** Whether the last start had `--force-new-cluster`. If this start has the flag too, it is a left-over. */
   readonly isForceFlagSpent: boolean;
 }
 
@@ -38,7 +38,7 @@ const notesContent = object<NotesContent>({
   name: optional(text),
 });
 
-/** A member does not stop for this file: a failure to read or write it is logged. */
+/** Reads and writes the notes. A failure is logged, and does not stop the member. */
 export class Notes {
   readonly #platform: Pick<Platform, "disk" | "log">;
   readonly #path: string;
@@ -68,7 +68,7 @@ export class Notes {
   }
 
   /**
-   * Adds the forced starts in the member's own log. A new one ends the history that had the name. The file gets both changes at once, so after a
+   * Adds the forced starts in the member's own log. A new one also clears the history's name. The file gets both changes at once, so after a
    * crash the next start finds the fork again.
    */
   learnOwn(memberId: string, forks: readonly Fork[]): void {
@@ -78,12 +78,12 @@ export class Notes {
       this.#content = { ...this.#content, history: undefined };
   }
 
-  /** `save` stores it. */
+  /** Sets the name of the history. `save` stores it. */
   nameHistory(memberId: string, name: string): void {
     this.#content = { ...this.#content, history: { name, memberId } };
   }
 
-  /** Adds what another copy of the same history tells. `save` stores it. */
+  /** Adds the forks and replaced histories that another member of the same history reports. `save` stores them. */
   learn({ forks = [], replaced = [] }: Pick<History, "forks" | "replaced">): void {
     const known = this.#content;
     const added = forks.filter((each) => !known.forks.some((other) => isSameFork(each, other)));

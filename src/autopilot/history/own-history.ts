@@ -10,7 +10,7 @@ import type { Member, MemberOptions } from "../../server/member/index.js";
 import type { MemberHistory } from "../report.js";
 import { Notes } from "./notes.js";
 
-/** The cluster ID and the member ID of files that do not tell them. */
+/** Stands for a cluster ID or a member ID that the files do not show. */
 export const UNKNOWN_ID = "0";
 
 export function historyOfMember(member: Member, notes: Notes): MemberHistory {
@@ -84,7 +84,7 @@ export function isAlone({ steering, log, memberId }: Member): boolean {
   });
 }
 
-/** For a read of files that may be damaged. */
+/** Ignores the error of a read from files that may be damaged. */
 export function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof CodedError)) throw error;
   return undefined;

@@ -10,18 +10,18 @@ export function isApart(own: MemberHistory, { report }: Answer): boolean {
   if (other?.clusterId !== own.clusterId) return false;
   if (own.historyName !== undefined && other.historyName !== undefined)
     return namesDiffer(own.historyName, other.historyName);
-  // A fork that only one of them knows proves nothing: the other one may have lost its notes.
+  // A fork that only one member knows proves nothing: the other member may have lost its notes.
   const hasRemoved = (a: MemberHistory, b: MemberHistory): boolean =>
     maybeForkFrom(a, b)?.removed.includes(b.memberId) === true;
   return hasRemoved(own, other) || hasRemoved(other, own);
 }
 
-/** The first such member that has a leader. */
+/** The first member that has another history of this cluster and a leader. */
 export function maybeRival(own: MemberHistory, answers: readonly Answer[]): Answer | undefined {
   return answers.find((answer) => (runningOf(answer)?.leader ?? 0n) !== 0n && isApart(own, answer));
 }
 
-/** The same text for all members of one history. */
+/** A text that identifies a history, and is the same on all of its members. */
 export function sideOf({ clusterId, historyName, forks = [] }: History): string {
   return `${clusterId} ${historyName ?? forks.map(({ index, removed }) => `${index}:${removed.join()}`).join(" ")}`;
 }

@@ -9,12 +9,12 @@ function endText(clusterId: string, index: number, revision: number | undefined,
   return `entry ${index} (${facts.filter(Boolean).join("; ")})`;
 }
 
-/** A sentence without its full stop, as the next two. */
+/** Describes this member's history. Like the next two functions, it returns a sentence without the full stop. */
 export function ownSide({ clusterId, last, revision }: MemberHistory, members: readonly MemberAddress[] = []): string {
   return `This member's data ends at ${endText(clusterId, last.index, revision, namesOf(members))}`;
 }
 
-/** @param answer from a member that has told its history */
+/** Describes another member's history. @param answer must include that history */
 export function peerSide(answer: Answer): string {
   const { clusterId, last, revision } = maybeHistoryOf(answer)!;
   const members = namesOf(answer.cluster?.members ?? []);

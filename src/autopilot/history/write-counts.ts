@@ -10,11 +10,11 @@ export type CountWrites = (afterIndex: number) => Promise<number | undefined>;
 
 const ENTRIES_BETWEEN_YIELDS = 500;
 
-/** For a member that has booted. It goes on from its last count, so a conflict may last longer than the log is kept. */
+/** Counts in the log of a booted member. It continues from its last count, so the count survives a purge of the log. */
 export function countInLog(clock: Clock, log: Member["log"]): CountWrites {
   const counts = new Map<number, { index: number; count: number }>();
   return async (afterIndex) => {
-    // Any process can ask, and a cluster has only a few forks.
+    // Limit the cache, because any process can ask. A cluster has only a few forks.
     if (!counts.has(afterIndex) && counts.size >= 8) counts.clear();
     const counted = counts.get(afterIndex) ?? { index: afterIndex, count: 0 };
     counts.set(afterIndex, counted);
@@ -28,7 +28,7 @@ export function countInLog(clock: Clock, log: Member["log"]): CountWrites {
   };
 }
 
-/** For a member that does not run. Entries that are not known to be committed count, too: they may have been acknowledged. */
+/** Counts in the files of a stopped member. Entries that are not known to be committed count too: they may have been acknowledged. */
 export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, walDir: string): CountWrites {
   const counts = new Map<number, number | undefined>();
   const count: CountWrites = async (afterIndex) => {

@@ -1,15 +1,15 @@
-/** Which new members have shown the password of root, where they need it. */
+/** Tracks which new members have presented the password of root, in clusters that require it. */
 import { CodedError } from "../../base/errors.js";
 import type { Member } from "../../server/member/index.js";
 import type { Question } from "../report.js";
 
-/** More than any list has members. The oldest are forgotten, and simply checked again. */
+/** More than a list has members. The oldest results are dropped, and those passwords are checked again. */
 const RESULTS_KEPT = 64;
 
 export class Admissions {
   readonly #member: Member;
   readonly #checksPeerCertificates: boolean;
-  /** By process. */
+  /** The results by `Report.process` of the new member. */
   readonly #results = new Map<bigint, { readonly password: string; readonly isRight: boolean }>();
   #isChecking = false;
 

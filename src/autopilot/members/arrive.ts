@@ -15,7 +15,7 @@ import { runningOf, type Answer, type MemberAddress } from "../survey.js";
 import { decideArrival, STATE_EXISTING } from "./decide-arrival.js";
 
 export interface Arrived extends Identity {
-  /** That of the cluster that the member joins, if a member has told it. */
+  /** The history of the cluster that the member joins, if one of its members has reported it. */
   readonly history: MemberHistory | undefined;
 }
 
@@ -43,7 +43,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
     await restorer?.look(areAllEmpty(run, answers));
     const list = await lists.refresh();
     const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.addresses);
-    // It takes back its word while there is a backup, but still founds a cluster that the others have begun on that word.
+    // While there is a backup, the member withdraws its agreement. It still founds a cluster that the others have begun on that agreement.
     run.responder.onEmpty(backup === undefined || backup.kind === "no-backup" ? (agreed?.clusterId ?? 0n) : 0n);
     answers = await run.ask(list.addresses, await questionsAfter(run, answers));
     const version = await clusterVersionOf(run, answers);
@@ -113,7 +113,7 @@ async function maybeNearbyFolder({ context: { platform, options } }: Run): Promi
   );
 }
 
-/** As `decideArrival` sees it: a member that is alone on its list need not reach itself. */
+/** Whether all members are empty, as `decideArrival` judges it: a member that is alone on its list need not reach itself. */
 function areAllEmpty({ self }: Run, answers: readonly Answer[]): boolean {
   const others = answers.filter(({ name }) => name !== self.name);
   return answers.length > 0 && others.every(({ report }) => report?.standing.kind === "empty");
@@ -134,7 +134,7 @@ async function questionsAfter(
   };
 }
 
-/** The version that a new member acts as. */
+/** The cluster version that a new member starts with. */
 async function clusterVersionOf(run: Run, answers: readonly Answer[]): Promise<Identity["version"]> {
   const { emulate } = run.context.options;
   const versions = await Promise.all(

@@ -14,7 +14,7 @@ import { namesOf, type Answer, type MemberAddress } from "../survey.js";
 
 export interface ConflictFacts extends Offerer {
   readonly members?: readonly MemberAddress[];
-  /** Whether this member goes on serving meanwhile. */
+  /** Whether this member keeps serving during the conflict. */
   readonly isServing?: boolean;
   /** The clients' writes in its log that `own.revision` does not include yet, as after a crash. */
   readonly unappliedWrites?: number | undefined;
@@ -29,7 +29,7 @@ export interface SideWeights {
   readonly toldMs: number;
 }
 
-/** Both sides put the same outcome first. @param rival has told its history */
+/** Returns the wait for a conflict. Both sides list the same choice first. @param rival must include its history */
 export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, other, toldMs }: SideWeights): Wait {
   const { own, members, dataDir } = facts;
   const [name, history] = [namesOf([rival]), rival.report!.history!];
@@ -58,7 +58,7 @@ export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, o
       lostWrites: other?.count,
     },
   ];
-  // Without different counts the revisions decide, then who serves, and at last something that both sides see alike.
+  // If the write counts do not decide, compare the revisions, then which side serves, and last a value that both sides see alike.
   const revision = own.revision + (facts.unappliedWrites ?? 0);
   const lead = revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
   // A member that serves gets new entries all the time, so its offer is bound to the fork.

@@ -29,14 +29,14 @@ import {
 export interface ArrivalFacts {
   readonly self: Self;
   readonly list: WantedList;
-  /** One for each place of the list, this member's own included. */
+  /** One answer for each address of the list, including this member's own. */
   readonly answers: readonly Answer[];
   /** The cluster that this process has agreed to found. */
   readonly agreed: RemoteCluster | undefined;
   readonly hasRootPassword: boolean;
-  /** Whether a running member has recently asked this one. */
+  /** Whether a running member has recently sent a question to this member. */
   readonly isExpected: boolean;
-  /** For how long its peer port has been open for that; infinite without one. */
+  /** How long the peer port has been open for such questions; infinite without a peer port. */
   readonly listenedMs: number;
   readonly timing: Timing;
   /** False with `--initial-cluster-state existing`. */
@@ -45,7 +45,7 @@ export interface ArrivalFacts {
   readonly keptFolder: string | undefined;
   /** Set if a member's files lie just above or below the place where `--data-dir` expects them. */
   readonly nearbyFolder: string | undefined;
-  /** What the backup calls for if all are empty; undefined until it was looked at. */
+  /** What to do about the backup if all members are empty; undefined until the backup was checked. */
   readonly backup: RestoreDecision | undefined;
 }
 
@@ -57,9 +57,9 @@ export type Arrival =
       readonly memberId: bigint;
       readonly reason: string;
     }
-  /** The leader has added and removed this process before it noticed: it needs another number. */
+  /** The leader has added and removed this process before it noticed, so it needs a new `Report.process`. */
   | { readonly kind: "renumber" }
-  /** All are empty. The backup is looked at only now, since a cluster that runs is newer than any backup. */
+  /** All members are empty, so check the backup. That is not done earlier, since a running cluster is newer than any backup. */
   | { readonly kind: "look" }
   | { readonly kind: "restore" }
   | Wait;
@@ -97,7 +97,7 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
   return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
 }
 
-/** Set when two histories of the cluster serve: this member would strengthen one that a person may give up. */
+/** Returns a wait if two histories of the cluster serve: this member could otherwise join the one that a person gives up. */
 function splitWait(running: readonly Answer[]): Wait | undefined {
   for (const one of running.filter(hasLeader)) {
     const rival = one.report!.history && maybeRival(one.report!.history, running);
@@ -113,7 +113,7 @@ function splitWait(running: readonly Answer[]): Wait | undefined {
 
 function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival {
   const { self, list, answers, agreed, isExpected, listenedMs, timing, backup } = facts;
-  // Its own answer shows that the others reach this process, and not another one with its name.
+  // This member's own answer shows that its URL leads to this process, and not to another process with its name.
   const silent = (others.length === 0 ? [] : answers).filter((answer) => !hasAnswered(answer));
   if (silent.length > 0) {
     const holding = silent.filter(({ report }) => report !== undefined);

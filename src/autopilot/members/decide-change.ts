@@ -15,22 +15,22 @@ import { listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait } from 
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
 export interface MemberFacts extends Member {
-  /** Time since it last answered a heartbeat, or since the leader knows it. */
+  /** Time since the member last answered a heartbeat, or since the leader learned of it. */
   readonly silentMs: number;
-  /** Time for which it has kept up with the log without a break. */
+  /** How long the member has kept up with the log without a break. */
   readonly keptUpMs: number;
-  /** Time since the leader knows it. */
+  /** Time since the leader learned of the member. */
   readonly knownMs: number;
-  /** What answered at its URLs, unless that is another member or an empty one. */
+  /** The answer from the member's URLs, unless it came from another member or an empty process. */
   readonly answer: Answer | undefined;
-  /** Time for which the leader has heard it without a break, although nothing has answered at its URLs. */
+  /** How long the member has answered heartbeats while nothing has answered questions at its URLs. */
   readonly unreachedMs?: number | undefined;
 }
 
-/** A process without data at a place of the list. */
+/** A process without data at an address of the list. */
 export interface Newcomer extends Answer {
   readonly process: bigint;
-  /** Whether it has shown the password of root, or need not. */
+  /** Whether the newcomer has presented the password of root, or does not need it. */
   readonly isAllowed: boolean;
 }
 
@@ -40,21 +40,21 @@ export interface ClusterFacts {
   readonly clusterId: bigint;
   readonly selfId: bigint;
   readonly leaderPriority: number;
-  /** `decideLeaderless` is for a member without one. */
+  /** The ID of the leader. A member without a leader uses `decideLeaderless`. */
   readonly leader: bigint;
   /** The peer URLs that the list of this member, or of another with the same list, has ever had. */
   readonly listedUrls: readonly string[];
   /** The members that run at other URLs than the cluster has stored, by their IDs. */
   readonly moved: ReadonlyMap<bigint, readonly string[]>;
   readonly members: readonly MemberFacts[];
-  /** Those whose number is not a member's ID and never was, the longest waiting first. */
+  /** The newcomers whose process number was never a member ID, the longest waiting first. */
   readonly newcomers: readonly Newcomer[];
-  /** From all other places of the list. */
+  /** The answers from all other addresses of the list. */
   readonly answers: readonly Answer[];
-  /** How often this member has recently asked for a transfer of leadership, and given up a learner. Each doubles its patience. */
+  /** How often this member has recently asked for a transfer of leadership, and given up a learner. Each time doubles the next wait. */
   readonly transfers: number;
   readonly learnersGivenUp: number;
-  /** Time since it last asked for a transfer. */
+  /** Time since this member last asked for a transfer. */
   readonly sinceTransferMs: number;
 }
 
@@ -67,7 +67,7 @@ export type Change =
     }
   | { readonly kind: "promote" | "remove" | "give-up" | "transfer"; readonly id: bigint; readonly reason: string };
 
-/** @returns undefined when all is as wanted */
+/** @returns undefined when the cluster matches the list and the settings */
 export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   const { leader, selfId } = facts;
   if (leader !== selfId) return decideAsFollower(facts);
@@ -82,7 +82,7 @@ export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
 
 type Rule = (facts: ClusterFacts) => Change | Wait | undefined;
 
-/** The first change of any rule; without one, the first wait. So one member that must wait does not hold up another. */
+/** Returns the first change that a rule proposes, or else the first wait. So a member that must wait does not hold up another. */
 function firstOf(facts: ClusterFacts, rules: readonly Rule[]): Change | Wait | undefined {
   const results = rules.flatMap((rule) => rule(facts) ?? []);
   return results.find(({ kind }) => kind !== "wait") ?? results[0];
@@ -93,7 +93,7 @@ const workingVoters = (facts: ClusterFacts): MemberFacts[] =>
   votersOf(facts).filter(({ silentMs }) => silentMs < facts.timing.workingMs);
 const describe = (member: Member): string => `${namesOf([member])} (${memberIdText(member.id)})`;
 
-/** Whether its process is there, by any sign. */
+/** Whether there is any sign that the member's process runs. */
 function isAlive({ timing }: ClusterFacts, { silentMs, answer }: MemberFacts): boolean {
   return silentMs < timing.silentMs || answer?.cluster !== undefined || answer?.report !== undefined;
 }
@@ -103,14 +103,14 @@ function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
   return newcomers.filter((each) => each.isAllowed && managesMembers(each) && each.report!.list === list.text);
 }
 
-/** The members whose name or URL a newcomer has. */
+/** The members that have the name or a URL of this address. */
 const rivalsOf = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
   members.filter((member) => isSameMember(member, address));
 
-/** Whether it runs, and has this part of autopilot. */
+/** Whether the member runs with the part `members`. */
 const isPilot = ({ answer }: MemberFacts): boolean => answer?.cluster !== undefined && managesMembers(answer);
 
-/** The members of such a list cannot find this cluster. */
+/** Returns a wait if the list names no voter: members with such a list cannot find this cluster. */
 function foreignList(facts: ClusterFacts): Wait | undefined {
   if (votersOf(facts).some((member) => isListed(facts.list, member))) return undefined;
   return askFor(
@@ -150,7 +150,7 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   const ready = learners.find(({ clientUrls, keptUpMs }) => clientUrls.length > 0 && keptUpMs >= timing.stableMs);
   if (ready !== undefined) return { kind: "promote", id: ready.id, reason: `${describe(ready)} keeps up with the log` };
   const isInTheWay = admissible(facts).some((newcomer) => rivalsOf(facts, newcomer).length === 0);
-  const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // or two large ones would displace each other for ever
+  const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // without the doubling, two slow learners would displace each other for ever
   const stuck = learners.find(({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs);
   if (isInTheWay && stuck !== undefined) {
     return {
@@ -172,7 +172,7 @@ function hasSameList({ list, selfId }: ClusterFacts, { id, answer }: MemberFacts
   );
 }
 
-/** One member's settings never decide for the cluster. */
+/** Whether a majority has the same list. The settings of one member never decide for the cluster. */
 function isListOfMajority(facts: ClusterFacts): boolean {
   const voters = votersOf(facts);
   return voters.filter((voter) => hasSameList(facts, voter)).length >= majorityOf(voters.length);
@@ -183,7 +183,7 @@ function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
   return votersOf(facts).filter((member) => isListed(facts.list, member) && !hasSameList(facts, member));
 }
 
-/** A list that has never had a member is no wish to remove it: the list may be a default, or date from the first start. */
+/** A member is unwanted only if the list once had it. Otherwise the list may be a default, or date from the first start. */
 function isUnwanted(facts: ClusterFacts, member: MemberFacts): boolean {
   if (isListed(facts.list, member) || !isListOfMajority(facts)) return false;
   const hasNoVote = member.isLearner || member.clientUrls.length === 0;
@@ -191,7 +191,7 @@ function isUnwanted(facts: ClusterFacts, member: MemberFacts): boolean {
   return isAbandoned || member.peerUrls.some((url) => facts.listedUrls.includes(url));
 }
 
-/** Set when members stay although they are not on the list. */
+/** Returns a wait if members stay although they are not on the list. */
 function unlistedWait(facts: ClusterFacts): Wait | undefined {
   const unlisted = facts.members.filter((member) => !isListed(facts.list, member));
   if (unlisted.length === 0) return undefined;
@@ -204,7 +204,7 @@ function unlistedWait(facts: ClusterFacts): Wait | undefined {
   );
 }
 
-/** Stores the new URLs of a voter. The cluster rejects one that another member still has. */
+/** Stores the new URLs of a voter. The cluster rejects a URL that another member still has. */
 function update(facts: ClusterFacts): Change | undefined {
   if (!isListOfMajority(facts)) return undefined;
   for (const voter of votersOf(facts)) {
@@ -250,7 +250,7 @@ function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   return removal(leaving);
 }
 
-/** A leader that is not on the list hands over first: new members ask only those on the list. */
+/** A leader that is not on the list transfers its leadership first, because new members ask only listed members. */
 function makeWay(facts: ClusterFacts): Change | Wait | undefined {
   if (facts.members.some((member) => member.id === facts.selfId && isListed(facts.list, member))) return undefined;
   const successor = bestSuccessor(facts, workingVoters(facts).filter(isPilot));
@@ -280,13 +280,13 @@ function admit(facts: ClusterFacts): Change | undefined {
   };
 }
 
-/** Set when a listed member belongs to another cluster, as after a wrong volume was mounted. */
+/** Returns a wait if a listed member belongs to another cluster, as after a wrong volume was mounted. */
 function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wait | undefined {
   const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
   return foreign.length === 0 ? undefined : twoClustersWait([...members.filter(({ id }) => id === selfId), ...foreign]);
 }
 
-/** Set when a member serves, but not at its address on the list. Whoever started "the missing member" would start a second one. */
+/** Returns a wait if a member serves, but not at its listed address. Starting "the missing member" would start it a second time. */
 function wrongAddress({ members, answers, timing }: ClusterFacts): Wait | undefined {
   for (const address of answers.filter(
     ({ report, cluster, tlsFailure }) => (report ?? cluster ?? tlsFailure) === undefined,
@@ -311,7 +311,7 @@ function wrongAddress({ members, answers, timing }: ClusterFacts): Wait | undefi
   return undefined;
 }
 
-/** Why the cluster is not as wanted, although there is nothing to change. */
+/** Explains why the cluster differs from the list although no change is possible. */
 function explainRest(facts: ClusterFacts): Wait | undefined {
   const { list, newcomers, answers } = facts;
   const lists = listsWait(list, newcomers);
@@ -354,7 +354,7 @@ function bestSuccessor(facts: ClusterFacts, candidates: readonly MemberFacts[]):
     .toSorted((a, b) => priorityOf(b) - priorityOf(a))[0];
 }
 
-/** @param isBusy whether something is not as wanted: then the next leader needs autopilot, or it would be asked to hand back */
+/** @param isBusy whether a change is pending: the next leader then needs autopilot, or it would be asked to transfer back */
 function yieldToPriority(facts: ClusterFacts, isBusy: boolean): Change | undefined {
   const isFit = ({ answer }: MemberFacts): boolean =>
     answer?.cluster !== undefined && (!isBusy || managesMembers(answer));

@@ -13,9 +13,9 @@ import { hasLeader, listsWait, tlsWait, twoClustersWait, type Self } from "./wai
 export interface QuorumFacts extends Offerer {
   readonly self: Self;
   readonly list: WantedList;
-  /** According to its own log. */
+  /** The members according to this member's own log. */
   readonly members: readonly Member[];
-  /** From the other places of its list, and the URLs of the other members. */
+  /** The answers from the other addresses of the list, and from the URLs of the other members. */
   readonly answers: readonly Answer[];
 }
 

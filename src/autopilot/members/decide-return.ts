@@ -19,16 +19,16 @@ import { isOfCluster, missingVoters, objectionToForce, type QuorumFacts } from "
 import { duplicateWait, hasLeader, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
 
 export interface ReturnFacts extends QuorumFacts {
-  /** Whether its own data makes it a majority. */
+  /** Whether this member is the only voter according to its own data. */
   readonly isOnlyVoter: boolean;
   /** Whether its cluster has ever removed a member, as `--force-new-cluster` does. */
   readonly hasRemovedAny: boolean;
-  /** One for each place of the list, this member's own included, and for each member with other URLs. */
+  /** One answer for each address of the list, including this member's own, and for each member with other URLs. */
   readonly answers: readonly Answer[];
-  /** The name under which the directory was last used; undefined if it does not tell. */
+  /** The name under which the directory was last used; undefined if the directory does not record it. */
   readonly formerName: string | undefined;
   readonly force: Orders["force"];
-  /** Undefined until it was looked at. */
+  /** Undefined until the backup was checked. */
   readonly backup: BackupFacts | "none" | undefined;
   /** Where the backup ended when the last start took entries from it; undefined if it took none. */
   readonly caughtUpTo: number | undefined;
@@ -47,7 +47,7 @@ export type Return =
 /** The cause of the wait that `walnut autopilot continue` answers with a forced start without the backup. */
 export const BACKUP_UNREAD = "backup-unread";
 
-/** Set if a member of this cluster has answered that the one who asked was removed. */
+/** Returns the removal if a member of this cluster has answered that this member was removed. */
 export function removalAmong(
   answers: readonly Answer[],
   clusterId: bigint,
@@ -71,7 +71,7 @@ export function decideReturn(all: ReturnFacts): Return {
   const isSelf = (answer: Answer): boolean =>
     answer.report?.process === self.process || (answer.name === self.name && !hasAnswered(answer));
   const others = all.answers.filter((answer) => !isSelf(answer));
-  // While its own side serves, what another history says of this member does not count.
+  // While this member's own history serves, the answers from another history are ignored.
   const answers = isSideServed(all.own, others) ? others.filter((answer) => !isApart(all.own, answer)) : others;
   const facts = { ...all, answers };
   return (
@@ -84,7 +84,7 @@ export function decideReturn(all: ReturnFacts): Return {
   );
 }
 
-/** Set for the directory of another listed member. If it is a copy, this member would take the ID from the original. */
+/** Returns a wait if the directory belongs to another listed member. With a copy, this member would take the original's ID. */
 function otherNameWait(facts: ReturnFacts): Wait | undefined {
   const { self, list, own, answers, formerName: name } = facts;
   if (name === self.name || !list.addresses.some((address) => address.name === name && !sharesUrl(address, self)))
@@ -108,7 +108,7 @@ function otherNameWait(facts: ReturnFacts): Wait | undefined {
   });
 }
 
-/** Set when members that do not run yet have the data of other clusters, as after a restore on each machine. */
+/** Returns a wait if members that do not run yet have the data of other clusters, as after a restore on each machine. */
 function severalClustersWait(facts: ReturnFacts, waiting: readonly Answer[]): Wait | undefined {
   const { self, own, members } = facts;
   const others = waiting.filter(
@@ -128,7 +128,7 @@ function severalClustersWait(facts: ReturnFacts, waiting: readonly Answer[]): Wa
   });
 }
 
-/** Set when the member of this directory runs at another URL. */
+/** Returns a wait if the member of this directory already runs at another URL. */
 function copyWait({ own, members, answers }: ReturnFacts): Wait | undefined {
   const id = parseMemberId(own.memberId);
   const stored = members.find((member) => member.id === id);
@@ -157,7 +157,7 @@ function needlessForce(facts: ReturnFacts): Return | undefined {
   return { kind: "skip-force", reason: reasons[objection.cause] ?? objection.reason };
 }
 
-/** What the answers of the others decide without a look at the backup. */
+/** Decides from the answers of the other members alone, without checking the backup. */
 function byMembers(facts: ReturnFacts): Return | undefined {
   const { self, own, isOnlyVoter, answers, force } = facts;
   const removal = removalAmong(answers, parseMemberId(own.clusterId));
@@ -188,7 +188,7 @@ function byMembers(facts: ReturnFacts): Return | undefined {
       };
     }
   }
-  // The store never stops a cluster that serves. A member without autopilot does not tell whether it has a leader.
+  // A failing store never stops a cluster that serves. A member without autopilot does not report whether it has a leader.
   const isServed = fellows.some((answer) => hasLeader(answer) || answer.report === undefined);
   if (isServed && !isOnlyVoter && force === undefined) return { kind: "start" };
   const foreign = answers.filter((answer) => answer.cluster !== undefined && !peers.includes(answer));
@@ -234,7 +234,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
       return withoutAnswer(facts, backup);
     case "behind":
       return whenBehind(facts, backup);
-    // Even without writes in the backup: its cluster may be cut off from the store, and have acknowledged some.
+    // This holds even if the backup has no writes: its cluster may be cut off from the store, and have acknowledged some.
     case "forked":
       return backupWait(facts, backup, "forked", "has another history than this member");
     case "replaced":

@@ -19,7 +19,7 @@ export class FollowerTimes {
   readonly #timing: Timing;
   #histories = new Map<bigint, History>();
   #term = 0;
-  /** The commit index at the last round: a follower keeps up if it has reached that by the next one. */
+  /** The commit index at the last round. A follower keeps up if it has reached that index by the next round. */
   #commitIndex = 0;
 
   constructor(timing: Timing) {

@@ -33,13 +33,13 @@ export class Leaderless {
     const { term, durableIndex } = this.#member.observe();
     if (term === 0 && durableIndex === 0 && leaderlessMs >= timing.givenUpMs)
       return this.#end(new AutopilotError("AUTOPILOT_UNUSED", "no leader has sent anything to this new member"));
-    if (leaderlessMs < timing.silentMs) return true; // an ordinary election
-    // A member that is no voter by its own log sends no raft message, so it gets no refusal that would tell it.
+    if (leaderlessMs < timing.silentMs) return true; // this may be an ordinary election
+    // A member that is no voter by its own log sends no raft message, so no peer tells it of its removal.
     const removal = removalAmong(answers, this.#member.clusterId);
     if (removal !== undefined) return this.#end(new MemberError("MEMBER_REMOVED", removal.reason));
     const isElecting = leaderlessMs < timing.givenUpMs / 2 || durableIndex === 0;
     const own = historyOfMember(this.#member, this.#notes);
-    // The leader of another history never reaches this member. A start compares the two.
+    // The leader of another history never reaches this member. A restart compares the two histories.
     if (!isElecting && maybeRival(own, answers) !== undefined && !isSideServed(own, answers))
       return this.#run.startAgain();
     const wait = isElecting ? waitFor("election", "the cluster is electing a leader") : await this.#decide(answers);

@@ -59,9 +59,9 @@ export class MembersPart implements RunningPart {
     const facts = this.#gather(answers);
     this.#member.steering.redirect(facts.moved);
     if (leader === 0n) return this.#leaderless.onRound(all, platform.clock.now() - this.#ledAt);
-    if (appliedTerm !== term) return true; // its list of members may be old
+    if (appliedTerm !== term) return true; // this member's list of members may be stale
     const { leadership } = this.#member;
-    if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // it cannot tell yet who is silent
+    if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // a new leader cannot tell yet which members are silent
     const decision = decideChange(facts);
     if (decision === undefined || decision.kind === "wait") {
       journal.onWait(
@@ -94,7 +94,7 @@ export class MembersPart implements RunningPart {
     return fault === undefined ? undefined : askFor("list-invalid", `${fault}. The last valid list stays in use`);
   }
 
-  /** What a person must correct, although the member serves. */
+  /** A fault in the settings that a person must correct, although the member serves. */
   #settingsFault(): Wait | undefined {
     const { backup, options, orders } = this.#context;
     const rejection = backup?.state.problems.find(({ code }) => code === "BACKUP_OTHER_CLUSTER");
@@ -124,7 +124,7 @@ export class MembersPart implements RunningPart {
       adoptName(this.#member, this.#notes, answer.report!.history?.historyName);
       if (answer.report!.list === lists.list.text) listed.push(...(answer.report!.listedUrls ?? []));
     }
-    // A URL is forgotten with its member, so that it says nothing about a later one. A member that is catching up does not know all.
+    // A URL is dropped with its member, so that it is not applied to a later member. A member that is catching up does not know all members.
     const isCurrent = leader !== 0n && this.#member.observe().appliedTerm === term;
     const addresses = [...steering.members(), ...lists.list.addresses];
     const listedUrls = [...new Set(listed)].filter(

@@ -9,7 +9,7 @@ export interface MoveFacts {
   readonly clusterId: bigint;
   readonly list: WantedList;
   readonly members: readonly Member[];
-  /** From the other places of the list, and from the stored URLs that are not on it. */
+  /** The answers from the other addresses of the list, and from the stored URLs that are not on it. */
   readonly answers: readonly Answer[];
 }
 

@@ -121,7 +121,7 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
   };
 }
 
-/** @param aloneAfter the last entry of a member that needs no other one to go on */
+/** @param aloneAfter the last log entry, if the member can commit without any other member */
 async function noteBackup(
   run: Run,
   notes: Notes,
@@ -140,7 +140,7 @@ async function noteBackup(
   await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
 }
 
-/** After a failure the member offers its choices again. */
+/** Hands the backup over to this member's cluster. After a failure the member offers its choices again. */
 async function handOver(run: Run, clusterId: string): Promise<void> {
   const { backup, journal } = run.context;
   try {

@@ -6,13 +6,13 @@ import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
 import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 
-/** Who asks. */
+/** The member that asks. */
 export interface Self extends MemberAddress {
   /** `Report.process`. */
   readonly process: bigint;
 }
 
-/** Whether the members part of autopilot answered. */
+/** Whether the answer comes from a member with the part `members`. */
 export function managesMembers({ report }: Answer): boolean {
   return report?.parts.includes("members") === true;
 }
@@ -20,7 +20,7 @@ export function managesMembers({ report }: Answer): boolean {
 /** Whether a member with autopilot has answered that it knows a leader. */
 export const hasLeader = (answer: Answer): boolean => (runningOf(answer)?.leader ?? 0n) !== 0n;
 
-/** Set when a member runs, but cannot be asked because of a certificate. */
+/** Returns a wait if a member runs, but cannot be asked because of a certificate. */
 export function tlsWait(answers: readonly Answer[]): Wait | undefined {
   const failed = answers.filter(({ tlsFailure }) => tlsFailure !== undefined);
   if (failed.length === 0) return undefined;
@@ -33,7 +33,7 @@ export function tlsWait(answers: readonly Answer[]): Wait | undefined {
   );
 }
 
-/** Set when the URL of this member leads to another process. */
+/** Returns a wait if the URL of this member leads to another process. */
 export function duplicateWait(self: Self, answers: readonly Answer[]): Wait | undefined {
   const own = answers.find(({ name }) => name === self.name);
   if (own === undefined || (own.report ?? own.cluster) === undefined || own.report?.process === self.process)
@@ -44,7 +44,7 @@ export function duplicateWait(self: Self, answers: readonly Answer[]): Wait | un
   );
 }
 
-/** Set when one of these members has another list. */
+/** Returns a wait if one of these members has another list. */
 export function listsWait(list: WantedList, answers: readonly Answer[]): Wait | undefined {
   const other = answers.find((answer) => managesMembers(answer) && answer.report!.list !== list.text);
   if (other === undefined) return undefined;
@@ -65,7 +65,7 @@ export function quorumWait(lost: readonly MemberAddress[]): Wait {
   );
 }
 
-/** @param answers one without a cluster stands for this member */
+/** @param answers an answer without a cluster stands for this member */
 export function twoClustersWait(answers: readonly Answer[]): Wait {
   const groups = groupsOf(answers, ({ cluster }) => cluster?.clusterId).map(namesOf);
   return askFor(
@@ -74,7 +74,7 @@ export function twoClustersWait(answers: readonly Answer[]): Wait {
   );
 }
 
-/** For a member whose data is not part of the history that another member runs with. */
+/** The wait of a member whose data is not part of the history that another member runs with. */
 export function otherSideWait(
   facts: Offerer & { readonly members?: readonly MemberAddress[] },
   cause: "forked" | "replaced",

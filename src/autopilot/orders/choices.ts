@@ -1,5 +1,5 @@
 /**
- * What a waiting member offers to a person, where each way on may lose writes.
+ * The choices that a waiting member offers to a person when every way to continue may lose writes.
  *
  * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of its log, and has no effect in any other state.
  */
@@ -19,7 +19,7 @@ export const commandOf = (kind: OrderKind, dataDir: string): string => `walnut a
 /** The end of `Order.state`. */
 export const stateSuffix = (memberId: string, lastIndex: number): string => `-${memberId}-${lastIndex}`;
 
-/** @param effects by kind, the one that loses least first */
+/** @param effects the effect of each kind of order, beginning with the one that loses least */
 export function offer(
   { dataDir, own }: Offerer,
   cause: string,
@@ -63,12 +63,12 @@ export function situationOf({ reason, choices = [] }: Pick<Wait, "reason" | "cho
   return choices.reduce((rest, choice) => rest.replace(`. ${sentenceOf(choice)}`, ""), reason);
 }
 
-/** @param then what the empty member does */
+/** Describes the effect of `set-aside`. @param then what the member does once it is empty */
 export function setAsideEffect(then: string): string {
   return `moves this member's files to a folder that is never deleted, and the member then ${then}. Writes that only these files have are no longer served`;
 }
 
-/** @param backup what it takes from the backup, as a clause */
+/** Describes the effect of a forced start. @param backup what the member takes from the backup, as a clause */
 export function forceEffect({ last }: MemberHistory, backup?: string): string {
   const loss = backup === undefined ? `Writes after entry ${last.index}` : `It first takes ${backup}. Later writes`;
   return `makes this member the only voter, and the other members then join it. ${loss} are lost, if the missing members have any`;

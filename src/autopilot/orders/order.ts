@@ -16,8 +16,8 @@ export interface Order {
 export const ORDER_MINUTES_MAX = 10;
 
 export interface Choice extends Omit<Order, "at"> {
-  /** What it does and what it loses, as sentences that follow the command. */
+  /** What the order does and what it loses, as sentences that follow the command. */
   readonly effect: string;
-  /** For a shell on the member's machine. */
+  /** The command line, for a shell on the member's machine. */
   readonly command: string;
 }

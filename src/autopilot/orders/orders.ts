@@ -7,15 +7,15 @@ import { commandOf, stateSuffix } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.js";
 import { giveOrder, takeOrders, writeOffer } from "./order-files.js";
 
-/** The other side of a choice may be taking writes. Its numbers are shown anew only after this time. */
+/** The other history may still take writes. Its counts in the offer are refreshed only at this interval. */
 const REFRESH_MS = 60_000;
 
 const withoutNumbers = ({ reason, choices }: Wait): string => `${reason.replaceAll(/\d+/g, "")} ${choices?.[0]?.state}`;
 
 export class Orders {
-  /** Set from when a person has asked for a forced start until that is done, or has turned out to be needless or harmful. */
+  /** Who has asked for a forced start. It is cleared when the start is done, or has turned out to be needless or harmful. */
   force: "flag" | "order" | undefined;
-  /** Whether this process has obeyed `--force-new-cluster`, which is then no left-over yet. */
+  /** Whether this process has obeyed `--force-new-cluster`. The flag then does not count as a left-over yet. */
   hasForcedByFlag = false;
   readonly #platform: Platform;
   readonly #journal: Journal;
@@ -47,7 +47,7 @@ export class Orders {
     const chosen = await this.#unlessDiskFails(async () => {
       if (!isShown) await writeOffer(disk, this.#dataDir, wait.needsPerson ? wait : undefined);
       if (!isShown) this.#shown = { wait, at: clock.now() };
-      // An order for a stopped member stays until the start has got far enough to ask.
+      // An order for a stopped member is kept until the start reaches a wait that needs a person.
       return wait.needsPerson ? this.#take(wait.choices) : undefined;
     });
     this.#journal.onWait(part, isShown && wait.choices !== undefined ? last.wait : wait);

@@ -1,4 +1,4 @@
-/** The side of a person's command: finds out what an order would do to the member of a data directory. */
+/** Finds out, for a person's command, what an order would do to the member of a data directory. */
 import type { Disk, Platform } from "../../base/platform/index.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";

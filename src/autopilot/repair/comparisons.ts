@@ -20,11 +20,11 @@ export class Comparisons {
   readonly #member: Member;
   #turn = 0;
   #endedAt = Number.NEGATIVE_INFINITY;
-  /** The comparisons in a row that were not the last word. Each doubles the pause. */
+  /** The number of comparisons in a row that have left something to do. Each doubles the pause. */
   #retries = 0;
   /** The alarms at the last comparison. */
   #alarms = "";
-  /** What the last one with a result has found. Only what two in a row find is done. */
+  /** The result of the last conclusive comparison. The member acts only if two comparisons in a row agree. */
   #last: Comparison["kind"] | undefined;
   #undecidedSince: number | undefined;
 
@@ -79,7 +79,7 @@ export class Comparisons {
     const hashes = await readHashes(this.#run, member, peers, this.#turn++, member);
     const alarms = this.#corruptAlarms();
     const isRepaired = alarms.includes(selfId) && (await this.#wasRepaired());
-    // A majority of an older list of members may be none now.
+    // If the members have changed during the comparison, its majority may not be a majority any more.
     if (steering.members().some(({ id }) => !members.some((each) => each.id === id))) return { kind: "unknown" };
     return decideComparison({
       selfId,

@@ -14,7 +14,7 @@ export class DamageWatch {
   readonly #member: Member;
   readonly #repairs: Repairs;
   readonly #transfers = new RecentEvents();
-  /** Both last as long as the damage. */
+  /** This field and the next are kept until the damage is gone. */
   #support: SupportSurvey | undefined;
   #canRebuild: boolean | undefined;
 
@@ -24,7 +24,7 @@ export class DamageWatch {
     this.#repairs = repairs;
   }
 
-  /** A commit may have replaced the damaged page, or a purge the segment. */
+  /** Call it when the damage is gone: a commit may have replaced the damaged page, or a purge the segment. */
   onSound(): void {
     if (this.#support !== undefined) this.#run.context.journal.onWait("repair", undefined);
     this.#support = undefined;

@@ -13,14 +13,14 @@ export interface ComparisonFacts {
   readonly hashes: Hashes;
   /** The IDs that CORRUPT alarms name; 0n for the whole cluster. */
   readonly alarms: readonly bigint[];
-  /** Those of them that were removed, and this member if it was repaired lately. */
+  /** The members with an alarm that were removed, and this member if it was repaired recently. */
   readonly repaired: readonly bigint[];
   /** Whether hashes have differed without a majority for so long that the missing voters are no longer waited for. */
   readonly isOverdue: boolean;
 }
 
 export type Comparison =
-  /** It is tried again soon. */
+  /** The comparison is repeated soon. */
   | { readonly kind: "unknown" }
   | { readonly kind: "repair" | "alarm"; readonly reason: string }
   | { readonly kind: "disarm"; readonly id: bigint; readonly reason: string }

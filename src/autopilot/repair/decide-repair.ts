@@ -13,16 +13,16 @@ import type { Sign } from "./suspicion.js";
 export interface RepairFacts extends SupportFacts {
   readonly sign: Sign;
   readonly diagnosis: Diagnosis;
-  /** Whether its list or its files name another member. */
+  /** Whether this member's list or files name another member. */
   readonly hasOthers: boolean;
-  /** Set when it was repaired too often. */
+  /** Set if this member was repaired too often. */
   readonly repeats: Wait | undefined;
-  /** Whether it has the part `members`, and is on its list. */
+  /** Whether this member has the part `members`, and is on its list. */
   readonly mayRejoin: boolean;
 }
 
 export type Repair =
-  /** It ends as it would without autopilot. With `mayRestore`, a backup of its data comes first. */
+  /** The member exits as it would without autopilot. With `mayRestore`, it first tries to restore its backup. */
   | { readonly kind: "exit"; readonly wait?: Wait; readonly mayRestore?: boolean }
   | { readonly kind: "restart" | "rebuild" | "fix"; readonly reason: string }
   | { readonly kind: "fetch"; readonly sources: readonly Supporter[]; readonly reason: string }
@@ -38,7 +38,7 @@ export function membersToAsk(members: readonly MemberAddress[]): readonly Member
   return members.length === 1 && members[0]!.name === "" ? [] : members;
 }
 
-/** @param facts with the answers of all places, also from other clusters */
+/** @param facts must include the answers from all addresses, also those from other clusters */
 export function decideRepair(facts: RepairFacts): Repair {
   const { sign, diagnosis, finding, doctor } = facts;
   const exit = (cause: string, why: string): Repair & { readonly kind: "exit" } => ({
@@ -63,7 +63,7 @@ export function decideRepair(facts: RepairFacts): Repair {
   }
   const own = isWrong ? undefined : ownWay(facts);
   if (own === undefined && !facts.hasOthers) {
-    // Beside a sound db, a missing log may only lie elsewhere.
+    // If db is sound, a missing log may merely be in another folder.
     const mayRestore = facts.mayRejoin && !(diagnosis.log === "missing" && diagnosis.hasDatabase);
     return { ...exit("would-lose", "a repair may lose writes that no other member has"), mayRestore };
   }
@@ -76,7 +76,7 @@ export function decideRepair(facts: RepairFacts): Repair {
   const support = decideSupport({ ...facts, answers });
   if (support.kind !== "supported") return support;
   if (sign === "inconsistent" && !support.isUnanimous) return exit("others-differ", "another member differs, too");
-  // A copy of db would hide that the log is an old one.
+  // Fetching another member's db would hide that this log is an old copy.
   const wasFurther = answers.some((answer) => (runningOf(answer)?.asker.storedIndex ?? 0) > diagnosis.lastIndex);
   const isMember = support.view.members.some(({ id }) => id === diagnosis.memberId);
   if (isLogSound && !wasFurther && isMember && support.sources.length > 0)

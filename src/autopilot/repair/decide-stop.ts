@@ -11,11 +11,11 @@ export interface StopFacts extends SupportFacts {
   readonly findings: Findings;
   readonly isAlone: boolean;
   readonly isLeader: boolean;
-  /** Set when it was repaired too often. */
+  /** Set if this member was repaired too often. */
   readonly repeats: Wait | undefined;
-  /** Whether it has the part `members`, and is on its list. */
+  /** Whether this member has the part `members`, and is on its list. */
   readonly mayRejoin: boolean;
-  /** Whether the log gives all of `db`; undefined until `doctor` was asked. */
+  /** Whether `db` can be rebuilt from the log; undefined until `doctor` was asked. */
   readonly canRebuild: boolean | undefined;
 }
 
@@ -50,7 +50,7 @@ export function decideStop(facts: StopFacts): Stop {
   return fromLog(byHand("cannot-rejoin", "it would need a new ID, which requires --autopilot=members"));
 }
 
-/** A follower that needs a snapshot would reject those of this leader, and so never support it. */
+/** A follower that needs a snapshot would reject those of this damaged leader, and so could never support the repair. */
 function handOver(facts: StopFacts): Stop | undefined {
   const view = facts.answers.map(runningOf).find((peer) => peer?.hasQuorum === true);
   if (!facts.isLeader || facts.findings.db === undefined || view === undefined) return undefined;

@@ -14,13 +14,13 @@ export interface SupportFacts {
   readonly self: MemberAddress;
   /** What is wrong with this member, as a clause. */
   readonly finding: string;
-  /** The command line of `walnut doctor` for it. */
+  /** The command line of `walnut doctor` for this member. */
   readonly doctor: string;
-  /** From the other members of its cluster, asked with `confirm` and `check`. */
+  /** The answers of the other members of this cluster to a question with `confirm` and `check`. */
   readonly answers: readonly Answer[];
-  /** Undefined until they were asked for. */
+  /** Undefined until the hashes were requested. */
   readonly hashes: Hashes | undefined;
-  /** Whether a missing quorum is no longer taken for an election. */
+  /** Whether a quorum has been missing for longer than an election takes. */
   readonly isOverdue: boolean;
 }
 
@@ -33,9 +33,9 @@ export interface Supported {
   readonly kind: "supported";
   /** The answer of a member that has confirmed the leader. */
   readonly view: Running;
-  /** Those of the majority that can send their `db`, and have all committed entries; the leader last. */
+  /** The supporters that can send their `db` and have all committed entries. The leader comes last. */
   readonly sources: readonly Supporter[];
-  /** Whether one of the majority can add a member. */
+  /** Whether one of the supporters can add a member. */
   readonly canAdd: boolean;
   readonly isUnanimous: boolean;
 }
@@ -47,7 +47,7 @@ export interface Compare {
   readonly peers: readonly Member[];
 }
 
-const filesOf = ({ answer }: Supporter): string => answer.report?.repair?.files ?? "sound"; // it cannot tell
+const filesOf = ({ answer }: Supporter): string => answer.report?.repair?.files ?? "sound"; // the member cannot check its files
 
 /** The voters that answered, without this member. */
 export function votersAmong({ self, answers }: Pick<SupportFacts, "self" | "answers">, view: Running): Supporter[] {

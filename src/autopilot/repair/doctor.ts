@@ -7,22 +7,22 @@ export type Directory = Pick<MemberOptions, "dataDir" | "walDir" | "segmentBytes
 
 /** The verdict on the directory of a stopped member. */
 export interface Diagnosis {
-  /** Why it does not start, as a clause; undefined if it does. */
+  /** Why the member does not start, as a clause; undefined if it starts. */
   readonly refusal: string | undefined;
-  /** Whether that is no damage: a lock, a full disk, the owner of a file, another version, or the place of the log. */
+  /** Whether the cause is not damage, but a lock, a full disk, the owner of a file, another version, or the location of the log. */
   readonly isBlocked: boolean;
   /** Whether `db` and the log belong to different clusters. */
   readonly isMixed: boolean;
-  /** `whole`: it is readable, and no file shows a later entry. So the member has all that it has promised. */
+  /** `whole`: the log is readable, and no file shows a later entry. So the member has every entry that it has acknowledged. */
   readonly log: "whole" | "damaged" | "missing";
   readonly lastIndex: number;
   /** Whether `db` can be read. */
   readonly hasDatabase: boolean;
-  /** Whether no other member has its writes. */
+  /** Whether this member is the only voter, so that no other member has its writes. */
   readonly isOnlyVoter: boolean;
-  /** What its own files allow without a loss: to make `db` again from the log, or another repair. */
+  /** The lossless repair that the member's own files allow: rebuilding `db` from the log, or another fix. */
   readonly way: "rebuild" | "fix" | undefined;
-  /** Undefined, or empty, if the files do not tell. */
+  /** This field and the following ones are undefined, or empty, if the files do not show them. */
   readonly clusterId: bigint | undefined;
   readonly memberId: bigint | undefined;
   readonly members: readonly Member[];
@@ -37,7 +37,7 @@ export interface Examination {
   fix(moveAside: MoveAside): Promise<void>;
   /** Where to write the `db` of another member. A start removes it. */
   readonly copyPath: string;
-  /** Checks that copy. Returns what installs it, or why it is of no use. */
+  /** Checks the file at `copyPath`. Returns a function that installs it, or the reason why it is unusable. */
   checkCopy(): Promise<((moveAside: MoveAside) => Promise<void>) | string>;
 }
 
@@ -49,7 +49,7 @@ export interface Doctor {
    * @throws CodedError for files that cannot be read
    */
   examine(platform: Platform, directory: Directory, hasFailedToStart: boolean): Promise<Examination>;
-  /** Whether the log of a running member gives all of `db`. */
+  /** Whether `db` can be rebuilt from the log of a running member. */
   canRebuild(platform: Platform, directory: Directory): Promise<boolean>;
   /** Completes a repair that was interrupted between its last two steps, if there is one. */
   complete(platform: Platform, directory: Directory): Promise<void>;

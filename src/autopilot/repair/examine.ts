@@ -72,7 +72,7 @@ async function examine(platform: Platform, directory: Directory, hasFailedToStar
   };
 }
 
-/** Doctor reads what a start reads. A member has also failed, or stopped, for a page that is read later. */
+/** Doctor reads only the pages that a start reads. This checks all pages, since the member may have failed on one that is read later. */
 async function withAllPages(
   platform: Platform,
   facts: DirectoryFacts,
@@ -90,7 +90,7 @@ async function firstProblem(platform: Platform, path: string): Promise<Refusal |
   return (await checkBolt(platform, path)).find(({ page }) => page !== 0 && page !== 1);
 }
 
-/** With `--wal-dir`, one half that is missing looks like a wrong flag, or like a volume that is not mounted. */
+/** With `--wal-dir`, a missing log or `db` may mean a wrong flag, or a volume that is not mounted. */
 async function isLogElsewhere({ disk }: Platform, { walDir, layout, log }: DirectoryFacts): Promise<boolean> {
   if (walDir === undefined || walDir === layoutOf(layout.dataDir).walDir) return false;
   if (log.state === "missing" || (await disk.stat(layout.memberDir)) === undefined) return true;

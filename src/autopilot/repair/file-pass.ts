@@ -1,4 +1,4 @@
-/** Reads `db` and the log again and again: slowly, unless a damaged member waits for the result. */
+/** Checks `db` and the log in repeated passes. A pass is slow, unless a damaged member waits for its result. */
 import { CodedError } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import type { Member } from "../../server/member/index.js";
@@ -19,7 +19,7 @@ export interface Findings {
 }
 
 export class FilePass {
-  /** Of the last whole pass; a new object each time. */
+  /** The findings of the last complete pass. Each pass creates a new object. */
   findings: Findings = {};
   readonly #run: Run;
   readonly #member: Member;
@@ -46,7 +46,7 @@ export class FilePass {
       this.#pass().catch((error: unknown) => this.#run.fail(error));
   }
 
-  /** `sound` only by a pass that began after the request was first made. */
+  /** Answers `sound` only after a pass that began after the request was first made. */
   answer(request: bigint): "sound" | "damaged" | "checking" {
     if (!this.#requests.has(request)) {
       if (this.#requests.size === REQUESTS_MAX) this.#requests.delete(this.#requests.keys().next().value!);

@@ -20,7 +20,7 @@ export interface LastResortFacts extends Offerer {
   readonly repeats: Wait | undefined;
 }
 
-/** The backup is restored only if it has each entry that the files still show. */
+/** The backup is restored only if it has each entry that is still found in the files. */
 export function decideLastResort(facts: LastResortFacts): { readonly kind: "restore" | "exit" } | Wait {
   const { own, finding, url, found } = facts;
   if (found instanceof BackupError) return failureWait(`${finding}, and the backup at ${url} cannot be read`, found);

@@ -16,7 +16,7 @@ export function groupsByHash<Each extends { readonly id: bigint }>(members: read
 }
 
 /**
- * One of the peers sets the revision; they take turns, because it may be the wrong one.
+ * The peers take turns in choosing the revision, because any one of them may be the member that has diverged.
  *
  * @param own this member, if it runs and is compared, too
  */

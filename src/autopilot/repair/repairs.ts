@@ -24,7 +24,7 @@ export class Repairs {
   readonly loadDoctor: LoadDoctor;
   readonly #context: PilotContext;
   readonly #layout: Layout;
-  /** They move no files, so no folder counts them. */
+  /** Restarts move no files aside, so they cannot be counted from the folders. */
   readonly #restarts = new RecentEvents();
 
   constructor(context: PilotContext, loadDoctor: LoadDoctor) {
@@ -33,12 +33,12 @@ export class Repairs {
     this.#layout = layoutOf(context.options.dataDir, context.options.walDir);
   }
 
-  /** Whether it has the part `members`, and is on its list. */
+  /** Whether this member has the part `members`, and is on its list. */
   mayRejoin({ self }: Run): boolean {
     return this.#context.settings.parts.includes("members") && isListed(this.#context.lists.list, self);
   }
 
-  /** Set when there were too many repairs in the last hour. */
+  /** Returns a wait if there were too many repairs in the last hour. */
   async repeats(finding: string): Promise<Wait | undefined> {
     const { disk, clock } = this.#context.platform;
     const before = await foldersAside(disk, this.#layout);
@@ -135,7 +135,7 @@ export class Repairs {
     });
   }
 
-  /** @returns why it has failed */
+  /** @returns the reason if fetching `db` has failed */
   async #fetch(
     run: Run,
     examination: Examination,
@@ -155,11 +155,11 @@ export class Repairs {
       await this.#replaceFiles("fetch", `${reason}, and db is replaced by that of ${source.name}`, install);
       return undefined;
     } finally {
-      await platform.disk.removeFile(copyPath).catch(() => undefined); // it was installed, or the next start removes it
+      await platform.disk.removeFile(copyPath).catch(() => undefined); // the copy was installed, or the next start removes it
     }
   }
 
-  /** The folder comes first, so that a repair counts even if it ends the process. */
+  /** The folder is created first, so that the repair is counted even if the process dies during it. */
   async #replaceFiles(action: string, reason: string, replace: (moveAside: MoveAside) => Promise<void>): Promise<void> {
     const { platform, journal } = this.#context;
     const { disk, clock } = platform;

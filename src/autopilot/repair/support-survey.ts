@@ -1,4 +1,4 @@
-/** Asks the others what `decideSupport` needs, for one damage of this member. */
+/** Collects from the other members the facts that `decideSupport` needs. One object serves one case of damage. */
 import { doctorCommand } from "../../server/member/start/refusal.js";
 import type { Wait } from "../journal.js";
 import type { Run } from "../run.js";
@@ -7,7 +7,7 @@ import { isSameMember } from "../wanted-list.js";
 import type { Compare, SupportFacts } from "./decide-support.js";
 import { readHashes } from "./hashes.js";
 
-/** The others hash all their keys for a comparison, so the next one waits this many times as long as it took. */
+/** A comparison makes the others hash all their keys, so the pause after it is this multiple of its duration. */
 const PAUSE_FACTOR = 4;
 
 export class SupportSurvey {
@@ -20,7 +20,7 @@ export class SupportSurvey {
   /** The wait that the last comparison led to, and until when it holds. */
   #last: { readonly wait: Wait; readonly until: number } | undefined;
 
-  /** @param id of this member, if it is known @param members according to its own files */
+  /** @param id this member's ID, if it is known @param members the members according to its own files */
   constructor(run: Run, id: bigint | undefined, members: readonly MemberAddress[]) {
     this.#run = run;
     this.#id = id ?? run.self.process;
@@ -29,14 +29,14 @@ export class SupportSurvey {
     this.#members = members;
   }
 
-  /** The places of the list, and of the members that have others. */
+  /** The other members: those on the list, and those that only this member's files name. */
   get others(): MemberAddress[] {
     const { addresses } = this.#run.context.lists.list;
     const unlisted = this.#members.filter((member) => !addresses.some((address) => isSameMember(address, member)));
     return [...addresses, ...unlisted].filter((address) => !isSameMember(address, this.#run.self));
   }
 
-  /** Asks, and decides; a second time with the hashes, if `decide` wants them. */
+  /** Asks the other members and calls `decide`. If `decide` requests hashes, it is called again with them. */
   async decide<Decision extends { readonly kind: string }>(
     finding: string,
     decide: (facts: SupportFacts) => Decision | Compare | Wait,

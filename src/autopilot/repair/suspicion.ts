@@ -14,7 +14,7 @@ export interface Suspicion {
   readonly sign: Sign;
   /** What is wrong, as a clause. */
   readonly finding: string;
-  /** With which the member ends if it cannot be helped. */
+  /** The error with which the member exits if it cannot be repaired. */
   readonly error: CodedError<string>;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Brings the `db` of a running member to a damaged one. The damaged member says in its report whom it has chosen. That one sends the pieces to the
+ * Brings the `db` of a running member to a damaged one. The damaged member names the source in its report. The source sends the pieces to the
  * URL that the cluster has for the member, as a leader sends a snapshot: no request makes a member hand out its keys.
  */
 import { CodedError } from "../../base/errors.js";
@@ -14,7 +14,7 @@ import type { Answer } from "../survey.js";
 /** Attempts to send one piece. */
 const ATTEMPTS_MAX = 4;
 
-/** @returns whether all of it has arrived, and is durable @throws DiskError; the cause of the run's end */
+/** @returns whether all of `db` has arrived and is durable @throws DiskError; the cause of the run's end */
 export async function receiveDatabase(run: Run, local: LocalIdentity, from: bigint, path: string): Promise<boolean> {
   const { platform, timing } = run.context;
   const file = await platform.disk.open(path, "replace");
@@ -128,13 +128,13 @@ export class Sender {
     const { totalBytes, chunks } = await files.copyDatabase(new Uint8Array(ATTACHMENT_BYTES_MAX));
     let offset = 0;
     for await (const chunk of chunks) {
-      // A copy, because an attempt that has timed out may still be on its way.
+      // Send a copy of the bytes, because an attempt that has timed out may still be reading them.
       if (!(await this.#sendPiece(to, { clusterId, transfer, offset, totalBytes }, chunk.slice()))) return;
       offset += chunk.length;
     }
   }
 
-  /** @returns whether it has arrived. The receiver asks again if not. */
+  /** @returns whether the piece has arrived. If not, the receiver asks again. */
   async #sendPiece({ peerUrls }: ClusterMember, piece: Piece, bytes: Uint8Array): Promise<boolean> {
     const run = this.#run;
     const { timing } = run.context;

@@ -13,7 +13,7 @@ export function backupReportOf(backup: Pick<BackupService, "url" | "keyIds"> | u
 }
 
 /**
- * Set when the settings differ. A member of an earlier release does not tell its settings, and objects to nothing.
+ * Returns a wait if the settings differ. A member of an earlier release does not tell its settings, and objects to nothing.
  *
  * @param answers of all listed members, this one included
  */

@@ -9,24 +9,24 @@ import { OWNER_SILENT_MS, restoreCommand, type BackupFinding } from "../../backu
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { MemberAddress } from "../survey.js";
 
-/** What the last look at the backup has shown. */
+/** The result of the last check of the backup. */
 export type BackupView =
   | { readonly kind: "failed"; readonly code: string; readonly detail: string }
   | Extract<BackupFinding, { kind: "empty" }>
   | (Extract<BackupFinding, { kind: "backup" }> & {
-      /** For how long its end has stood still, and how often this member has seen it move. */
+      /** How long the end of the backup has not changed, and how often this member has seen it change. */
       readonly stillMs: number;
       readonly moves: number;
-      /** For how long its owner has left this member's question unanswered; 0 if it was not asked. */
+      /** How long the backup's owner has left this member's question unanswered; 0 if it was not asked. */
       readonly silentMs: number;
-      /** `alive`: this look has shown that the owner runs. `noted`: an earlier look has, and the note of it still exists. */
+      /** `alive`: this check has shown that the owner runs. `noted`: an earlier check has, and its `OwnerNote` still exists. */
       readonly owner: "unknown" | "alive" | "noted";
     });
 
 export interface RestoreFacts {
   readonly url: string;
   readonly name: string;
-  /** The wanted list, in the order that all members have. */
+  /** The listed members, in the same order on all members. */
   readonly addresses: readonly MemberAddress[];
   readonly view: BackupView;
   readonly electionMs: number;
@@ -34,9 +34,9 @@ export interface RestoreFacts {
   readonly notePath: string;
 }
 
-/** In election timeouts, by the moves seen. One late upload can come from a member that was killed; more come from one that runs. */
+/** How long the end must stand still, in election timeouts, by the number of changes seen. A killed member can cause one late upload, but not more. */
 const STILL_MIN = [5, 30];
-/** So many moves show a running owner, even one of a release that does not answer questions. */
+/** This many changes of the end prove a running owner, even of a release that does not answer questions. */
 export const MOVES_OF_LIVING_OWNER = STILL_MIN.length;
 
 export type RestoreDecision = { readonly kind: "no-backup" } | { readonly kind: "restore" } | Wait;
@@ -92,7 +92,7 @@ export function describeAge(at: number, now: number): string {
   return `${utcText(Math.floor(at / 1000))}Z (${age})`;
 }
 
-/** For a look or a restore that has failed. */
+/** The wait after a failed check or restore of the backup. */
 export function failureWait(what: string, { code, detail }: { readonly code: string; readonly detail: string }): Wait {
   const reason = `${what}: ${detail}`;
   return code === "BACKUP_UNREACHABLE" ? waitFor("backup-unreachable", reason) : askFor("backup-unusable", reason);

@@ -4,7 +4,7 @@
  *
  *     DIR/member.preparing-RANDOM  the folder of a running command
  *     DIR/autopilot-vacancy.json   the answer to that folder, while this member would take the data
- *     DIR/member.incoming-ID       a complete data directory, for the vacancy with that ID
+ *     DIR/member.incoming-ID       a complete data directory, for the notice with that ID
  *     WAL_DIR.incoming-ID          its log, only with --wal-dir
  *
  * Invariant: the member takes the files with one rename, and the command withdraws them with one. So exactly one of the two succeeds.
@@ -38,7 +38,7 @@ const TAKE_MS_MAX = 60_000;
 export const receiverNoticePath = (dataDir: string): string => joinPath(dataDir, "autopilot-vacancy.json");
 const incoming = (folder: string, id: string): string => `${folder}.incoming-${id}`;
 
-/** The member's side. */
+/** The member's side of the exchange. `deliverRestore` is the command's side. */
 export class RestoreReceiver {
   readonly #run: Run;
   #id: string | undefined;

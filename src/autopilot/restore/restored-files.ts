@@ -29,7 +29,7 @@ export async function beginRestored(disk: Disk, layout: Layout): Promise<Pick<Re
 /** Removes the files of a restore that was not completed. The backup has all that is in them. */
 export async function discardRestored(disk: Disk, layout: Layout): Promise<void> {
   const logs = hasSeparateLog(layout) ? [layout.walDir + RESTORED, layout.walDir + RESTORED + RESTORING] : [];
-  // A start without the backup has passed these by. They must never replace a `member` that is moved aside later.
+  // A start without the backup has ignored these files. They must never replace a `member` folder that is moved aside later.
   if ((await disk.stat(layout.memberDir + RESTORED)) !== undefined) {
     await disk.removeTree(layout.memberDir + RESTORED);
     await disk.syncFolder(layout.dataDir);

@@ -1,4 +1,4 @@
-/** Looks at the backup for a member without data, and restores it when `decideRestore` says so. */
+/** Checks the backup for a member without data, and restores it when `decideRestore` says so. */
 import { CodedError } from "../../base/errors.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
@@ -17,7 +17,7 @@ import {
 import { OwnerNote } from "./owner-note.js";
 import { beginRestored, discardRestored, keepRestored } from "./restored-files.js";
 
-/** In election timeouts: the time between two looks, the same while a person is needed, and the pause after a restore that needs one. */
+/** In election timeouts: the interval between checks, the interval while a person is needed, and the pause after a restore that needs a person. */
 const LOOK = 1;
 const LOOK_SELDOM = 10;
 const FAILED = 300;
@@ -42,9 +42,9 @@ export class Restorer {
   #needsPerson = false;
   /** Whether the last decision allowed a restore. */
   #mayRestore = false;
-  /** The end that was seen last, since when all members have been empty with it, and how many other ones came before. */
+  /** The last end of the backup, since when it has been unchanged with all members empty, and how many ends came before it. */
   #still: { readonly end: BackupEnd; readonly since: number; readonly moves: number } | undefined;
-  /** The end whose files are made. `isClaimed`: the backup may already belong to their cluster, and then has another end. */
+  /** The end for which files were prepared. `isClaimed`: their cluster may already own the backup, which then has another end. */
   #prepared: { readonly end: BackupEnd; isClaimed: boolean } | undefined;
   #failure: { readonly end: BackupEnd; readonly keys: string; readonly wait: Wait; readonly until: number } | undefined;
 
@@ -56,14 +56,14 @@ export class Restorer {
     this.#note = new OwnerNote(run.context.platform.disk, dataDir, backup.url);
   }
 
-  /** Call it before the members are asked, so that their answers are the newer fact. @param areAllEmpty as they answered last */
+  /** Checks the backup. Call it before the members are asked, so that their answers are newer. @param areAllEmpty by their last answers */
   async look(areAllEmpty: boolean): Promise<void> {
     const { platform, options } = this.#run.context;
     const { clock } = platform;
     if (!areAllEmpty) {
       [this.#view, this.#lookedAt] = [undefined, -Infinity];
       this.#still &&= { ...this.#still, since: Infinity, moves: Math.min(this.#still.moves, 1) };
-      this.#isAsking = false; // a listed member whose data has come back may answer it
+      this.#isAsking = false; // the answer could come from a listed member whose data has come back
       return;
     }
     // The members were empty both before and after the sign of life, so it came from another cluster.
@@ -80,7 +80,7 @@ export class Restorer {
     this.#lookedAt = clock.now();
   }
 
-  /** What to do if all members are empty. Undefined until it has looked. */
+  /** What to do if all members are empty; undefined until the backup was checked. */
   decide(addresses: readonly MemberAddress[]): RestoreDecision | undefined {
     const { platform, options } = this.#run.context;
     const [view, failure] = [this.#view, this.#failure];
@@ -107,7 +107,7 @@ export class Restorer {
   }
 
   /**
-   * Takes the next of two steps. The members are asked again between them: one with data may have come back during the download.
+   * Prepares the files, or claims the backup: each call takes one step. The members are asked again between the steps, since one with data may have come back during the download.
    *
    * @throws the cause of the run's end. It ends the run itself when the files are there, to start with them
    */
@@ -167,12 +167,12 @@ export class Restorer {
     }
   }
 
-  /** @param began when the look began, on the monotonic clock */
+  /** @param began when the check began, on the monotonic clock */
   async #watchOwner(found: Found, began: number): Promise<FoundView> {
     const { clock } = this.#run.context.platform;
     const last = this.#still;
     const isOwnMove = this.#prepared?.isClaimed === true;
-    // A move from a time when not all members were empty may be their own, so it is no sign of another cluster.
+    // A change of the end while not all members were empty may be their own upload, so it is no sign of another cluster.
     const moves = last === undefined ? 0 : isOwnMove ? last.moves : last.since === Infinity ? 1 : last.moves + 1;
     const still = isSame(last?.end, found.end)
       ? { ...last!, since: Math.min(last!.since, clock.now()) }

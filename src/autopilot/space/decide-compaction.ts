@@ -5,7 +5,7 @@ import { CLEAR_SHARE, TARGET_SHARE } from "./levels.js";
 
 /** However little room there is, a compaction takes only this share of the history, so that the newest stays. */
 const HISTORY_SHARE_MAX = 0.75;
-/** Less than this share of the quota is not worth any history. */
+/** No history is given up for a gain of less than this share of the quota. */
 const GAIN_SHARE_MIN = 0.01;
 /** A compaction frees up to this share of the quota more than it has to. */
 const STEP_SHARE = 0.002;
@@ -13,7 +13,7 @@ const STEP_SHARE = 0.002;
 export interface CompactionFacts {
   readonly quotaBytes: number;
   readonly history: MeasuredHistory;
-  /** As of now: another compaction may have come since the history was measured. */
+  /** The current compact revision: another compaction may have run since the history was measured. */
   readonly compactRevision: number;
   readonly hasAlarm: boolean;
   /** The oldest revision that a watcher on any member has still to receive; Infinity if there is none. */
@@ -51,7 +51,7 @@ export function decideCompaction(facts: CompactionFacts): CompactionDecision {
   if (facts.hasAlarm && (totalBytes ?? 0) - freeable > CLEAR_SHARE * quotaBytes) return { kind: "keep" };
   if (savedAt(history, compactRevision) >= goal / 2) return { kind: "done" };
   const wanted = savings.find(({ bytes }) => bytes >= goal)!.revision;
-  // One before, because an event may include the previous value.
+  // Stop one revision earlier, because an event may include the previous value.
   const harmless = Math.min(wanted, watchedRevision - 1);
   const isHarmless = savedAt(history, harmless) >= goal / 2;
   if (!isHarmless && !facts.hasWaited) return { kind: "await-watchers" };

@@ -7,11 +7,11 @@ import { namesOf } from "../survey.js";
 import { CLEAR_SHARE, COPY_FACTOR } from "./levels.js";
 import type { SpacePeer } from "./space-peers.js";
 
-/** A file with this share and this number of free bytes is defragmented, at most once in this time. */
+/** A file with at least this share and this number of free bytes is defragmented, at most once in this interval. */
 const FREE_SHARE_MIN = 0.45;
 const FREE_BYTES_MIN = 100_000_000;
 const DEFRAGMENT_PERIOD_MS = 600_000;
-/** With this share of live data, or a file above the quota, a gain of the second share of the quota is enough. */
+/** If live data takes the first share of the quota, or the file exceeds the quota, a gain of the second share is enough. */
 const TIGHT_SHARE = 0.85;
 const TIGHT_GAIN_SHARE = 0.1;
 const FRUITLESS_MAX = 3;
@@ -19,32 +19,32 @@ const FRUITLESS_MAX = 3;
 export interface SpaceFacts {
   readonly timing: Timing;
   readonly selfId: bigint;
-  /** Whether it has a leader, and has applied an entry of that one's term. */
+  /** Whether this member has a leader, and has applied an entry of that leader's term. */
   readonly isCurrent: boolean;
   readonly peers: readonly SpacePeer[];
   /** The members that NOSPACE alarms name. */
   readonly alarms: readonly bigint[];
   readonly isCorrupt: boolean;
-  /** This member's; Infinity without one. */
+  /** This member's quota; Infinity if it has none. */
   readonly quotaBytes: number;
   readonly fileBytes: number;
   /** Size of the pages in use, and of the writes that are not committed yet. */
   readonly usedBytes: number;
-  /** The size that the file would have after a defragmentation. What it is below `usedBytes` is an estimate. */
+  /** The size that the file would have after a defragmentation. Its difference from `usedBytes` is an estimate. */
   readonly packedBytes: number;
-  /** What no compaction can free, as far as it is known. */
+  /** The bytes that no compaction can free, as far as they are known. */
   readonly floorBytes: number;
   /** Whether a compaction for the quota is under way or to come. */
   readonly isMakingRoom: boolean;
-  /** Free on the disk, beyond what the log needs; Infinity if that is unknown. */
+  /** Free bytes on the disk beyond what the log needs; Infinity if that is unknown. */
   readonly diskBytes: number;
   readonly isDefragmenting: boolean;
-  /** Whether it claimed the turn before the peers were asked. */
+  /** Whether this member claimed its turn to defragment before the peers were asked. */
   readonly hasClaimed: boolean;
   readonly sinceDefragmentationMs: number;
   /** Defragmentations within the last hour that have failed, or have left most of the free pages. */
   readonly fruitless: number;
-  /** Those that have freed little because the estimate was wrong. */
+  /** Defragmentations that have freed little because the estimate was wrong. */
   readonly misjudged: number;
   readonly hasRetention: boolean;
   /** The revision of an hour ago, if nobody has compacted since. */
@@ -55,9 +55,9 @@ export type SpaceDecision =
   | { readonly kind: "clear-alarm"; readonly id: bigint; readonly reason: string }
   | { readonly kind: "defragment"; readonly reason: string }
   | { readonly kind: "compact"; readonly revision: number }
-  /** Tells the others that it wants to defragment. */
+  /** The member tells the others that it wants to defragment. */
   | { readonly kind: "claim" }
-  /** Work is under way. */
+  /** A compaction or a defragmentation is under way. */
   | { readonly kind: "busy" }
   | Wait;
 

@@ -35,7 +35,7 @@ export class LargestPrefixes {
       this.#amounts = new Map(bySize([...this.#amounts]).slice(0, PREFIXES_MAX / 2));
   }
 
-  /** The largest first, each without the longer ones that are named. Bytes of keys that are not printable are escaped. */
+  /** Describes the largest prefixes, largest first. A size excludes the longer prefixes that are listed. Unprintable bytes are escaped. */
   describe(): string[] {
     const named: [string, Amount][] = [];
     const longestFirst = [...this.#amounts, ["", this.#all] as const].sort(([a], [b]) => b.length - a.length);

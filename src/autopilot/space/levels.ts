@@ -4,14 +4,14 @@
  *     50 %     70 %       75 %             80 %          85 %
  *     target   compact    a follower, too  no pauses     delay writes
  *
- * Above 60 % of live data, all but the target keep their places in the room that is left.
+ * Above 60 % of live data, the levels other than the target are scaled into the remaining room.
  */
 
 /** Share of the quota down to which a compaction frees space. */
 export const TARGET_SHARE = 0.5;
-/** Share up to which an alarm is cleared. The rest is the margin that keeps it from coming back at once. */
+/** An alarm is cleared below this share of the quota. The margin keeps the alarm from coming back at once. */
 export const CLEAR_SHARE = 0.9;
-/** Live data from this share on leaves too little to work with: etcd's rules apply. */
+/** From this share of live data on, autopilot has too little room to work with, and etcd's rules apply. */
 const FULL_SHARE = 0.97;
 const BASE_SHARE = 0.6;
 /** While room is being made, `db` may exceed its quota up to this multiple without an alarm. */
@@ -22,7 +22,7 @@ export const COPY_FACTOR = 1.25;
 export interface Levels {
   readonly isFull: boolean;
   readonly compactBytes: number;
-  /** Later than the leader, so that usually only one member measures and proposes. */
+  /** A follower compacts later than the leader, so that usually only one member measures and proposes. */
   readonly followerCompactBytes: number;
   readonly hurryBytes: number;
   readonly delayBytes: number;

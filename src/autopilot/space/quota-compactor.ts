@@ -1,6 +1,6 @@
 /**
  * Keeps the data in `db` below the quota, so that new writes reuse free pages and the file does not grow. Writers can fill a quota between two
- * rounds, so it looks after each commit:
+ * rounds, so the size is checked after each commit:
  *
  *     finish running compactions → measure the history → decide → wait for watchers → propose a compaction → again
  *
@@ -17,7 +17,7 @@ import { WriteGate } from "./write-gate.js";
 
 /** A `db` in which nothing could be freed is measured for at most this share of the time; more if writes are rejected. */
 const MEASURING_SHARE = { calm: 0.05, alarm: 0.5 };
-/** Questions for the progress of watchers, in the time that they get. */
+/** How often the progress of watchers is checked while a compaction waits for them. */
 const WATCHER_CHECKS = 40;
 
 export class QuotaCompactor implements QuotaGuard {
@@ -26,9 +26,9 @@ export class QuotaCompactor implements QuotaGuard {
   readonly #space: Space;
   readonly #peers: SpacePeers;
   readonly #gate: WriteGate;
-  /** The time for which a write is delayed, and a watcher is waited for, at most. */
+  /** The longest time for which a write is delayed, or a compaction waits for a watcher. */
   readonly #delayMsMax: number;
-  /** The smallest in the cluster: all members hold the same data. */
+  /** The smallest quota in the cluster, since all members hold the same data. */
   #quotaBytes: number;
   #floorBytes = 0;
   #levels: Levels;
@@ -62,12 +62,12 @@ export class QuotaCompactor implements QuotaGuard {
     space.setGuard(this);
   }
 
-  /** Whether it may still free something. */
+  /** Whether the compactor may still free space. */
   get isWorking(): boolean {
     return this.#isWorking || this.#needsRoom();
   }
 
-  /** What no compaction can free, as far as it is known. */
+  /** The bytes that no compaction can free, as far as they are known. */
   get floorBytes(): number {
     return this.#floorBytes;
   }
@@ -157,7 +157,7 @@ export class QuotaCompactor implements QuotaGuard {
         if (this.#isDue()) await this.#makeRoom();
       } catch (error) {
         if (!(error instanceof CodedError) || this.#run.aborted) throw error;
-        if (error.code === "MVCC_COMPACTED") continue; // another one was first
+        if (error.code === "MVCC_COMPACTED") continue; // another member has compacted first
         platform.log.warn("an action of autopilot has failed; it decides again", { error: error.message });
         await this.#run.pause(timing.calmRoundMs);
       }

@@ -108,7 +108,7 @@ export class SpacePart implements RunningPart {
     return left.canCreateFiles ? left.freeBytes - SEGMENTS_RESERVED * options.segmentBytes : 0;
   }
 
-  /** Not during a defragmentation, whose copy takes the room that was kept for it. */
+  /** Measures nothing during a defragmentation, whose copy takes the room that was reserved for it. */
   async #measureCapacity(): Promise<void> {
     const { space } = this.#member;
     const { fileBytes, isDefragmenting } = space;
@@ -177,7 +177,7 @@ export class SpacePart implements RunningPart {
     this.#compactor.check();
   }
 
-  /** Only if that frees anything: history that takes no space may as well stay. */
+  /** Compacts only if that frees space: history that takes no space may as well stay. */
   async #compact(revision: number): Promise<void> {
     const { platform, journal } = this.#run.context;
     const { space } = this.#member;
@@ -189,7 +189,7 @@ export class SpacePart implements RunningPart {
     await space.compact(revision);
   }
 
-  /** In the log only: the journal is served over HTTP, without the permission to read keys. */
+  /** Logs the largest prefixes. They stay out of the journal, which clients may read without the permission to read keys. */
   async #namePrefixes(): Promise<void> {
     this.#hasNamedPrefixes = true;
     const prefixes = new LargestPrefixes();

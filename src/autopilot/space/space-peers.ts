@@ -10,7 +10,7 @@ export interface SpacePeer extends MemberAddress {
   /** Time since its last answer; 0 if it has answered in this round. */
   readonly silentMs: number;
   readonly hasLeader: boolean;
-  /** From its last answer; undefined if that was without the part `space`, or there was none. */
+  /** The report in the member's last answer; undefined if it has not answered, or lacks the part `space`. */
   readonly space: SpaceReport | undefined;
 }
 
@@ -23,7 +23,7 @@ export class SpacePeers {
   #peers: readonly SpacePeer[] = [];
   #roundAt: number;
   #misses = new Map<bigint, number>();
-  /** Infinity if none is known. A member that has been away for long costs the others no history. */
+  /** The smallest quota of the other members; Infinity if none is known. A member that has been away for long does not count. */
   quotaBytesMin = Infinity;
 
   constructor(run: Run, member: Member) {

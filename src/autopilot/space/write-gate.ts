@@ -9,7 +9,7 @@ const WEIGHT = 1 / 16;
 
 export interface GateDependencies {
   readonly clock: Clock;
-  /** What may still be written, apart from the proposals; Infinity if no write needs to wait. */
+  /** The bytes that may still be written, not counting the proposals; Infinity if no write needs to wait. */
   readonly roomBytes: () => number;
   /** Requests that are proposed and not applied. */
   readonly proposalCount: () => number;
@@ -28,7 +28,7 @@ export class WriteGate {
   readonly #delayMsMax: number;
   readonly #queue = new Fifo<Delayed>();
   #timer: Timer | undefined;
-  /** Stands for the size of each proposal, so that the end of a write costs nothing. */
+  /** An average that stands in for the size of each proposal, so that no bookkeeping is needed when a write ends. */
   #averageCost = 0;
 
   /** @param delayMsMax after this time a write goes on, with or without room */

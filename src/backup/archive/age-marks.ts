@@ -9,7 +9,7 @@ export interface AgeMark {
   readonly ageMs: number;
 }
 
-/** Bounds the number of marks. Files stay for up to this fraction of the time to keep longer than they must. */
+/** Limits the number of marks. Files may be kept longer than the retention time, by up to this fraction of it. */
 const SPACING = 1 / 100;
 
 /**
@@ -31,7 +31,7 @@ export function advanceMarks<Mark extends AgeMark>(
   return expired === undefined ? aged : aged.slice(aged.indexOf(expired));
 }
 
-/** The newest mark from before the time to keep. */
+/** The newest mark that is older than the retention time. */
 export function maybeExpiredMark<Mark extends AgeMark>(marks: readonly Mark[], keepMs: number): Mark | undefined {
   return marks.findLast(({ ageMs }) => ageMs >= keepMs);
 }

@@ -52,7 +52,7 @@ export interface ArchiverOptions {
   /** How often the log is copied. */
   readonly copyIntervalMs: number;
   readonly snapshotIntervalMs: number;
-  /** How far back each point stays reachable; undefined for everything. */
+  /** How far back each point can be recovered, in milliseconds; undefined keeps everything. */
   readonly keepMs: number | undefined;
   readonly bytesPerSecondMax: number;
   /** Carries a finished file away. */
@@ -101,7 +101,7 @@ export class Archiver {
   readonly #copier: LogCopier;
   readonly #carrier: Carrier | undefined;
   readonly #partials: PartialSchedule | undefined;
-  /** Up to when the ages in the state are counted, on the monotonic clock. */
+  /** The time up to which the ages in the state have been counted, on the monotonic clock. */
   #countedAt: number | undefined;
   readonly #retries: Record<Task, Retry> = {
     log: new Retry(),
@@ -115,7 +115,7 @@ export class Archiver {
   #isStopping = false;
   /** Whether there may be files that the command has not carried away. */
   #hasNewFiles = true;
-  /** Why a task that ran beside the others cannot continue. */
+  /** The error of a background task that cannot continue. */
   #fatal: Error | undefined;
   #wake: () => void = () => undefined;
 
@@ -219,7 +219,7 @@ export class Archiver {
     this.figures.copiedAt = this.#d.clock.wallNow();
   }
 
-  /** Runs a task unless it has failed just now. Logs its failure; rejects only where repeating it is useless. */
+  /** Runs a task, unless it is pausing after a failure. Logs a failure, and rejects only if repeating the task is useless. */
   async #attempt(task: Task, run: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#d;
     const retry = this.#retries[task];
@@ -240,7 +240,7 @@ export class Archiver {
     }
   }
 
-  /** Runs a task beside the others, once at a time. */
+  /** Starts a task in the background, unless it is already running. */
   #begin(task: Task, run: () => Promise<void>): void {
     if (this.#running.has(task)) return;
     const runToEnd = async (): Promise<void> => {
@@ -294,7 +294,7 @@ export class Archiver {
     }
   }
 
-  /** Copies and carries the last entries. Each is tried once, whatever failed before. */
+  /** Copies the last entries and carries them away. Each step is tried once, even if it has failed before. */
   async #carryAtStop(): Promise<void> {
     const [carrier, partials] = [this.#carrier, this.#partials];
     if (carrier === undefined || partials === undefined) return;
@@ -344,7 +344,7 @@ export class Archiver {
     const oldest = maybeExpiredMark(this.#state.ages ?? [], keepMs)?.index;
     const segments = await listSegments(disk, joinPath(archive, WAL_FOLDER));
     const expired = expiredFiles(segments, await listSnapshots(disk, archive), oldest);
-    // Files that the command has not carried away yet stay.
+    // Files are kept until the command has carried them away.
     const isRemovable = ({ name }: { readonly name: string }): boolean => this.#carrier?.has(name) !== false;
     const snapshots = expired.snapshots.filter(isRemovable);
     const old = expired.segments.slice(
@@ -373,7 +373,7 @@ export class Archiver {
     const [oldest] = await listSnapshots(disk, this.#options.archive);
     if (precedesArchive({ low, high }, oldest?.index)) return;
     const last = this.#state.gaps.at(-1);
-    if (last?.low === low && last.high === high) return; // found before an error, and now again
+    if (last?.low === low && last.high === high) return; // this gap was already recorded before an error
     const gap = { low, high, foundAt: clock.wallNow() };
     log.warn("entries are missing in the archive: the server had deleted them before they were copied", {
       from: low,

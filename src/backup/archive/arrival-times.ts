@@ -103,7 +103,7 @@ export async function maybeEntryDespiteClock(
   const points: { readonly index: number; readonly at: number }[] = [];
   for (const segment of await listTimes(disk, folder)) {
     const all = (await readArrivals(disk, folder, segment)).map(({ last: index, before: at }) => ({ index, at }));
-    // An archive can have millions of lines. Those inside a steady stretch on one side of the time decide nothing.
+    // An archive can have millions of lines. Only those at which the clock passes the time or goes back matter.
     const isEdge = (nth: number): boolean => {
       const [a, b] = [all[nth - 1], all[nth]];
       return a === undefined || b === undefined || a.at > time !== b.at > time || !isInOrder([a, b, a]);
@@ -145,7 +145,7 @@ export async function timeOfEntry(disk: Disk, archive: string, index: number): P
   return segment === undefined ? undefined : arrivalOf(await readArrivals(disk, archive, segment), index);
 }
 
-/** Notes arrivals, in the file of one segment after the other. */
+/** Writes the arrival times, into one file for each segment. */
 export class ArrivalNotes {
   readonly #disk: Disk;
   readonly #archive: string;

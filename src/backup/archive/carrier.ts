@@ -31,7 +31,7 @@ import type { Throttle } from "./throttle.js";
 /** Runs the command for a file. @param path relative to the archive's folder. Rejects when the command fails */
 export type RunCommand = (path: string, name: string) => Promise<void>;
 
-/** The place of a file in the archive, by its name. */
+/** The path of a file in the archive, by its name. */
 export function pathInArchive(name: string): string {
   if (name === CARRIED_FILE) return name;
   if (parseSnapshotName(name) !== undefined) return joinPath(SNAPSHOTS_FOLDER, name);

@@ -25,13 +25,13 @@ import { finishedName, isPartial } from "./partial-names.js";
 import { expiredFiles } from "./retention.js";
 import { readState, writeState } from "./state.js";
 
-/** Shown of an invalid line of the list. */
+/** The number of characters that an error shows of an invalid line of the list. */
 const SHOWN_CHARS_MAX = 100;
 
 /** Names of files by what happened to them. */
 export interface Fetched {
   readonly fetched: readonly string[];
-  /** They were there already. */
+  /** The files that were in the folder already. */
   readonly present: readonly string[];
 }
 
@@ -80,7 +80,7 @@ export async function fetchArchive(
   return { fetched, present };
 }
 
-/** The files among `names` that recoveries from an entry on need. Pure. */
+/** The files among `names` that are needed to recover any state from the entry `from` on. Pure. */
 export function neededFiles(names: readonly string[], from: number | undefined): string[] {
   const snapshots = names
     .map(parseSnapshotName)

@@ -39,7 +39,7 @@ export interface CopyObserver {
 interface Current {
   readonly segment: SegmentName;
   readonly copy: SegmentCopy;
-  /** Reads the original; the copy when the original was deleted before the archiver started. */
+  /** Reads the original segment, or its copy if the original was deleted before the archiver started. */
   readonly follower: SegmentFollower;
 }
 
@@ -265,7 +265,7 @@ export class LogCopier {
     if (from === undefined || this.#current === undefined) return;
     const { segment } = this.#current;
     const before = Math.floor(clock.wallNow());
-    // The monotonic clock, because the other one may have jumped since the log was read last.
+    // Use the monotonic clock, because the wall clock may have jumped since the log was last read.
     const after =
       this.#readAt === undefined
         ? Math.min(before, (await this.#notes.last())?.before ?? 0)

@@ -1,6 +1,6 @@
 /** Decides when the open segment is carried away. Pure. */
 
-/** How far the archiver is. */
+/** The progress of the archiver. */
 export interface Progress {
   /** Bytes of the log that were copied since the start. */
   readonly logBytes: number;

@@ -2,7 +2,7 @@
 import type { SegmentName } from "../../storage/wal/index.js";
 import type { SnapshotName } from "./layout.js";
 
-/** Files that no point within the time to keep needs. */
+/** The files that are not needed to recover any point within the retention time. */
 export interface Expired {
   readonly snapshots: readonly SnapshotName[];
   readonly segments: readonly SegmentName[];

@@ -20,7 +20,7 @@ export class SegmentCopy {
   readonly segment: SegmentName;
   readonly #file: DiskFile;
   #isSynced = true;
-  /** Whether only zeros follow the last record. Otherwise the next write removes the rest, but without one it stays: it may be all that is left. */
+  /** Whether only zeros follow the last record. If not, the rest is kept until the next write, since it may be the only copy. */
   #isEndClean: boolean;
 
   private constructor(segment: SegmentName, file: DiskFile, isEndClean: boolean) {

@@ -6,7 +6,7 @@ import type { AgeMark } from "./age-marks.js";
 import { ArchiveError } from "./errors.js";
 import { STATE_FILE, UNFINISHED } from "./layout.js";
 
-/** Entries `[low, high)` that are in no segment of the archive. Only a snapshot from after them leads past them. */
+/** Entries `[low, high)` that are in no segment of the archive. Later states can be recovered only from a snapshot after the gap. */
 export interface Gap {
   readonly low: number;
   readonly high: number;

@@ -1,13 +1,13 @@
 /** Limits how fast data is read from a server's disk. */
 import type { Clock } from "../../base/platform/clock.js";
 
-/** Shorter pauses are saved up: a timer takes about a millisecond. */
+/** Shorter pauses are accumulated, because a timer takes about a millisecond. */
 const PAUSE_MS_MIN = 10;
 
 export class Throttle {
   readonly #clock: Clock;
   readonly #bytesPerMs: number;
-  /** When everything so far has been paid for. */
+  /** The time at which the bytes so far are within the rate limit. */
   #freeAt = 0;
 
   constructor(clock: Clock, bytesPerSecond: number) {

@@ -138,7 +138,7 @@ async function recoverNewest(
   // A snapshot is carried before the log that leads to it.
   if (newest === undefined || (snapshots.at(-1)?.index ?? 0) > newest.last)
     return readNewest(d, archive, snapshots.at(-1)!, scratch);
-  // Bases in the newest part, with which all later entries are in the archive.
+  // The snapshots in the newest part of the log: the archive has all entries after them.
   const bases: (SnapshotName | undefined)[] = snapshots.filter(({ index }) => index + 1 >= newest.first).slice(-2);
   if (bases.length < 2 && newest.first === 1) bases.unshift(undefined);
   if (bases.length === 0) bases.push(snapshots.at(-1));
@@ -164,7 +164,7 @@ async function recoverNewest(
   return { index: replayed.index, revision: replayed.revision, hash, bases, agree };
 }
 
-/** Without a log that reaches it, the newest state is that of the newest snapshot. */
+/** Reads the newest snapshot, which is the newest state if the log does not reach it. */
 async function readNewest(
   d: VerifyDependencies,
   archive: string,

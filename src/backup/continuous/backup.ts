@@ -40,7 +40,7 @@ import { Pacer } from "./writing/pacer.js";
 import { Writer, type Totals } from "./writing/writer.js";
 
 const PROGRESS_MS = 5000;
-/** Time between two looks at the identity file. */
+/** Interval between two checks of the identity file. */
 const RELOAD_MS = 1000;
 
 const NOT_UPLOADING = {
@@ -238,7 +238,7 @@ export class Backup implements BackupService {
     }
   }
 
-  /** A key that exists only in memory restores nothing after a disaster. */
+  /** Reloads the identity file at intervals: a key that exists only in memory restores nothing after a disaster. */
   async #followKeys(): Promise<void> {
     const { codec, log } = this.#d;
     for (; !this.#pacer.isCanceled; await this.#pacer.pause(RELOAD_MS)) {

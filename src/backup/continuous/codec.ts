@@ -2,7 +2,7 @@
 import type { BackupError } from "../service/index.js";
 
 export interface Codec {
-  /** Whether it has a recipient, and whether it has an identity. */
+  /** Whether the codec has a recipient, and whether it has an identity. */
   readonly encrypts: boolean;
   readonly canDecrypt: boolean;
   /** A fingerprint of the set of recipients, by which a writer sees that they have changed. Undefined without recipients. */
@@ -12,7 +12,7 @@ export interface Codec {
   /** What `reload` has found wrong with the identity file. */
   readonly keyFault?: KeyFault | undefined;
   /**
-   * Takes the keys that the identity file has now. It does not reject: see `keyFault`.
+   * Reads the keys from the identity file again. It does not reject: see `keyFault`.
    *
    * @param isInUse whether a backup may have been encrypted for the present keys
    */

@@ -1,4 +1,4 @@
-/** What all parts of the backup do their I/O through. */
+/** The interfaces through which the backup does all its I/O. */
 import type { Log, Random } from "../../base/platform/index.js";
 import type { ReplayDependencies } from "../../recovery/replay/index.js";
 import type { Digest } from "../../recovery/restore/index.js";

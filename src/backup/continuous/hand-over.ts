@@ -1,4 +1,4 @@
-/** Gives a backup to another cluster, on a person's word. Nothing is removed. */
+/** Gives a backup to another cluster at a person's command. Nothing is removed. */
 import { BackupError } from "../service/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import { mustHaveTimeline } from "./reading/timeline.js";
@@ -6,7 +6,7 @@ import { maybeNewest } from "./writing/attach/attach-facts.js";
 import { CheckedStore } from "./writing/checked-store.js";
 import { seal } from "./writing/attach/succession.js";
 
-/** A cluster that runs adds a frame each second, and may be quicker several times. */
+/** A running cluster adds a frame each second, so the seal may lose the race several times. */
 const ATTEMPTS_MAX = 20;
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Finds out through the store whether the cluster that owns a backup still runs. Whoever would take the backup writes a question with a random
+ * Finds out through the store whether the cluster that owns a backup still runs. A process that wants the backup writes a question with a random
  * ID, and the owner copies it. An answer therefore proves that the owner ran after the question was written, whatever the clocks say. An idle
  * owner only reads, which costs far less than writing a heartbeat.
  *
@@ -16,13 +16,13 @@ import type { ObjectStore } from "./object-store.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "./reading/objects.js";
 
 const ID_BYTES = 16;
-/** The owner has two attempts. */
+/** How often a routine question is checked for an answer. This gives the owner two attempts. */
 const ROUTINE_LOOKS = 5;
 
-/** The question of one process. */
+/** Asks, for one process, whether the backup's owner still runs. */
 export class OwnerProbe {
   readonly #d: BackupDependencies;
-  /** `since`: from when the store has shown it without a failure, on the monotonic clock. */
+  /** The open question. `since`: from when the store has shown it without a failure, on the monotonic clock. */
   #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
   #routineId: string | undefined;
 
@@ -38,13 +38,13 @@ export class OwnerProbe {
   async ask(to: Addressee, isNew: boolean): Promise<OwnerReply> {
     const { store, clock, random } = this.#d;
     const began = clock.now();
-    // A member that has asked before its start need not wait again, with its clients' writes at stake, before it uploads.
+    // If the member has asked before its start, it does not wait again before it uploads: its clients' writes would have no backup meanwhile.
     const asked = isNew && !(to.needsLeader && this.#open?.isSilent === true) ? undefined : this.#open;
     try {
       if (asked !== undefined) {
         // In this order, because the owner removes the question after it has answered.
         const [open, answer] = [await maybeQuestion(store, QUESTION_KEY), await maybeQuestion(store, ANSWER_KEY)];
-        // Another member may have replaced the question. Its question is a later one, so an answer to it proves as much.
+        // Another member may have replaced the question. That question is newer, so an answer to it proves just as much.
         const isUsable =
           open?.clusterId === to.clusterId && open.isRoutine !== true && (to.needsLeader || open.needsLeader !== true);
         const isAnswered = answer !== undefined && (answer.id === asked.id || (isUsable && answer.id === open.id));
@@ -71,7 +71,7 @@ export class OwnerProbe {
   }
 
   /**
-   * Asks once whether the cluster has a second leader. Silence allows nothing, so the question may be replaced.
+   * Asks once whether the cluster has a second leader. Nothing follows from silence, so others may replace the question.
    *
    * @param pause resolves with false if the answer is no longer wanted
    * @throws BackupError
@@ -102,7 +102,7 @@ export class OwnerProbe {
   }
 }
 
-/** For whom a member answers. */
+/** The cluster for which a member answers. */
 export interface Owner {
   readonly clusterId: string;
   readonly isLeader: boolean;
@@ -116,12 +116,12 @@ export class OwnerResponder {
   readonly #timer: Timer;
   #answeredId: string | undefined;
 
-  /** @param probe that of the same process @param maybeOwner returns undefined while this member does not speak for the backup's owner */
+  /** @param probe of the same process @param maybeOwner returns undefined while this member does not speak for the backup's owner */
   constructor(d: BackupDependencies, probe: OwnerProbe, maybeOwner: () => Owner | undefined) {
     this.#d = d;
     this.#probe = probe;
     this.#maybeOwner = maybeOwner;
-    // Silence gives the backup away, so neither a failure nor a request that hangs delays the next poll. The writer reports a failing store.
+    // A silent owner loses its backup, so no failed or hung request may delay the next poll. The writer reports a failing store.
     this.#timer = d.clock.every(OWNER_POLL_MS, () => {
       this.#poll().catch((error: unknown) =>
         d.log.debug("cannot answer questions to the backup's owner", { error: describeError(error) }),
@@ -137,7 +137,7 @@ export class OwnerResponder {
     const { store, log } = this.#d;
     if (this.#maybeOwner() === undefined) return;
     const question = await maybeQuestion(store, QUESTION_KEY);
-    // Only a state from after the read is later than the question.
+    // Look at the member's state only now: a state from before the read could be older than the question.
     const owner = this.#maybeOwner();
     if (owner === undefined || question === undefined || question.id === this.#answeredId) return;
     if (question.clusterId !== owner.clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;

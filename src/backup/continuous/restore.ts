@@ -37,11 +37,11 @@ export interface BackupRestoreOptions
     Omit<PointOptions, "database" | "onEnd"> {
   /** The revision is raised by at least this. */
   readonly bumpRevisionMin?: number;
-  /** Is told each temporary folder that this restore has made or will make, so that a process that is interrupted can remove them. */
+  /** Called with each temporary folder that this restore has made or will make, so that an interrupted process can remove them. */
   readonly onFolder?: (path: string) => void;
 }
 
-/** `revision` is the raised one. */
+/** `revision` is the revision after it was raised. */
 export type BackupRestored = Restored &
   RebuiltPoint & {
     readonly raisedBy: number;
@@ -61,7 +61,7 @@ export async function restoreBackup(
 ): Promise<BackupRestored> {
   const { disk } = d;
   const { dataDir, walDir } = options;
-  await checkRestore(d, options); // before the long part
+  await checkRestore(d, options); // fail before the long download
   const exists = (await disk.stat(dataDir)) !== undefined;
   const partOf = (folder: string): string => (exists ? layoutOf(folder).memberDir : folder);
   const final = partOf(dataDir);

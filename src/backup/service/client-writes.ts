@@ -1,9 +1,9 @@
-/** Tells the writes of clients from a cluster's own entries. Two histories are weighed by these writes since their fork. */
+/** Distinguishes the writes of clients from a cluster's own entries. Two histories are weighed by these writes since their fork. */
 import { WireError } from "../../base/bytes.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 
-/** A lease's revocation is none: a leader proposes the same entry when the lease expires. */
+/** The revocation of a lease does not count, because a leader proposes the same entry when the lease expires. */
 const WRITES = [
   "put",
   "deleteRange",
@@ -22,7 +22,7 @@ const WRITES = [
   "authRoleRevokePermission",
 ] as const;
 
-/** Elections, changes of the members, compactions, alarms and logins are no writes. An entry that cannot be decoded counts as one. */
+/** Elections, changes of the members, compactions, alarms and logins are not writes. An entry that cannot be decoded counts as one. */
 export function isClientWrite({ type, data }: Pick<Entry, "type" | "data">): boolean {
   if (type !== EntryType.normal || data.length === 0) return false;
   try {

@@ -10,12 +10,12 @@ import type { Relation, Weights } from "./histories.js";
  * Committed entries are the same on all members, so any of them can upload.
  *
  * - `leader` uploads, and does all other work;
- * - `stand-in` has not heard of a leader lately, and uploads the entries that it may have left;
+ * - `stand-in` has not heard from a leader recently, and uploads the entries that the leader may have missed;
  * - `none` makes no requests.
  */
 export type UploadRole = "leader" | "stand-in" | "none";
 
-/** The end of a log at some time: every entry after `lastIndex` lies behind this byte of this segment. */
+/** The end of a log at some time: every entry after `lastIndex` lies after this byte of this segment. */
 export interface LogEnd {
   readonly sequence: number;
   readonly offset: number;
@@ -29,7 +29,7 @@ export interface SourceStatus {
   readonly appliedIndex: number;
   /** The term of that entry, or a later one that the member has seen. It must not be read before `appliedIndex`. */
   readonly term: number;
-  /** Recent ones, oldest first. They spare a member that takes over the search through a whole segment. */
+  /** Recent ends of the log, oldest first. They save a member that takes over from searching a whole segment. */
   readonly logEnds?: readonly LogEnd[];
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
@@ -38,7 +38,7 @@ export interface SourceStatus {
   readonly revision?: number | undefined;
   /** This member's peer URLs, as its cluster has stored them. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Set if it runs at none of those: the URLs that it advertises. */
+  /** The URLs that this member advertises, if none of them is among the stored ones. */
   readonly movedTo?: readonly string[] | undefined;
   /** Whether the only voter was behind the backup at its start, so that its directory is a copy, whose original may run. */
   readonly isCopy?: boolean | undefined;
@@ -94,7 +94,7 @@ export interface BackupState {
   /** Whether this member encrypts what it uploads, and a fingerprint of its recipients. Undefined until the backup is first used. */
   readonly isEncrypted?: boolean | undefined;
   readonly recipientsId?: string | undefined;
-  /** The rest is known only on duty. */
+  /** The following fields are known only while the role is not `none`. */
   readonly timeline: number;
   /** The last entry in the backup, and when it was uploaded. */
   readonly durableIndex: number;
@@ -103,7 +103,7 @@ export interface BackupState {
   readonly completeAt: number;
   readonly snapshotAt: number;
   readonly rehearsal: Rehearsal | undefined;
-  /** When the next one is due; 0 if there is none. */
+  /** When the next rehearsal is due; 0 if there is none. */
   readonly rehearsalDueAt: number;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
@@ -137,17 +137,17 @@ export type BackupFinding =
       readonly voters: readonly (readonly string[])[];
     };
 
-/** How often the members on duty look for a question to the backup's owner. Those who ask rely on it, so it is not a setting. */
+/** How often uploading members check for a question to the backup's owner. Those who ask rely on this interval, so it is not a setting. */
 export const OWNER_POLL_MS = 2000;
 
 /** An owner that is silent for this long counts as gone. It has had three attempts, and time for the requests of the last one. */
 export const OWNER_SILENT_MS = 4 * OWNER_POLL_MS;
 
-/** Who is asked. */
+/** The cluster to which a question is addressed. */
 export interface Addressee {
   /** In hexadecimal. */
   readonly clusterId: string;
-  /** Whether only a leader with a quorum counts. Who has the same cluster ID must say so, or a fellow member would answer. */
+  /** Whether only a leader with a quorum counts. An asker with the same cluster ID must set it, or a fellow member would answer. */
   readonly needsLeader: boolean;
 }
 
@@ -165,7 +165,7 @@ export interface StoredMember
   readonly last: LogPoint;
 }
 
-/** How the files of a member stand to the backup. */
+/** How the files of a member relate to the backup. */
 export interface BackupComparison {
   readonly relation: Relation;
   /** The backup's last entry, and its time in milliseconds since 1970; undefined without a backup. */
@@ -199,11 +199,11 @@ export interface BackupService {
   /** A fingerprint of each key that this member encrypts for or decrypts with, sorted. Empty without encryption. */
   readonly keyIds: readonly string[];
   readonly state: BackupState;
-  /** For a member that has data and may have to wait for a quorum: tells those who ask that its cluster lives, until `follow` or `unfollow`. */
+  /** Answers that this cluster still runs, until `follow` or `unfollow`. For a member that has data and may have to wait for a quorum. */
   answerFor(clusterId: string): void;
   /** Backs up this member until `unfollow`. It never fails: see `state.problems`. */
   follow(source: BackupSource): void;
-  /** Uploads the last entries, if the member was on duty and the store answers within a few seconds. Call it when the member has stopped. */
+  /** Uploads the last entries, if the member had an upload role and the store answers within a few seconds. Call it when the member has stopped. */
   unfollow(): Promise<void>;
   find(): Promise<BackupFinding>;
   /**
@@ -214,7 +214,7 @@ export interface BackupService {
    */
   askOwner(to: Addressee, isNew: boolean): Promise<OwnerReply>;
   compare(member: StoredMember): Promise<BackupComparison>;
-  /** For a member whose history the backup does not continue. It may read many megabytes. */
+  /** Counts the writes of the member and of the backup since their fork. It may read many megabytes. */
   weigh(member: StoredMember): Promise<Weights>;
   /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;

@@ -11,9 +11,9 @@ export interface History {
   readonly index: number;
   /** The last entry of a member's log. It may have been acknowledged, although that member has not heard so. */
   readonly last?: LogPoint | undefined;
-  /** The forced starts that it has gone through; undefined if it does not tell. */
+  /** The forced starts in this history; undefined if they are unknown. */
   readonly forks?: readonly Fork[] | undefined;
-  /** Random. It tells apart two copies of one disk that were forced or restored alike; undefined if it has none, or does not tell. */
+  /** A random name that distinguishes two copies of one disk that were forced or restored alike; undefined if there is none, or it is unknown. */
   readonly historyName?: string | undefined;
   /** The clusters that it was restored from, or whose backup it was given. */
   readonly replaced?: readonly string[] | undefined;
@@ -29,7 +29,7 @@ export interface History {
  */
 export type Relation = "same" | "behind" | "ahead" | "forked" | "replaced" | "unrelated" | "unknown";
 
-/** How `own` stands to `other`. @param entriesDiffer whether they are known to have different entries at one index */
+/** How `own` relates to `other`. @param entriesDiffer whether they are known to have different entries at one index */
 export function relate(own: History, other: History | undefined, entriesDiffer = false): Relation {
   if (other === undefined) return "unknown";
   if (entriesDiffer) return "forked";

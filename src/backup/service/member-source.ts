@@ -7,14 +7,14 @@ import type { BackupSource, UploadRole, LogEnd, SourceStatus } from "./contract.
 
 /** Heartbeats without a message from the leader, after which a follower stands in. An election takes too long for a loss of 2 s at most. */
 const SILENT_TICKS_MAX = 2;
-/** Those of some seconds, at the rate at which the status is asked for. */
+/** The number of log ends that are kept: enough for some seconds, at the rate at which the status is requested. */
 const LOG_ENDS_MAX = 32;
 
 /** What autopilot knows of the member's start. */
 export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "isCopy">;
 
 /**
- * `status` also works after the member has stopped, and then has the duty that it had last.
+ * `status` also works after the member has stopped, and then returns its last role.
  *
  * @param startFacts returns undefined unless autopilot manages the members
  */

@@ -50,7 +50,7 @@ export type BackupSample = readonly [
   labels?: Readonly<Record<string, string>>,
 ];
 
-/** The writes of this time would be lost with the disks. @param now in milliseconds since 1970 */
+/** The lag of the backup: the writes of this period would be lost with the disks. @param now in milliseconds since 1970 */
 export function lagMsOf({ role, completeAt }: BackupState, now: number): number {
   return role === "none" || completeAt === 0 ? 0 : Math.max(0, now - completeAt);
 }

@@ -13,7 +13,7 @@ const ID_BYTES = 32;
 const HEAD_BYTES = ID_BYTES + 8;
 const ENTRY_HEAD_BYTES = 13;
 
-/** What an entry adds to a payload. */
+/** The number of bytes that an entry adds to a payload. */
 export const bytesOfEntry = ({ data }: Entry): number => ENTRY_HEAD_BYTES + data.length;
 
 /** @param entries at least one */
@@ -63,7 +63,7 @@ export function maybeMarkOf(entries: readonly Entry[]): Mark | undefined {
   return entry && { index: entry.index, request: hexText(requestOf(entry)) };
 }
 
-/** 0n for an entry without one. */
+/** The ID of the entry's request; 0n if it has none. */
 function requestOf({ type, data }: Entry): bigint {
   if (data.length === 0 || type === EntryType.confChangeV2) return 0n;
   try {

@@ -19,7 +19,7 @@ import { decodeFrameHeader, encodeRecord, RECORD_BYTES_MAX, type FrameHeader } f
 const MAGIC = bytesFromLatin1("WLB1");
 const PREFIX_BYTES = 12;
 export const DIGEST_BYTES = 32;
-/** Packed or not. A writer ends a frame after a few megabytes, so only one huge entry comes near this. */
+/** Limit of a payload, packed or unpacked. A writer ends a frame after a few megabytes, so only one huge entry comes near it. */
 export const PAYLOAD_BYTES_MAX = mebibytes(512);
 
 export interface Frame {
@@ -60,7 +60,7 @@ export async function* splitFrames(parts: AsyncIterable<Uint8Array>, sha256: () 
   if (heldBytes > 0) throw damaged(`it is truncated: ${heldBytes} bytes of a frame are there, of at least ${wanted}`);
 }
 
-/** The same from one frame on. It is found by the beginning of its header, so that damage in earlier frames does not matter. */
+/** Like `splitFrames`, but from one frame on. The frame is found by the start of its header, so damage in earlier frames does not matter. */
 export function splitFramesFrom(
   parts: AsyncIterable<Uint8Array>,
   sha256: () => Digest,
@@ -101,7 +101,7 @@ function decodeFrame(bytes: Uint8Array, digest: Digest): Frame {
   return { header, payload: bytes.subarray(payloadAt, -DIGEST_BYTES), bytes };
 }
 
-/** For the readers of one object, which do not know its name. */
+/** A `BACKUP_DAMAGED` error for code that reads one object and does not know its name. */
 export function damaged(clause: string): BackupError {
   return new BackupError("BACKUP_DAMAGED", clause);
 }

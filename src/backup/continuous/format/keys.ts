@@ -8,11 +8,11 @@ export const DATA_FOLDERS = ["snapshots", "merged", "log", "rehearsals"] as cons
 export type DataFolder = (typeof DATA_FOLDERS)[number];
 
 export const TIMELINES_FOLDER = "timelines/";
-/** Written twice at each start. */
+/** Written twice at each start, to test whether the store has conditional writes. */
 export const PROBE_KEY = "conditional-write-check";
 /** The ages that retention has counted. */
 export const RETENTION_KEY = "retention.json";
-/** Whoever would take the backup asks whether its cluster still runs, and that cluster answers. */
+/** A process that wants to take over the backup asks whether the owning cluster still runs, and that cluster answers. */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
 /** The end of the backup at which a copy with the owner's addresses was rejected. */
@@ -76,7 +76,7 @@ function snapshotStem(timeline: number, { index, revision, sequence, at, owner }
   return `${folderOf("snapshots", timeline)}${padded(index)}-${revision}-${sequence}-${at}-${owner}`;
 }
 
-/** A snapshot counts from when this object exists. */
+/** A snapshot is complete once its manifest exists. */
 export const manifestKey = (timeline: number, name: SnapshotName): string => `${snapshotStem(timeline, name)}.json`;
 
 export function snapshotKey(timeline: number, name: SnapshotName, isEncrypted: boolean): string {
@@ -88,7 +88,7 @@ const SNAPSHOT = new RegExp(
   String.raw`^snapshots/\d{6}/(\d{15})-${NUMBER}-${NUMBER}-${NUMBER}-([0-9a-f]{8})\.(json|db\.gz|db\.gz\.age)$`,
 );
 
-/** For a snapshot or its manifest. */
+/** Parses the key of a snapshot or of its manifest. */
 export function maybeSnapshotName(key: string): (SnapshotName & { readonly isManifest: boolean }) | undefined {
   const match = SNAPSHOT.exec(key);
   if (match === null) return undefined;

@@ -17,7 +17,7 @@ export interface Mark {
   readonly request: string;
 }
 
-/** Where a timeline stands. */
+/** A position in a timeline, with the state of the cluster there. */
 export interface Position {
   /** The last entry, and when it had been applied, in milliseconds since 1970. */
   readonly index: number;
@@ -50,7 +50,7 @@ export interface TimelineRecord {
   readonly cause: (typeof CAUSES)[number];
   /** The clusters of earlier timelines, which retention may have removed. */
   readonly ancestors?: readonly string[] | undefined;
-  /** That of its first snapshot. */
+  /** The position of the timeline's first snapshot. */
   readonly start: Position;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
@@ -75,12 +75,12 @@ export interface FrameHeader {
   readonly successor?: string | undefined;
   /** Set in a seal: why the next timeline begins. */
   readonly cause?: TimelineRecord["cause"] | undefined;
-  /** Set in a seal for another history with this timeline's cluster ID. A member whose log continues the timeline is not meant. */
+  /** Set in a seal for another history with this timeline's cluster ID. It does not admit a member whose log continues the timeline. */
   readonly isForTwin?: boolean | undefined;
 }
 
 export interface Manifest {
-  /** A copy, which stands in for a record that is lost. */
+  /** A copy of the timeline's record, which is used if the record is lost. */
   readonly timeline: TimelineRecord;
   readonly index: number;
   readonly isEncrypted: boolean;
@@ -90,7 +90,7 @@ export interface Manifest {
   readonly bytes: number;
   readonly sha256: string;
   readonly plainBytes: number;
-  /** About `Position.logBytes` at that entry. */
+  /** An estimate of `Position.logBytes` at the snapshot's entry. */
   readonly logBytes: number;
 }
 
@@ -249,7 +249,7 @@ export interface Succession {
 
 /** In the folder `member`. */
 export const SUCCESSION_FILE = "restored-from.json";
-/** Beside it, with the same fields: the end of a backup whose owner has answered this member, and that owner. */
+/** Also in `member`, with the same fields. It records the end and the owner of a backup whose owner has answered this member. */
 export const REFUSAL_FILE = "backup-in-use.json";
 
 export const decodeSuccession = decoder<Succession>("the note of a restore", {

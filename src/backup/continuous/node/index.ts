@@ -14,7 +14,7 @@ export { isBackupUrl, parseBackupUrl } from "./url.js";
 export interface BackupSettings {
   /** `s3://bucket/prefix` or `file:///path`. */
   readonly url: string;
-  /** Public keys, `age1…`. By default those of the identity file; without both, objects are not encrypted. */
+  /** Public keys, `age1…`. The default is the identity file's keys. Without either, objects are not encrypted. */
   readonly recipients?: readonly string[] | undefined;
   /** Path of a file with private keys, as `age-keygen` writes it. */
   readonly identityFile?: string | undefined;

@@ -11,7 +11,7 @@ export interface ScratchSettings {
   readonly identityFile?: string | undefined;
   /** The folder that the user has chosen. Others may use it, too. */
   readonly parent: string;
-  /** Tells this process from those others, and is the same at its next start. Undefined if `parent` is its own. */
+  /** Distinguishes this process from other users of `parent`, and is the same at its next start. Undefined if `parent` is not shared. */
   readonly owner: string | undefined;
   /** The folders with the server's files. */
   readonly serverFolders: readonly string[];
@@ -38,12 +38,12 @@ export function scratchFolder({ url, identityFile, parent, owner, serverFolders 
   return scratch;
 }
 
-/** Also if they are the same. */
+/** Whether the path is the folder, or lies below it. */
 function isInside(path: string, folder: string): boolean {
   return join(realPath(path), sep).startsWith(join(realPath(folder), sep));
 }
 
-/** Without symbolic links, as far as it exists. */
+/** Resolves the symbolic links in the part of the path that exists. */
 function realPath(given: string): string {
   const path = resolve(given);
   try {

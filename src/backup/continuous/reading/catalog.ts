@@ -18,7 +18,7 @@ export type { Chosen, Opened };
 export class Catalog {
   /** The timeline with the newest state. */
   readonly newest: Opened;
-  /** The end that a writer sees. It differs from that of `newest` if this has neither a record nor a frame. */
+  /** The end that a writer sees. It differs from the end of `newest` if the last timeline has neither a record nor a frame. */
   readonly end: BackupEnd;
   readonly #d: BackupDependencies;
   #numbers: Promise<number[]> | undefined;
@@ -44,7 +44,7 @@ export class Catalog {
     return catalog;
   }
 
-  /** Ascending. */
+  /** The numbers of all timelines, in ascending order. */
   numbers(): Promise<number[]> {
     return (this.#numbers ??= this.#listNumbers());
   }
@@ -97,7 +97,7 @@ export class Catalog {
     return `No state of timeline ${number} or an earlier one can be restored; ${verifyAdvice(url)}`;
   }
 
-  /** For a point that a timeline does not have: where else it may be. Undefined if there is no other timeline. */
+  /** Advice for a point that a timeline lacks: which other timelines may have it. Undefined if there are none. */
   async maybeOthersAdvice(number: number): Promise<string | undefined> {
     const others = (await this.numbers()).filter((each) => each !== number);
     if (others.length === 0) return undefined;
@@ -143,13 +143,13 @@ export class Catalog {
       )
         return { ...opened, warnings: await gapWarning(opened, later, time) };
       later = opened.timeline;
-      // Nothing says when it began, so the time may be one of its own.
+      // The start of the later timeline is unknown, so the time may belong to it.
       if (later.record.clusterId === UNKNOWN_CLUSTER) return { ...opened, warnings: [] };
     }
-    return { ...(await this.timeline(later!.number)), warnings: [] }; // which says how far back it reaches
+    return { ...(await this.timeline(later!.number)), warnings: [] }; // the reader of that timeline reports how far back it reaches
   }
 
-  /** Retention removes the record of a timeline first, so older objects are no timeline. */
+  /** Retention removes a timeline's record first, so older objects without a record are not a timeline. */
   async #listNumbers(): Promise<number[]> {
     const newest = this.newest.timeline.number;
     const numbers = new Set([...(await Timeline.numbers(this.#d)), newest]);

@@ -68,7 +68,7 @@ class Fetcher {
   readonly #opened: Opened;
   readonly #snapshots: readonly SnapshotName[];
   readonly #options: FetchOptions;
-  /** Whether the command wants what is before the timeline's oldest snapshot, and after its end. */
+  /** Whether the command wants entries before the timeline's oldest snapshot, and after its end. */
   #reaches = { start: false, end: true };
 
   constructor(
@@ -122,7 +122,7 @@ class Fetcher {
     await disk.rename(database, this.#pathOf(newest));
   }
 
-  /** Names those that have a part of what the command wants. */
+  /** Names the other timelines that have a part of what the command wants. */
   async otherTimelines(): Promise<string[]> {
     const { number } = this.#opened.timeline;
     const numbers = await this.#catalog.numbers();
@@ -156,7 +156,7 @@ class Fetcher {
     return snapshot;
   }
 
-  /** @param base a fault after it is an error */
+  /** @param base damage after this snapshot is an error */
   async #fetchLog(
     from: Cursor & { readonly at?: number },
     base: SnapshotName | undefined,

@@ -37,7 +37,7 @@ export class LogFiles {
     if (at !== undefined) this.#open!.times = formatArrival({ first: index, last: index, after: 0, before: at });
   }
 
-  /** Entries that it has are left out. */
+  /** Appends the entries of a frame, except for those that were already written. */
   async add({ arrivals }: FrameHeader, all: readonly Entry[]): Promise<void> {
     const entries = all.filter(({ index }) => index > this.#index);
     const last = entries.at(-1);

@@ -47,7 +47,7 @@ export function writeRecord(store: ObjectStore, key: string, record: object): Pr
   return store.write(key, [bytes], bytes.length);
 }
 
-/** For `catch`, where a damaged object is as good as none. */
+/** For `catch`, where a damaged object counts as a missing one. */
 export function undefinedIfUnreadable(error: unknown): undefined {
   if (isUnreadable(error)) return undefined;
   throw error;
@@ -77,7 +77,7 @@ export async function* inOrder<Item, Result>(
   const inFlight: Promise<Result>[] = [];
   for (const item of items) {
     const result = request(item);
-    result.catch(() => undefined); // the caller may stop before its turn
+    result.catch(() => undefined); // the caller may stop before it awaits this result
     if (inFlight.push(result) >= inFlightMax) yield await inFlight.shift()!;
   }
   for (const result of inFlight) yield await result;

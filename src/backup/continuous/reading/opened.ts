@@ -8,7 +8,7 @@ export interface Opened {
   readonly end: BackupEnd;
 }
 
-/** `warnings` are sentences about damage that costs nothing, and about the choice. */
+/** `warnings` are sentences about harmless damage, and about the choice of the timeline. */
 export interface Chosen extends Opened {
   readonly warnings: readonly string[];
   /** The entry for the time that was asked for, if the times are out of order. Readers must then not search by time. */

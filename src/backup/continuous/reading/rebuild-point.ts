@@ -13,7 +13,7 @@ export interface PointOptions extends Pick<RebuildOptions, "database" | "point" 
 
 export interface RebuiltPoint extends Rebuilt {
   readonly timeline: number;
-  /** Sentences about damage that has cost nothing, and about the point. */
+  /** Sentences about harmless damage, and about the point. */
   readonly warnings: readonly string[];
 }
 

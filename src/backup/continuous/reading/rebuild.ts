@@ -30,17 +30,17 @@ export interface RebuildOptions {
   readonly end: BackupEnd;
   /** The last entry to apply; by default that of `end`. */
   readonly index?: number | undefined;
-  /** Instead of `index`. The work also ends with the timeline, if that does not reach the point. */
+  /** An alternative to `index`. If the timeline ends before the point, the rebuild ends there. */
   readonly point?: BackupPoint | undefined;
   /** The snapshots to try, in this order; by default those before the point, the newest first. */
   readonly candidates?: readonly SnapshotName[];
   /** The end of the error if no snapshot can be used. */
   readonly adviceWithoutSnapshot?: () => Promise<string>;
-  /** Called before the first entry and after each; true ends the work there. */
+  /** Called before the first entry and after each entry. Returning true ends the rebuild there. */
   readonly isDone?: (machine: StateMachine) => boolean;
   /** Called at the end, before the database is closed. */
   readonly onEnd?: ((machine: StateMachine) => Promise<void>) | undefined;
-  /** It may wait; what it throws ends the work. */
+  /** The callback may wait. If it throws, the rebuild ends. */
   readonly onProgress?: ((progress: RebuildProgress) => void | Promise<void>) | undefined;
 }
 
@@ -133,12 +133,12 @@ async function fetchSnapshot(
   throw withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
 }
 
-/** Those from which a point can be reached. */
+/** The snapshots from which a point can be reached. */
 export function snapshotsBefore(all: readonly SnapshotName[], point: BackupPoint | undefined): SnapshotName[] {
   if (point === undefined) return [...all];
   if ("index" in point) return all.filter(({ index }) => index <= point.index);
   if ("time" in point) return all.filter(({ at }) => at <= point.time);
-  // One with that revision may have later entries, which changed no key.
+  // A snapshot with that revision may also contain later entries, which changed no key.
   return all.filter(({ revision }, nth) => revision < point.revision || (nth === 0 && revision === point.revision));
 }
 
@@ -161,7 +161,7 @@ export async function noSnapshot({ store }: BackupDependencies, timeline: Timeli
   return damaged(timeline.fault === undefined ? detail : `${timeline.fault.detail}, and ${detail}`);
 }
 
-/** The file becomes a `db`, which a backend may extend. */
+/** Removes the SHA-256 from the end of a snapshot, so that the file becomes a `db` that a backend may extend. */
 async function dropDigest({ disk }: BackupDependencies, path: string): Promise<void> {
   const file = await disk.open(path, "write");
   try {

@@ -27,7 +27,7 @@ import { listNamed, maybeRecord, missing, withUrl } from "./objects.js";
 
 type Dependencies = Pick<BackupDependencies, "store" | "sha256">;
 
-/** Frames that are tried for the timeline's ID. */
+/** The number of frames that are tried in search of the timeline's ID. */
 const FRAMES_MAX = 3;
 const NO_ID = "0".repeat(32);
 
@@ -59,7 +59,7 @@ export async function findRecord(d: Dependencies, number: number): Promise<Found
   }
   if (!(stored instanceof BackupError)) return { record: stored };
   if (isNewerFormat(stored)) throw stored;
-  // Nothing says when it began, so no time is taken to be later than its start.
+  // The timeline's start is unknown, so it gets the latest possible time.
   const start = { index: 0, at: TIME_MAX, voters: [], logBytes: 0 };
   const id = header?.timelineId ?? NO_ID;
   return { record: { format: FORMAT, number, id, clusterId: UNKNOWN_CLUSTER, cause: "damage", start }, fault };
@@ -78,7 +78,7 @@ export function compareSnapshots(a: SnapshotName, b: SnapshotName): number {
   return a.index - b.index || a.sequence - b.sequence || a.at - b.at;
 }
 
-/** The copies in those manifests that can be read, the last one written first. */
+/** The copies of the record in the readable manifests, the newest first. */
 export async function* readCopies(
   { store }: Dependencies,
   number: number,
@@ -90,7 +90,7 @@ export async function* readCopies(
   }
 }
 
-/** A newer format is a fault like others: it may be one changed digit. */
+/** An unknown format version is treated as damage, since it may be one changed digit. */
 async function readStored({ store }: Dependencies, number: number): Promise<TimelineRecord | BackupError> {
   const key = timelineKey(number);
   try {

@@ -115,7 +115,7 @@ export class Timeline {
 
   /**
    * The last frame that there must be, by the listings. The newest frame is never merged, so one follows each merged object. The frames before a
-   * snapshot count even if they are lost: later entries under their numbers would be passed over by those who read from that snapshot.
+   * snapshot count even if they are lost: later entries under their numbers would be skipped by readers of that snapshot.
    */
   async end(): Promise<BackupEnd> {
     const [merged, snapshots] = await Promise.all([this.merged(), this.snapshots()]);
@@ -126,7 +126,7 @@ export class Timeline {
   }
 
   /**
-   * A snapshot is committed after the frames before it. So if those up to `end` do not reach it, either they are lost or it is newer than `end`.
+   * A snapshot is committed after the frames before it. If the frames up to `end` do not reach it, they are lost or the snapshot is newer than `end`.
    *
    * @param index the last entry that was found
    * @throws BackupError
@@ -191,7 +191,7 @@ export class Timeline {
     }
   }
 
-  /** The first frames after a snapshot's place may have only entries that the snapshot has. Their loss costs nothing. */
+  /** The first frames after a snapshot's position may have only entries that the snapshot has. Their loss costs nothing. */
   async *#framesFrom(from: Cursor, last: number): AsyncGenerator<StoredFrame> {
     let fault: BackupError | undefined;
     let isNeeded = false;

@@ -38,7 +38,7 @@ export interface TimelineReport {
 export interface TestRestore extends Pick<KeysHash, "hash" | "revision"> {
   readonly timeline: number;
   readonly index: number;
-  /** The last entries of the snapshots from which it was made. */
+  /** The last entries of the snapshots from which the state was restored. */
   readonly bases: readonly number[];
   readonly agree: boolean;
 }
@@ -72,7 +72,7 @@ export async function verifyBackup(
   return { timelines, recovered, isComplete };
 }
 
-/** What retention removes meanwhile is no damage. */
+/** An object that retention removes during the check does not count as damage. */
 async function checkSettled(d: BackupDependencies, opened: Opened, options: VerifyOptions): Promise<TimelineReport> {
   for (;;) {
     const report = await new TimelineCheck(d, opened, options).run();
@@ -159,7 +159,7 @@ class TimelineCheck {
     });
   }
 
-  /** Those that the walk has not needed, or not whole. */
+  /** Checks the objects that the walk has not read completely. */
   async #checkOtherObjects(): Promise<void> {
     const { timeline, end } = this.#opened;
     const single = (await timeline.unmerged()).map(({ key, name }) => ({ key, name: { first: name, last: name } }));

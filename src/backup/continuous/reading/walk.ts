@@ -16,9 +16,9 @@ export interface WalkOptions {
   readonly end: BackupEnd;
   /** Oldest first. */
   readonly snapshots: readonly SnapshotName[];
-  /** True ends the walk. It may throw for a frame whose entries cannot be used. */
+  /** Returning true ends the walk. The callback may throw for a frame whose entries cannot be used. */
   readonly onFrame: (frame: StoredFrame) => Promise<boolean>;
-  /** What it throws ends the walk. */
+  /** If the callback throws, the walk ends. */
   readonly onBreak: (found: Break) => void;
 }
 
@@ -42,7 +42,7 @@ export async function walk(timeline: Timeline, { from, end, snapshots, onFrame, 
 }
 
 /**
- * A later place than `from` before which all frames are early, found by a binary search of the objects.
+ * Finds, by a binary search of the objects, a cursor after `from` before which no frame is wanted.
  *
  * @param isEarly whether all entries before that frame are unwanted
  * @throws BackupError, but not for damage

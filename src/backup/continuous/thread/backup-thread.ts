@@ -1,4 +1,4 @@
-/** In the member's thread: one worker thread of the backup, from its start to its end. */
+/** One worker thread of the backup, from its start to its end, as the member's thread sees it. */
 import { Worker } from "node:worker_threads";
 import { describeFailure } from "../../../base/errors.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
@@ -25,7 +25,7 @@ export interface ThreadOwner {
 
 export class BackupThread {
   readonly link: Link<BackupCalls>;
-  /** A thread exits only when its calls of the system have returned. */
+  /** Resolves when the thread has exited, which it does only after its system calls have returned. */
   readonly exited: Promise<void>;
   readonly #worker: Worker;
   readonly #owner: ThreadOwner;
@@ -38,8 +38,8 @@ export class BackupThread {
     this.#worker = new Worker(withOwnFiles(code), {
       eval: true,
       name: "walnut-backup",
-      execArgv: [], // a program's loaders and `--input-type` are not for this code
-      ...(isSingleExecutable() ? { env: { ...process.env, NODE_OPTIONS: "" } } : {}), // a thread would read it again
+      execArgv: [], // the loaders and `--input-type` of an embedding program must not apply to this code
+      ...(isSingleExecutable() ? { env: { ...process.env, NODE_OPTIONS: "" } } : {}), // a worker thread would read the variable again
       resourceLimits: HEAP_LIMITS,
     });
     this.link = new Link(this.#worker, this.#memberCalls());
@@ -71,13 +71,13 @@ export class BackupThread {
     return this.link.call("unfollow");
   }
 
-  /** Further calls of the sources fail. */
+  /** Withdraws the sources from the thread, whose further calls to them fail. */
   takeSourcesBack(): void {
     for (const lent of this.#sources.values()) lent.releaseAll();
     this.#sources.clear();
   }
 
-  /** @param what follows "the backup's thread" */
+  /** @param what completes a sentence that begins with "the backup's thread" */
   fail(what: string, cause?: unknown): void {
     if (this.#hasEnded) return;
     const error = new BackupError("BACKUP_THREAD_ENDED", `the backup's thread ${what}`, { cause });
@@ -85,7 +85,7 @@ export class BackupThread {
     this.#owner.onFailure(error);
   }
 
-  /** @param error for the calls that wait */
+  /** @param error rejects the pending calls */
   end(error: BackupError): void {
     this.#hasEnded = true;
     this.link.end(error);

@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/platform/index.js";
 import type { BackupSource, UploadRole, SourceStatus } from "../../service/index.js";
 import { LentSource } from "./lent-source.js";
 
-test("a follower's status is held back until its duty changes, a second has passed, or the member stops", async () => {
+test("a follower's status is held back until its role changes, a second has passed, or the member stops", async () => {
   let looks = 0;
   let roleAt = (_look: number): UploadRole => "none";
   const source = { status: () => Promise.resolve({ role: roleAt(++looks) } as SourceStatus) } as BackupSource;

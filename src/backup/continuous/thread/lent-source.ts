@@ -2,7 +2,7 @@
 import type { Clock } from "../../../base/platform/index.js";
 import type { BackupSource, SourceStatus } from "../../service/index.js";
 
-/** A follower's status is held back for up to this many pauses. A look costs little, and an exchange between the threads a lot. */
+/** A follower's status is held back for up to this many pauses. Reading it is cheap, but a message between the threads is not. */
 const HELD_PAUSES = 7;
 const PAUSE_MS = 125;
 
@@ -18,7 +18,7 @@ export class LentSource {
     this.#clock = clock;
   }
 
-  /** Returns as soon as the member is on duty, and otherwise about once a second. */
+  /** Returns as soon as the member has an upload role, and otherwise about once a second. */
   async status(): Promise<SourceStatus> {
     for (let pauses = 0; ; pauses++) {
       const status = await this.source.status();
@@ -34,7 +34,7 @@ export class LentSource {
     this.#isEnding = true;
   }
 
-  /** A copy, which can be moved to the other thread. */
+  /** Returns a copy of the next part, which can be transferred to the other thread. */
   async nextPart(snapshot: number): Promise<Uint8Array | undefined> {
     const parts = this.#snapshots.get(snapshot) ?? this.source.snapshot()[Symbol.asyncIterator]();
     this.#snapshots.set(snapshot, parts);

@@ -33,7 +33,7 @@ class Service implements BackupCalls {
 
   start(): void {
     this.#clock.every(REPORT_MS, () => this.#member.tell("report", this.#created?.state, this.#created?.keyIds));
-    // By default they are text on standard error, where the log may be.
+    // By default, warnings are plain text on standard error, where they would mix with the log.
     process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
   }
 

@@ -1,7 +1,7 @@
 /**
  * The state of a backup across its threads.
  *
- * Invariants: the totals never fall; the lag grows until a thread has got further than the last one, however often that has failed.
+ * Invariants: the totals never fall; the lag keeps growing across failed threads, until a new thread makes progress.
  */
 import type { BackupState, BackupTask, UploadRole } from "../../service/index.js";
 
@@ -26,10 +26,10 @@ const UNKNOWN: BackupState = {
 
 export class ShownState {
   #reported = UNKNOWN;
-  /** Those of the threads that have ended. */
+  /** The totals of the threads that have ended. */
   #before: Totals = UNKNOWN;
   readonly #problems = new Map<BackupTask, Problem>();
-  /** A new thread counts the lag from its own start. `first` is what it has reported as that. */
+  /** A new thread counts the lag from its own start. `first` is the `completeAt` of its first report. */
   #behind: { readonly completeAt: number; first?: number } | undefined;
 
   get state(): BackupState {
@@ -38,14 +38,14 @@ export class ShownState {
     return {
       ...reported,
       ...sum(this.#before, reported),
-      // A new uploader may know of a lag from before its duty.
+      // A new uploader may know of a lag from before it had that role.
       completeAt: Math.min(this.#behind?.completeAt ?? reported.completeAt, reported.completeAt || Infinity),
       problems: [...this.#problems.values(), ...others],
     };
   }
 
   onReport(state: BackupState): void {
-    // A new thread does not know the duty at once.
+    // A new thread does not know the member's role at once.
     this.#reported = this.isBehind && state.role === "none" ? { ...state, role: this.#reported.role } : state;
     this.#problems.delete("log");
     if (this.#behind === undefined || state.role === "none") return;
@@ -53,7 +53,7 @@ export class ShownState {
     if (state.completeAt > this.#behind.first) this.#behind = undefined;
   }
 
-  /** The member's duty while the backup is behind, or no thread reports it. @param now in milliseconds since 1970 */
+  /** Sets the member's role while the backup is behind, or no thread reports it. @param now in milliseconds since 1970 */
   onRole(role: UploadRole, now: number): void {
     if (role === "none") {
       this.#behind = undefined;
@@ -70,7 +70,7 @@ export class ShownState {
     return this.#behind !== undefined;
   }
 
-  /** That of the log lasts until the next report, others for ever. */
+  /** A problem of the task `log` lasts until the next report. Other problems stay. */
   onProblem(problem: Problem): void {
     this.#problems.set(problem.task, problem);
   }

@@ -23,12 +23,12 @@ import { ShownState } from "./shown-state.js";
 import { THREAD_CODE } from "./thread-code.js";
 
 const CHECK_MS = 1000;
-/** In checks, which do not add up while the whole process is suspended: a silent thread is a problem, and later it is ended. */
+/** A silent thread is reported after the first number of checks, and ended after the second. Checks, unlike time, stop while the process is suspended. */
 const SILENT_CHECKS = 5;
 const HUNG_CHECKS = 60;
 const PAUSE_MS_MIN = 1000;
 const PAUSE_MS_MAX = 30_000;
-/** After this time, the failure of a thread is no repetition. */
+/** A thread that fails after running for this long does not count as a repeated failure. */
 const STEADY_MS = 60_000;
 /** The thread gives the last upload 3 s. */
 const UNFOLLOW_MS_MAX = 4000;
@@ -53,7 +53,7 @@ export class ThreadBackup implements BackupService {
   #silentChecks = 0;
   #checks: Timer | undefined;
   #source: BackupSource | undefined;
-  /** That of `answerFor`, for the next thread. */
+  /** The argument of `answerFor`, kept for the next thread. */
   #waitingClusterId: string | undefined;
   /** The thread that has prepared a restore. */
   #restoring: BackupThread | undefined;
@@ -204,7 +204,7 @@ export class ThreadBackup implements BackupService {
     void this.#restart(pause);
   }
 
-  /** Nothing else needs much heap, and the next thread would begin with the same rehearsal. */
+  /** Stops rehearsals after a thread has run out of heap: nothing else needs much, and the next thread would repeat the rehearsal. */
   #giveUpRehearsals({ code, detail }: BackupError): void {
     if (this.#setup.rehearsalIntervalMs === 0) return;
     this.#setup = { ...this.#setup, rehearsalIntervalMs: 0 };
@@ -234,7 +234,7 @@ export class ThreadBackup implements BackupService {
     if (this.#source !== undefined) thread.follow(this.#source);
   }
 
-  /** Waits for the end of the work, however it ends, but not longer than this. */
+  /** Waits until `work` has settled, but for at most `ms`. */
   #within(ms: number, work: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#d.clock.after(ms, resolve, "process");

@@ -21,7 +21,7 @@ export class CheckedStore implements ObjectStore {
   readonly #log: Log;
   readonly #random: Random;
   #checking: Promise<boolean> | undefined;
-  /** Kept across attempts: a store may allow only one write a second for a name. */
+  /** Kept across attempts, because a store may allow only one write a second to a name. */
   #hasWrittenProbe = false;
   /** Whether the store accepts a conditional write of a new name; undefined until that was seen. Some stores reject each one. */
   #acceptsCondition: boolean | undefined;
@@ -44,7 +44,7 @@ export class CheckedStore implements ObjectStore {
     return this.isConditional ?? (this.#checking ??= this.#probe().finally(() => (this.#checking = undefined)));
   }
 
-  /** Without conditional writes it looks first, which leaves a short time for two writers to collide. */
+  /** Without conditional writes, this checks first that the object is missing. Two writers can collide in the short time between. */
   async create(key: string, bytes: Uint8Array): Promise<boolean> {
     if (await this.check()) {
       const isCreated = await this.#createIfSupported(key, bytes);

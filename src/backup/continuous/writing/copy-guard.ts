@@ -13,7 +13,7 @@ export class CopyGuard {
   /** The store of the dependencies, with its writes guarded. */
   readonly store: ObjectStore;
   readonly #d: BackupDependencies;
-  /** The ID of a copy, until the store was seen to be empty or its own. */
+  /** The cluster ID of a copy, until the store was found to be empty or to belong to that copy. */
   #unchecked: string | undefined;
   #clusterId: string | undefined;
 
@@ -32,14 +32,14 @@ export class CopyGuard {
     };
   }
 
-  /** Tells for which cluster the backup works. @param clusterId in hexadecimal */
+  /** Sets the cluster for which the backup works. @param clusterId in hexadecimal */
   onCluster(clusterId: string): void {
     if (clusterId !== this.#clusterId) this.#unchecked = isCopyId(clusterId) ? clusterId : undefined;
     this.#clusterId = clusterId;
   }
 
   async #guarded<Result>(write: () => Promise<Result>): Promise<Result> {
-    // A `Backup` begins its probe in the turn in which it is made and told its cluster.
+    // A `Backup` begins its probe in its constructor, and learns its cluster later in the same turn.
     if (this.#clusterId === undefined) await Promise.resolve();
     if (this.#unchecked !== undefined) await this.#check(this.#unchecked);
     return write();

@@ -9,17 +9,17 @@ export interface BackupTiming {
   readonly uploadMs: number;
   /** A frame ends with the entry that brings it to this size. */
   readonly frameBytesMax: number;
-  /** How long a writer relies on what it knows of the head. At most a third of `upkeepMs`. */
+  /** How long a writer assumes, without checking, that its head is the newest frame. At most a third of `upkeepMs`. */
   readonly confirmedMsMax: number;
   /** Time between two passes that check, merge and remove objects. */
   readonly upkeepMs: number;
-  /** Fewer frames in a row are not merged. */
+  /** The least number of consecutive frames that are merged. */
   readonly mergedFramesMin: number;
   readonly mergedBytesMax: number;
-  /** A snapshot is taken when the log since the last one is as large as `db` and as this, but not before `snapshotMsMin`. */
+  /** A snapshot is taken when the log since the last one reaches both this size and that of `db`, but not before `snapshotMsMin`. */
   readonly snapshotLogBytesMin: number;
   readonly snapshotMsMin: number;
-  /** It is also taken after this time, if anything has changed. */
+  /** A snapshot is also taken after this time, if anything has changed. */
   readonly snapshotMsMax: number;
   /** Time between two rehearsals; undefined for none. The first one, and one after a failure, waits for at most `snapshotMsMin`. */
   readonly rehearsalMs: number | undefined;

@@ -1,9 +1,9 @@
-/** Long work that is limited in its rate, and can be canceled. */
+/** Limits the rate of a long task, and lets it be canceled. */
 import type { Clock } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/index.js";
 import { Throttle } from "../../archive/throttle.js";
 
-/** Called with the bytes that were just handled. It may wait; what it throws ends the work. */
+/** Called with the bytes that were just handled. It may wait. If it throws, the task ends. */
 export type Pace = (bytes: number) => Promise<void>;
 
 export class Pacer {

@@ -23,7 +23,7 @@ export class Scratch {
     this.#emptied = disk.removeTree(folder).catch(() => undefined); // it usually does not exist; `pathFor` reports other faults
   }
 
-  /** A new name, with room for a database. @throws BackupError `BACKUP_SOURCE_FAILED`; DiskError */
+  /** Returns a new path, after checking that the disk has room for a database. @throws BackupError `BACKUP_SOURCE_FAILED`; DiskError */
   async pathFor(databaseBytes: number): Promise<string> {
     await this.#emptied;
     await makeFolders(this.#disk, this.#folder);

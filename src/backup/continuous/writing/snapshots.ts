@@ -21,7 +21,7 @@ const CHUNK_BYTES = mebibytes(1);
 /** A `db` in a local file. */
 export interface DatabaseCopy {
   readonly path: string;
-  /** Without the room at the end of the file into which a `db` grows. */
+  /** The size of the database, without the unused space at the end of its file. */
   readonly bytes: number;
   readonly index: number;
   readonly revision: number;
@@ -76,7 +76,7 @@ export interface FramePosition {
   readonly logBytes: number;
 }
 
-/** The place of a timeline's first snapshot. */
+/** The position of a timeline's first snapshot. */
 export const FIRST_POSITION: FramePosition = { sequence: 1, logBytes: 0 };
 
 export async function uploadSnapshot(
@@ -121,7 +121,7 @@ export async function uploadSnapshot(
   }
 }
 
-/** It can be repeated. */
+/** Writes the manifest, which completes the snapshot. The call can be repeated. */
 export async function commitSnapshot(
   { store }: BackupDependencies,
   { timeline, name, manifest }: UploadedSnapshot,

@@ -1,4 +1,4 @@
-/** Runs the writer's tasks beside each other, each once at a time. One that fails is repeated after a growing pause, and holds up no other. */
+/** Runs the writer's tasks concurrently, but never one task twice at once. A failed task is repeated after a growing pause, and holds up no other. */
 import { CodedError, describeFailure } from "../../../base/errors.js";
 import { formatDuration } from "../../../base/go-duration.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
@@ -16,7 +16,7 @@ export class Tasks {
   readonly #log: Log;
   readonly #retries: Record<BackupTask, Retry>;
   readonly #running = new Map<BackupTask, Promise<void>>();
-  /** Those that were given up while they ran. Nothing would end the problem of their failure. */
+  /** Tasks that were given up while they ran. Their failure is not recorded, because no later attempt would clear it. */
   readonly #givenUp = new Set<BackupTask>();
   readonly #problems = new Map<BackupTask, Problem & { readonly loggedAt: number }>();
 
@@ -24,7 +24,7 @@ export class Tasks {
     this.#clock = clock;
     this.#log = log;
     const slow = (): Retry => new Retry(2 * uploadMs, 120 * uploadMs);
-    // The log catches up soon after an outage.
+    // The task `log` is retried quickly, so that it catches up soon after an outage.
     const quick = new Retry(uploadMs / 8, 5 * uploadMs);
     this.#retries = { store: slow(), log: quick, snapshot: slow(), upkeep: slow(), rehearsal: slow() };
   }
@@ -61,7 +61,7 @@ export class Tasks {
     await this.#running.get(task);
   }
 
-  /** The task is no longer this member's. */
+  /** Drops a task that this member is no longer responsible for. */
   forget(task: BackupTask): void {
     if (this.#running.has(task)) this.#givenUp.add(task);
     this.#problems.delete(task);

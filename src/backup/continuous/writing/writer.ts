@@ -1,5 +1,5 @@
 /**
- * Backs up one run of one member: watches its status, and uploads its log while it is on duty.
+ * Backs up one run of one member: watches its status, and uploads its log while it has an upload role.
  *
  * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `maintenance/` is what only the leader does besides.
  */
@@ -24,7 +24,7 @@ import type { Scratch } from "./scratch.js";
 import type { Tasks } from "./tasks.js";
 import { Pacer } from "./pacer.js";
 
-/** All in intervals between uploads. */
+/** These times are in upload intervals. */
 const TICK = 1 / 8;
 const WAIT_MAX = 30;
 /** After this time, an entry that was applied must be in the files of the log. */
@@ -35,7 +35,7 @@ const STOP_MAX = 3;
 /** The time that a new uploader has to find the backup's end, before it reports the lag by what it knew as a follower. */
 const ATTACH_MAX = 3;
 
-/** They outlive a writer. */
+/** Counters that outlive a writer. */
 export interface Totals {
   readonly uploadedBytes: Record<"log" | "snapshot", number>;
   gaps: number;
@@ -48,9 +48,9 @@ export interface WriterDependencies extends BackupDependencies {
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly totals: Totals;
-  /** Is told the member's cluster before anything is written for it. */
+  /** Called with the member's cluster ID before anything is written for that cluster. */
   readonly onCluster: (clusterId: string) => void;
-  /** Whether the store keeps two writers apart. */
+  /** Whether the store has conditional writes, which keep two writers apart. */
   readonly isConditional: () => boolean;
 }
 
@@ -71,14 +71,14 @@ export class Writer implements ChainHolder {
   /** Whether the member has neither followed a leader nor written to the backup since its start. */
   #isFresh = true;
   #isStopping = false;
-  /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
+  /** The problem that `stop` reports if its time runs out now; undefined once nothing is left to upload. */
   #stopProblem: string | undefined = "the store has not answered in time";
   /** On the monotonic clock: the last new entry, the beginning of the last upload, the next look for the owner's answer, and since when the log has not shown an applied entry. */
   #appliedAt = -Infinity;
   #sentAt = -Infinity;
   #askAgainAt = -Infinity;
   #unreadableSince: number | undefined;
-  /** What the store was last seen to have, and since when this member is on duty, in milliseconds since 1970. */
+  /** What the store was last seen to have, and since when this member has had an upload role, in milliseconds since 1970. */
   #durable = { timeline: 0, index: 0, at: 0 };
   #uploaderSince = 0;
 
@@ -172,7 +172,7 @@ export class Writer implements ChainHolder {
     await tasks.ended("log");
     try {
       const { role } = await this.#look();
-      // All members may be stopping, each with another one for its leader.
+      // All members may be stopping at once, and each may take another one for the leader.
       const isNeeded = role !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
       if (isNeeded && (role === "leader" || this.#d.isConditional())) await this.#uploadLast(role, deadline);
       else this.#stopProblem = undefined;
@@ -182,7 +182,7 @@ export class Writer implements ChainHolder {
     await this.#release();
   }
 
-  /** Nobody may come after this member, so it repeats an upload that has failed, or has lost its number to a member that is behind. */
+  /** No member may upload after this one, so it repeats an upload that has failed, or has lost its number to a member that is behind. */
   async #uploadLast(role: UploadRole, deadline: Pacer): Promise<void> {
     const statusNow = async (): Promise<SourceStatus> => ({ ...(await this.#look()), role: "stand-in" });
     for (; !deadline.isCanceled; await deadline.pause(TICK * this.#d.options.uploadMs)) {
@@ -234,7 +234,7 @@ export class Writer implements ChainHolder {
     this.#waits.succeeded();
     this.#d.tasks.forget("log");
     this.#attacher.claim.dropQuestion();
-    if (role === "none") this.#attacher.isOutsider = false; // it follows a leader, which decides that
+    if (role === "none") this.#attacher.isOutsider = false; // a follower leaves that question to its leader
     this.#mustAttach = true; // another member may have written meanwhile
     if (role !== "leader") this.#endMaintainer();
     if (role === "none") this.#isFresh = false;

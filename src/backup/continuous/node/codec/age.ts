@@ -18,7 +18,7 @@ export async function newIdentityText(): Promise<string> {
 
 export class AgeKeys {
   readonly identityFile: string | undefined;
-  /** Whether it also encrypts for former keys, of which the file has none any more. */
+  /** Whether objects are also encrypted for former keys, none of which is in the file any more. */
   keepsFormer = false;
   /** The recipients of the settings, and the lines of the file. */
   readonly #given: readonly string[];
@@ -122,7 +122,7 @@ export class AgeKeys {
   }
 }
 
-/** Parts as the stream that the library reads. It tells their failure from the library's. */
+/** Adapts parts to the stream that the library reads, and distinguishes their errors from the library's. */
 class Source {
   /** The stream ends after this many bytes. */
   bytesMax: number;
@@ -153,7 +153,7 @@ class Source {
   }
 }
 
-/** A wrong text may be a secret, so only what begins like a recipient is repeated. */
+/** An invalid text may be a secret, so the error quotes it only if it begins like a recipient. */
 async function checkRecipient(recipient: string, name: string): Promise<void> {
   if (/AGE-SECRET-KEY-/i.test(recipient))
     throw invalid(`${name} is a private key: give the public one, age1…, which \`age-keygen -y FILE\` prints`);

@@ -9,7 +9,7 @@ import { printable } from "../stores.js";
 const FILE_BYTES_MAX = kibibytes(256);
 const MAKE_ONE = "`age-keygen -o FILE` makes an age key";
 
-/** What people give instead of an identity, by its first line. */
+/** Files that are commonly mistaken for an identity file, recognized by their first line. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^age1/, "is a recipient, which is public: give the file with the line AGE-SECRET-KEY-1…"],
   [/^age-encryption\.org|^-----BEGIN AGE/, "begins an encrypted file: decrypt it with `age -d`"],

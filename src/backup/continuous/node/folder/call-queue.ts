@@ -54,7 +54,7 @@ export class CallQueue {
     });
   }
 
-  /** For closing and removing: the call is made whenever its turn comes, and its failure is ignored. */
+  /** Queues a call that closes or removes a file. It is made whenever its turn comes, and its failure is ignored. */
   later(call: () => Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => resolve();

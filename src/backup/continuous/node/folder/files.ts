@@ -35,7 +35,7 @@ export class Files {
     return this.#queue.run(call, this.#stop.signal);
   }
 
-  /** Of a link itself. Undefined if there is nothing. */
+  /** Does not follow a link. Undefined if the path does not exist. */
   stat(path: string): Promise<Stats | undefined> {
     return unless(
       ["ENOENT"],

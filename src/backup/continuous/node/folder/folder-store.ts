@@ -17,12 +17,12 @@ import { HungCallError } from "./call-queue.js";
 import { codeOf, Files, unless, type Owner } from "./files.js";
 
 const UNFINISHED = ".unfinished";
-/** The time at which a file in there was begun, and a UUID. */
+/** The name of an unfinished file: the time at which it was begun, and a UUID. */
 const UNFINISHED_NAME = /^(\d+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 const BLOCK_BYTES = mebibytes(1);
 /** One sync of a whole snapshot would look like a hang, and keep the uploads of the log waiting. */
 const BLOCKS_PER_SYNC = 4;
-/** How `link` fails where the file system has none. */
+/** The error codes of `link` on a file system without hard links. */
 const NO_LINKS = ["EPERM", "ENOTSUP", "ENOSYS", "EMLINK"];
 const NOT_ALLOWED = ["EACCES", "EPERM", "EROFS"];
 
@@ -152,7 +152,7 @@ export class FolderStore implements ObjectStore {
         };
         // A removal of the last file in a folder removes the folder, too.
         const isNew = (await unless(["ENOENT"], place())) ?? (await place());
-        // Also for a file that exists: its writer may have failed before this step.
+        // Sync even if the file existed: its writer may have failed before this step.
         await this.#files.syncFolder(dirname(path));
         return isNew;
       });
@@ -208,7 +208,7 @@ export class FolderStore implements ObjectStore {
     }
   }
 
-  /** Where there are no links, a file keeps other writers away between the check and the rename. Returns its path. */
+  /** Without hard links, a lock file keeps other writers out between the check and the rename. Returns its path. */
   async #lock(key: string): Promise<string> {
     const path = join(this.#root, UNFINISHED, `lock-${createHash("sha256").update(key).digest("hex")}`);
     const found = await this.#files.stat(path);
@@ -226,7 +226,7 @@ export class FolderStore implements ObjectStore {
     return true;
   }
 
-  /** Never makes the root: a share that is not mounted would be replaced by a local folder. */
+  /** Never creates the root folder: a share that is not mounted would be replaced by a local folder. */
   async #makeFolders(key: string, owner: Owner | undefined): Promise<void> {
     for (const folder of this.#foldersOf(key)) {
       if (await this.#isFolder(folder)) continue;

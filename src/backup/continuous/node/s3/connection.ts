@@ -13,18 +13,18 @@ import { maybeAuthoritiesOf, readProfile, usesPathStyle, type Profile } from "./
 import { credentialsAdvice, firstSet, sourceOf, type Sources } from "./sources.js";
 import { PROXY_ENV, Transport, Watchdog } from "./transport.js";
 
-/** Few, because the writer of a backup tries again by itself. */
+/** Attempts for one request. They are few, because the backup's writer retries by itself. */
 const ATTEMPTS = 3;
 /** The longest pause before the second attempt. It doubles for each further one. */
 const PAUSE_MS = 100;
-/** AWS answers there for all buckets, with their region, and most other stores accept it. */
+/** AWS answers in this region for every bucket, and names the bucket's region. Most other stores accept it. */
 const DEFAULT_REGION = "us-east-1";
 
 /** Without a logger, the SDK prints warnings between the lines of the server's log. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 const NODE_WARNING_OFF = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 
-/** The providers of credentials get it, too. With `ignoreCache` they read their files again. */
+/** The credential providers get this configuration, too. With `ignoreCache` they read their files again. */
 type Config = S3ClientConfig & { readonly ignoreCache?: true };
 
 export class Connection {
@@ -32,7 +32,7 @@ export class Connection {
   readonly #stallMs: number;
   readonly #environment: S3Environment;
   readonly #transport: Transport;
-  /** Reject what is waiting. */
+  /** Each function rejects a call that is waiting. */
   readonly #waiting = new Set<(error: Error) => void>();
   #client: Promise<S3Client> | undefined;
   #region: string | undefined;
@@ -40,7 +40,7 @@ export class Connection {
   #endpoint: Sources["endpoint"];
   #profile: Profile = { title: "the AWS profile", values: undefined };
   #credentialsSource = "";
-  /** What the store's clock is ahead of ours, as the SDK has measured it. */
+  /** How far the store's clock is ahead of ours, as the SDK has measured it. */
   #clockOffsetMs = 0;
   #secrets: readonly string[] = [];
   #isClosed = false;
@@ -130,7 +130,7 @@ export class Connection {
     }
   }
 
-  /** Fetches them before the request does, to tell their failure from the store's. */
+  /** Fetches the credentials before the request does, to distinguish their failure from the store's. */
   async #withCredentials(opening: Promise<S3Client>): Promise<S3Client> {
     const client = await opening;
     const credentials = await client.config.credentials();
@@ -177,7 +177,7 @@ export class Connection {
     return client;
   }
 
-  /** Ends with `close`, and after a time if one is given. */
+  /** Settles like `work`, but rejects at `close`, or after `withinMs` if that is given. */
   #limited<Result>(work: Promise<Result>, withinMs?: number): Promise<Result> {
     return new Promise((resolve, reject) => {
       const fail = (error: Error): void => {
@@ -213,7 +213,7 @@ function newClient(config: Config): S3Client {
   }
 }
 
-/** For objects, parts and the list of DeleteObjects, where it replaces the SDK's CRC. */
+/** Adds Content-MD5 to objects, parts and the list of DeleteObjects, in place of the SDK's CRC. */
 function addContentMd5(request: {
   method: string;
   query: object;

@@ -71,7 +71,7 @@ export function ensureHome(env: NodeJS.ProcessEnv): void {
   }
 }
 
-/** The text is not repeated: it may contain a password. */
+/** The error does not quote the text, which may contain a password. */
 export function checkEndpoint(text: string | undefined, name: string): void {
   if (text !== undefined && !(/^https?:\/\/[^@?#\s]+$/i.test(text) && URL.canParse(text)))
     throw invalid(`${name} is no address of a store: use the form https://host:port, without credentials or a query`);

@@ -6,7 +6,7 @@ import type { Sources } from "./sources.js";
 
 /** What is known about a failure. All of it is untrusted. */
 export interface Failure {
-  /** Of the response; undefined if there was none. */
+  /** The HTTP status of the response; undefined if there was no response. */
   readonly status: number | undefined;
   /** S3's code, such as `NoSuchKey`, or the system's, such as `ECONNRESET`. */
   readonly code: string;
@@ -17,7 +17,7 @@ export interface Failure {
   readonly lacksCredentials: boolean;
 }
 
-/** The SDK's errors. */
+/** The fields of the SDK's errors. */
 interface Thrown {
   readonly name?: unknown;
   readonly code?: unknown;
@@ -29,7 +29,7 @@ interface Thrown {
 
 const BAD_CREDENTIALS =
   /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidSecurity)/;
-/** These come with the status 400 or 409, but another attempt may succeed. */
+/** These codes come with the status 400 or 409, but another attempt may succeed. */
 const PASSING =
   /^(?:RequestTimeout|RequestTimeTooSkewed|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted|SlowDown|Throttling|IDPCommunicationError)/;
 const UNSUPPORTED = /^(?:NotImplemented|NotSupported|Unsupported|InvalidArgument|InvalidRequest|MethodNotAllowed)/;
@@ -58,7 +58,7 @@ export function failureOf(error: unknown, secrets: readonly string[], lacksCrede
   };
 }
 
-/** For a response that S3 does not give. */
+/** The failure for a response that real S3 would never give. */
 export function oddResponse(message: string): Failure {
   return { status: 200, code: "", message, region: undefined, lacksCredentials: false };
 }
@@ -88,7 +88,7 @@ export interface Purpose {
   readonly permission: string;
 }
 
-/** An error of a store, with what is known about it. The SDK's error is no `cause`: it has the request's token. */
+/** An error of a store, with what is known about it. The SDK's error is not kept as `cause`, because it contains the request's token. */
 export class S3Error extends BackupError {
   readonly #failure: Failure;
 

@@ -18,10 +18,10 @@ import { isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js
 const PARTS_MAX = 10_000;
 const PART_BYTES_MIN = mebibytes(8);
 const PARTS_IN_FLIGHT = 2;
-/** More than for other requests: a failure loses all parts. */
+/** A part gets more attempts than other requests, because its failure loses all parts. */
 const PART_ATTEMPTS = 5;
 
-/** Leaves room for an object of twice the estimate. */
+/** The size of the parts, chosen so that an object of twice the estimated size still fits. */
 export function partBytesFor(bytesMax: number): number {
   const needed = Number.isFinite(bytesMax) ? (2 * bytesMax) / PARTS_MAX : 0;
   return Math.max(PART_BYTES_MIN, mebibytes(Math.ceil(needed / mebibytes(1))));

@@ -1,4 +1,4 @@
-/** A backup in a bucket of AWS S3 or a compatible store. Only the store's own word, `NoSuchKey` or a whole listing, means that something is missing. */
+/** A backup in a bucket of AWS S3 or a compatible store. An object counts as missing only after `NoSuchKey` or a complete listing. */
 import {
   DeleteObjectCommand,
   DeleteObjectsCommand,
@@ -17,9 +17,9 @@ import { partBytesFor, uploadInParts, Uploads } from "./multipart.js";
 
 /** S3's limit for a page of a listing, and for DeleteObjects. */
 const KEYS_MAX = 1000;
-/** For a store without DeleteObjects. */
+/** Concurrent removals for a store without DeleteObjects. */
 const REMOVALS_IN_FLIGHT = 8;
-/** So many keys in a row are not in order by chance. */
+/** If this many keys in a row are in order, the store sorts its listings. */
 const SORTED_KEYS_MIN = 20;
 
 export class S3Store implements ObjectStore {
@@ -79,7 +79,7 @@ export class S3Store implements ObjectStore {
   }
 
   async read(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-    // Without the second, AWS answers 403 for an object that does not exist.
+    // Without the second permission, AWS answers 403 for an object that does not exist.
     const purpose = this.#purpose("read", key, "s3:GetObject and s3:ListBucket");
     try {
       return this.#partsOf(await this.#get(key, purpose), key, purpose);
@@ -141,7 +141,7 @@ export class S3Store implements ObjectStore {
     this.#connection.close();
   }
 
-  /** Without the empty objects that consoles make for folders. */
+  /** The objects of a page, without the empty ones that web consoles create for folders. */
   #objectsOf(page: ListObjectsV2CommandOutput, folder: string, purpose: Purpose): StoredObject[] {
     const objects = (page.Contents ?? []).map(({ Key = "", Size }) => {
       const name = page.EncodingType === "url" ? decoded(Key) : Key;
@@ -165,7 +165,7 @@ export class S3Store implements ObjectStore {
     );
   }
 
-  /** Continues after a broken connection, as long as each one brings bytes: stores close that of a slow reader. */
+  /** Resumes after a broken connection, as long as each connection delivers bytes. Stores close the connection of a slow reader. */
   async *#partsOf(first: GetObjectCommandOutput, key: string, purpose: Purpose): AsyncIterable<Uint8Array> {
     let response = first;
     let bytes = 0;
@@ -243,7 +243,7 @@ export class S3Store implements ObjectStore {
   }
 }
 
-/** As in a form: S3 writes `+` for a space. */
+/** Decodes a key like a form field: S3 writes `+` for a space. */
 function decoded(key: string): string | undefined {
   try {
     return decodeURIComponent(key.replaceAll("+", " "));

@@ -1,7 +1,7 @@
 /**
  * Sends the SDK's requests. Its own handler has no limit for a response that stops in the middle, and none for the size of a document.
  *
- * Time counts only while the store owes progress: not while the reader of an object is busy.
+ * Time counts only while a request waits for the store, and not while the reader of an object is busy.
  */
 import * as http from "node:http";
 import * as https from "node:https";
@@ -31,7 +31,7 @@ interface Response {
 /** A page of 1,000 of the longest keys has 3 MB. */
 const DOCUMENT_BYTES_MAX = mebibytes(16);
 const SLICE_BYTES = kibibytes(64);
-/** What the kernel has accepted may not have been sent yet. For each such amount, up to its largest buffer, the limit is extended once. */
+/** Bytes that the kernel has accepted may not be sent yet. Each such amount, up to the kernel's largest buffer, extends the time limit once. */
 const UNSEEN_BYTES_PER_STALL = mebibytes(2);
 const UNSEEN_BYTES_MAX = mebibytes(4);
 /** Some stores are silent while they join the parts of an upload. */
@@ -64,7 +64,7 @@ export class Transport {
   ca: string | undefined;
   readonly #stallMs: number;
   readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
-  /** Each ends a request that waits for its response. */
+  /** Each function ends a request that waits for its response. */
   readonly #pending = new Set<(error: Error) => void>();
   #isClosed = false;
 

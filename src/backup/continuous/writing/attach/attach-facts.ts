@@ -66,7 +66,7 @@ export async function compareWithNewest(
   const isUnproven = compared.comparison === "continues" && newest.head === undefined;
   if (compared.comparison !== "missing" && !isUnproven) return compared;
   await compared.log?.close();
-  // The log no longer shows whether it has the backup's entries, so an earlier sign that it has not decides.
+  // The log no longer shows whether it has the backup's entries, so a recorded dispute decides.
   const isDisputed = (await maybeRecord(d.store, disputeKey(number), () => true)) === true;
   return isDisputed || position.index > (status.uncheckedAfter ?? Infinity) ? { comparison: "disputed" } : compared;
 }
@@ -100,7 +100,7 @@ export async function compareLog(
   }
   if (index > status.appliedIndex) return { comparison: "behind" };
   const trial = new CommittedLog(disk, walDir, index + 1);
-  const next = await trial.read(status, 1); // it closes its file after an error
+  const next = await trial.read(status, 1); // the reader closes its file after an error
   await trial.close();
   if (next === "missing") return { comparison: "missing" };
   return { comparison: "continues", log: new CommittedLog(disk, walDir, index + 1) };
@@ -122,7 +122,7 @@ export async function maybeMarkAt(
   return undefined;
 }
 
-/** As far as the log shows them to be committed. */
+/** Reads the entries as far as the log shows them to be committed. */
 async function readAll(log: CommittedLog, applied: Applied, first: number): Promise<Entry[] | "missing"> {
   const all: Entry[] = [];
   while (first + all.length <= applied.appliedIndex) {

@@ -1,4 +1,4 @@
-/** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the leave of `Claim`. */
+/** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the permission of `Claim`. */
 import { BackupError, type SourceStatus } from "../../../service/index.js";
 import { disputeKey } from "../../format/keys.js";
 import { encodeRecord, type Succession, type TimelineRecord } from "../../format/records.js";
@@ -52,10 +52,10 @@ interface FirstUpload extends UploadedSnapshot {
 }
 
 /** Returns false while the owner has time to answer. @throws BackupError `BACKUP_OTHER_CLUSTER` if it has answered */
-type Leave = () => Promise<boolean>;
+type OwnerCheck = () => Promise<boolean>;
 
 export class Attacher {
-  /** Whether the last attempt has found that the backup is another's, or may be. */
+  /** Whether the last attempt has found that the backup belongs, or may belong, to another cluster. */
   isOutsider = false;
   readonly claim: Claim;
   readonly #d: AttacherDependencies;
@@ -65,7 +65,7 @@ export class Attacher {
   #behind: { readonly index: number; readonly since: number } | undefined;
   /** The copy for a new timeline whose upload has failed. */
   #copy: DatabaseCopy | undefined;
-  /** That copy in the store, if a later step has failed. The next attempt goes on from that step. */
+  /** That copy as it was uploaded, if a later step has failed. The next attempt continues from that step. */
   #upload: FirstUpload | undefined;
 
   constructor(d: AttacherDependencies) {
@@ -100,10 +100,10 @@ export class Attacher {
     let chain: Chain | undefined;
     try {
       if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
-      const leave = await this.#leaveFor(status, newest, decision, twinEnd);
-      if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, leave);
+      const mayWrite = await this.#ownerCheckFor(status, newest, decision, twinEnd);
+      if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, mayWrite);
       await this.dropCopy();
-      if (decision.kind === "wait" || !(await leave())) return undefined;
+      if (decision.kind === "wait" || !(await mayWrite())) return undefined;
       chain = new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began);
       return this.#onAttached({ chain });
     } finally {
@@ -124,13 +124,13 @@ export class Attacher {
     return attached;
   }
 
-  /** An ordinary restart or election needs no leave, and neither does a cluster that the timeline was sealed for. */
-  async #leaveFor(
+  /** An ordinary restart or election needs no permission, and neither does a cluster that the timeline was sealed for. */
+  async #ownerCheckFor(
     status: SourceStatus,
     newest: Newest | undefined,
     { kind }: Attachment,
     twinEnd: Succession | undefined,
-  ): Promise<Leave> {
+  ): Promise<OwnerCheck> {
     if (newest === undefined || newest.head?.successor === status.clusterId) return () => Promise.resolve(true);
     const mustAsk = this.claim.mustAsk(status, newest, twinEnd);
     this.isOutsider = mustAsk;
@@ -163,8 +163,8 @@ export class Attacher {
       await this.dropCopy();
       throw new BackupError("BACKUP_OTHER_CLUSTER", reason);
     }
-    const leave = async (): Promise<boolean> => way === "now" || this.#ask(status, newest, isFinal);
-    const attached = await this.#begin(status, newest, "hand-over", leave, true);
+    const mayWrite = async (): Promise<boolean> => way === "now" || this.#ask(status, newest, isFinal);
+    const attached = await this.#begin(status, newest, "hand-over", mayWrite, true);
     if (attached !== undefined) {
       this.#d.log.warn(
         "took the backup back from another cluster, which had put no client's write into it: check who else has this backup URL",
@@ -174,7 +174,7 @@ export class Attacher {
     return attached;
   }
 
-  /** The difference cannot be seen once the log has lost the entry, and then no member may take it for a gap. */
+  /** Records that the histories differ. Once the log has lost the entry, a member could otherwise mistake the difference for a gap. */
   async #dispute({ timeline, end }: Newest): Promise<void> {
     if (this.#disputedId === end.timelineId) return;
     await this.#d.store.create(disputeKey(timeline.number), encodeRecord(end));
@@ -224,13 +224,13 @@ export class Attacher {
     status: SourceStatus,
     previous: Newest | undefined,
     cause: TimelineRecord["cause"],
-    leave: Leave,
+    mayWrite: OwnerCheck,
     isForTwin?: boolean,
   ): Promise<Attached | undefined> {
     const d = this.#d;
-    if (!(await leave())) return undefined;
+    if (!(await mayWrite())) return undefined;
     const uploaded = await this.#uploadFirst(status, previous, cause);
-    if (!(await leave())) return undefined; // the owner may have answered during the upload
+    if (!(await mayWrite())) return undefined; // the owner may have answered during the upload
     const { timeline: record, index } = uploaded.manifest;
     if (!uploaded.hasManifest) await commitSnapshot(d, uploaded);
     uploaded.hasManifest = true;
@@ -246,7 +246,7 @@ export class Attacher {
     });
   }
 
-  /** The log must still continue it. It is then also later than the end of a timeline that the log no longer continues. */
+  /** A copy is usable if the log still continues it. It is then also newer than the end of a timeline that the log no longer continues. */
   async #isUsable({ at, index }: DatabaseCopy, status: SourceStatus): Promise<boolean> {
     const { clock, options, disk, source } = this.#d;
     const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;

@@ -1,5 +1,5 @@
 /**
- * Stands between a writer and a backup that may be another's. A cluster that was restored, forced, copied or moved asks the owner first, and a
+ * Guards a backup that may belong to another cluster. A cluster that was restored, forced, copied or moved asks the owner first, and a
  * cluster that has lost its backup to a history without writes takes it back.
  */
 import { joinPath, publishFile } from "../../../../base/platform/index.js";
@@ -24,7 +24,7 @@ export interface ClaimDependencies extends BackupDependencies {
   readonly probe: OwnerProbe;
 }
 
-/** `open`: the owner still has time to answer. `owned`: it runs, or has done so when this member asked earlier. */
+/** `open`: the owner still has time to answer. `owned`: the owner runs, or did when this member asked earlier. */
 export type Permission = "free" | "open" | "owned";
 
 export class Claim {
@@ -34,7 +34,7 @@ export class Claim {
   /** The timeline that this writer has last written, and one that it can never take back. */
   #heldId: string | undefined;
   #lostId: string | undefined;
-  /** The timeline about which the open question is. */
+  /** The timeline that the open question is about. */
   #askedId: string | undefined;
   #hasSeenTwin = false;
 
@@ -47,7 +47,7 @@ export class Claim {
     return maybeRecord(this.#d.store, TWIN_KEY, decodeSuccession).catch(undefinedIfUnreadable);
   }
 
-  /** For a timeline that this member may continue or follow, as far as the logs show. @param twinEnd see `maybeTwinEnd` */
+  /** Whether to ask the owner before using a timeline that the logs allow this member to continue or follow. @param twinEnd see `maybeTwinEnd` */
   mustAsk(status: SourceStatus, { timeline, head, end }: Newest, twinEnd: Succession | undefined): boolean {
     const { id, clusterId, start } = timeline.record;
     // This member may belong to that copy. It may also be the original, so the record only makes it ask.
@@ -58,14 +58,14 @@ export class Claim {
     return clusterId !== status.clusterId || isCopy || isStranger(status, head?.position ?? start);
   }
 
-  /** For a member whose log the newest timeline does not continue. @throws BackupError, DiskError */
+  /** Tries to take the backup back for a member whose log the newest timeline does not continue. @throws BackupError, DiskError */
   async takeBack(status: SourceStatus, newest: Newest): Promise<TakeBack> {
     const { walDir, memberDir } = this.#d.source;
     const { timelineId } = newest.end;
     if (this.#lostId === timelineId) return "no";
     const weights = await weigh(this.#d, { ...status, walDir, memberDir, seat: status, writesMax: 1 }, newest);
     if (weights.backup !== 0) this.#lostId = timelineId;
-    // This process has seen the other one come, although both have the same addresses.
+    // This process has seen the other cluster take the backup, so it is the original, although both have the same addresses.
     const isWitness = weights.taker === "twin" && this.#heldId === timelineId;
     return decideTakeBack(isWitness ? { ...weights, taker: "elsewhere" } : weights);
   }

@@ -35,7 +35,7 @@ export interface AttachFacts {
 export type Attachment =
   | { readonly kind: "continue" }
   | { readonly kind: "begin"; readonly cause: TimelineRecord["cause"] }
-  /** Another member, or this one later, can do it. */
+  /** Another member can attach, or this member can later. */
   | { readonly kind: "wait" }
   /** `isTwin`: the timeline has the ID of this cluster. */
   | { readonly kind: "reject"; readonly reason: string; readonly isTwin?: true };
@@ -45,12 +45,12 @@ export function decideAttach(facts: AttachFacts): Attachment {
   return decided.kind === "begin" && facts.status.role !== "leader" ? { kind: "wait" } : decided;
 }
 
-/** What a member that does not run yet knows, too. */
+/** The facts that are also known for a member that does not run yet. */
 type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "succession"> & {
   readonly status: Omit<AttachFacts["status"], "role">;
 };
 
-/** How the member's history stands to that of the backup. */
+/** How the member's history relates to that of the backup. */
 export function relationToBackup(facts: HistoryFacts): Relation {
   const { status, newest, comparison } = facts;
   if (newest === undefined || maybeGrant(facts) !== undefined) return "ahead";
@@ -77,11 +77,11 @@ function isPassedOver({ newest, comparison }: HistoryFacts): boolean {
   return newest?.head?.isForTwin === true && comparison === "continues";
 }
 
-/** Set if the cluster may begin the next timeline, whatever its log has. */
+/** Why the cluster may begin the next timeline whatever its log contains; undefined if it may not. */
 function maybeGrant(facts: HistoryFacts): "hand-over" | "restore" | undefined {
   const { end, head } = facts.newest!;
   if (isPassedOver(facts)) return undefined;
-  // After a gap the cluster seals its timeline for itself, which must not let in another one with its ID.
+  // After a gap the cluster seals its timeline for itself. That seal must not admit another cluster with the same ID.
   const sealedFor = head?.successor === facts.status.clusterId ? (head.cause ?? "hand-over") : undefined;
   if (sealedFor === "hand-over" || sealedFor === "restore") return sealedFor;
   return isHeir(facts) && facts.succession!.sequence === end.sequence ? "restore" : undefined;
@@ -121,7 +121,7 @@ function explainRejection(facts: AttachFacts): Attachment {
   return { ...reject(facts, clause), isTwin: true };
 }
 
-/** For a cluster that would have taken the backup if its owner had been silent. */
+/** The reason for rejecting a cluster that would have taken the backup if its owner had been silent. */
 export function ownedReason(facts: Pick<AttachFacts, "url" | "status">): string {
   return reject(facts, "belongs to another cluster, which was running when this one asked").reason;
 }

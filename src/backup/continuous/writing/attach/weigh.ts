@@ -14,7 +14,7 @@ import { compareLog, maybeSuccession, type Newest } from "./attach-facts.js";
 import { isAtSameUrls, isStranger, type Seat } from "./seats.js";
 
 const BATCH_BYTES = mebibytes(1);
-/** Beyond this much of the backup, the revisions stand in for the rest of the count. */
+/** After this many bytes of the backup, the rest of the count is estimated from the revisions. */
 const BYTES_MAX = mebibytes(32);
 const FRAMES_MAX = 1000;
 /** The fork is first looked for among this many entries, and then among four times as many each time. */

@@ -1,7 +1,7 @@
-/** When the member applied its entries, to within the time between two looks at it. Entries have no date of their own. */
+/** Records when the member applied its entries, to within the interval between two status checks. Entries have no date of their own. */
 import type { ArrivalRange } from "../../format/records.js";
 
-/** With more, neighbours are joined: a long outage makes times less exact, and takes no more memory. */
+/** Beyond this number, neighbouring ranges are joined: a long outage makes the times less exact, but takes no more memory. */
 const RANGES_MAX = 4096;
 
 /** The entries up to `last` were applied after `after` (0 if that is unknown), and by `at`. Milliseconds since 1970. */
@@ -28,7 +28,7 @@ export class Arrivals {
     this.#ranges = [...older, ...all.slice(RANGES_MAX / 2)];
   }
 
-  /** For entries that `note` has seen. */
+  /** The arrival ranges of the entries `first` to `last`, which `note` must have seen. */
   of(first: number, last: number): ArrivalRange[] {
     const found: ArrivalRange[] = [];
     for (const range of this.#ranges) {

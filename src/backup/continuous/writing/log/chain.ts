@@ -2,7 +2,7 @@
  * Appends a member's entries to a timeline, a frame at a time. Each frame has the next number and is written only if that is free, so there is
  * one order, whoever else writes. A writer that loses a number must attach again.
  *
- * The number of a frame that was merged and removed is free again. So a writer looks at the listing unless it has written lately, and upkeep
+ * The number of a frame that was merged and removed is free again. So a writer looks at the listing unless it has written recently, and upkeep
  * removes a frame only long after it has seen a later one.
  */
 import type { Entry } from "../../../../base/proto/raft.js";
@@ -32,7 +32,7 @@ export class Chain {
   readonly #log: CommittedLog;
   /** A frame whose upload has failed. It is sent again as it is. */
   #unsent: { readonly bytes: Uint8Array; readonly position: Position } | undefined;
-  /** On the monotonic clock: no later frame than `head` existed then. */
+  /** The last time at which `head` was known to be the newest frame, on the monotonic clock. */
   #confirmedAt: number;
 
   /** @param log returns the entry after the head next @param confirmedAt before the head was looked for */
@@ -52,7 +52,7 @@ export class Chain {
     this.#confirmedAt = confirmedAt;
   }
 
-  /** Call it once at a time. @throws BackupError, DiskError: call it again later */
+  /** Calls must not overlap. @throws BackupError, DiskError: call it again later */
   async append(status: SourceStatus, arrivals: Arrivals): Promise<Appended> {
     const { clock, store } = this.#d;
     if (this.#unsent === undefined) {
@@ -86,7 +86,7 @@ export class Chain {
     return isCurrent;
   }
 
-  /** For a snapshot that was just taken. */
+  /** The position of a snapshot that was just taken at this index. */
   async positionAfter(index: number): Promise<FramePosition> {
     let { sequence, position } = this.head;
     const { logBytes } = position;

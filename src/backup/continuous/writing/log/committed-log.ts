@@ -99,7 +99,7 @@ export class CommittedLog implements RecordReceiver {
     return this.#next - 1 + this.#entries.length;
   }
 
-  /** In a shared block: a buffer for each entry would be half of the backup's cost. */
+  /** Copies into a shared block, because a buffer for each entry would be half of the backup's cost. */
   #copyOf(data: Uint8Array): Uint8Array {
     if (data.length > BLOCK_BYTES / 4) return data.slice();
     if (this.#used + data.length > this.#block.length) [this.#block, this.#used] = [new Uint8Array(BLOCK_BYTES), 0];
@@ -149,7 +149,7 @@ export class CommittedLog implements RecordReceiver {
     return this.#openSegment(segment, near?.offset ?? 0, undefined);
   }
 
-  /** Returns false if it was deleted just now. */
+  /** Returns false if the segment was just deleted. */
   async #openSegment(segment: SegmentName, offset: number, crc: number | undefined): Promise<boolean> {
     let file: DiskFile;
     try {

@@ -1,5 +1,5 @@
 /**
- * Knows since when the backup lacks entries of this member, also before the member becomes the uploader and across its restarts.
+ * Tracks since when the backup lacks entries of this member, also before the member becomes the uploader and across its restarts.
  *
  * A follower uploads nothing, so it reads the backup's end now and then. What it knows is at most that old, so after an election during an outage
  * of the store, the lag can be too high by that time. Entries have no dates, so a file keeps the time for the next start.
@@ -14,7 +14,7 @@ import { maybeNewest } from "../attach/attach-facts.js";
 import type { BackupOptions } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 
-/** In intervals between uploads: the time between two reads of a follower, and the lag from which the file exists. */
+/** In upload intervals: the time between two reads by a follower, and the lag above which the file is written. */
 const READ = 60;
 const NOTED_MIN = 5;
 const FILE_BYTES_MAX = 32;
@@ -34,7 +34,7 @@ export class Lag {
   #noted = 0;
   /** When a follower last began to read, on the monotonic clock; infinite while it reads. */
   #readAt = -Infinity;
-  /** The work on the file, one step at a time. */
+  /** Serializes the operations on the file. */
   #filing: Promise<void>;
 
   constructor(d: LagDependencies, arrivals: Arrivals) {
@@ -49,7 +49,7 @@ export class Lag {
     return this.#arrivals.completeAt(this.#known.index) || Math.max(this.#earlier, this.#known.at);
   }
 
-  /** The backup ends here. */
+  /** Records the position at which the backup ends. */
   onStored(position: Pick<Position, "index" | "at">): void {
     this.#known = position;
   }
@@ -113,7 +113,7 @@ export class Lag {
     }
   }
 
-  /** The backup does not stop for this file. */
+  /** Queues an operation on the file. Its failure does not stop the backup. */
   async #onFile(work: (path: string) => Promise<void>): Promise<void> {
     const { options, log } = this.#d;
     if (options.lagFile === undefined) return;

@@ -51,7 +51,7 @@ test("a snapshot is restored without the frames before it, and later writes are 
   await f.stop();
 });
 
-test("a lost frame after a snapshot's place matters only if it has entries that the snapshot lacks", async () => {
+test("a lost frame after a snapshot's position matters only if it has entries that the snapshot lacks", async () => {
   const f = await BackupFixture.start({ timing: { snapshotMsMax: 8000 } });
   await f.write(2);
   f.store.fault = (operation) => (operation === "create" ? "fail" : undefined); // so the snapshot is ahead of the log

@@ -8,11 +8,11 @@ export interface LastSnapshot extends SnapshotName {
   readonly logBytes: number;
 }
 
-/** Clocks of members differ by less. */
+/** The clocks of members are assumed to differ by less than this. */
 const SKEW_MS_MAX = 3600 * 1000;
 
 /**
- * By the size of the log, so that snapshots cost no more than the log does, and a restore reads at most twice the size of `db`.
+ * Decides by the size of the log, so that snapshots cost no more than the log does, and a restore reads at most twice the size of `db`.
  *
  * @param last null if there is none that can be relied on
  */

@@ -5,11 +5,11 @@ import { completeSnapshots, stemOf, type Listing, type Named } from "./listing.j
 
 /** An upload that was not committed after this time never will be. */
 export const ABANDONED_MS = 24 * 3600 * 1000;
-/** So that a snapshot that turns out to be damaged is never the only one. */
+/** The number of snapshots that are always kept, so that one that turns out to be damaged is never the only one. */
 const SNAPSHOTS_MIN = 2;
 
 export interface UpkeepFacts extends Listing {
-  /** A snapshot with this entry is older than the time to keep, by running time; -1 if none is known to be. */
+  /** A snapshot with this entry is older than the retention time, counted in running time; -1 if no snapshot is known to be. */
   readonly expiredIndex: number;
   /** The keys of merged objects and snapshots that existed a whole interval ago. Readers and writers have had time to notice them. */
   readonly settled: ReadonlySet<string>;
@@ -66,7 +66,7 @@ export function decideUpkeep(facts: UpkeepFacts): UpkeepPlan {
   };
 }
 
-/** A date can only keep an object, never remove it. One that is far in the future is wrong, and does not keep it. */
+/** A date can only keep an object, and never cause its removal. A date far in the future is wrong, and is ignored. */
 export function mayBeOlder(at: number, now: number, ageMs: number | undefined): boolean {
   return Math.abs(now - at) >= (ageMs ?? Infinity);
 }

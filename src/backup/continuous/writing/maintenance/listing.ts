@@ -34,7 +34,7 @@ export function manifestsOf({ timelineId, snapshots }: Listing): Named<SnapshotN
   return snapshots.filter(({ name }) => name.isManifest && name.owner === ownerOf(timelineId));
 }
 
-/** Those manifests whose snapshot is there, too. */
+/** The manifests whose snapshot exists, too. */
 export function completeSnapshots(listing: Listing): Named<SnapshotName>[] {
   const stems = new Set(listing.snapshots.flatMap(({ key, name }) => (name.isManifest ? [] : [stemOf(key)])));
   return manifestsOf(listing).filter(({ key }) => stems.has(stemOf(key)));

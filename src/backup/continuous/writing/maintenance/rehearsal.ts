@@ -21,7 +21,7 @@ export interface RehearsalOptions {
 export async function rehearse(d: BackupDependencies, options: RehearsalOptions): Promise<Omit<Rehearsal, "at">> {
   const { source, timeline, database, pace } = options;
   if (d.codec.encrypts && !d.codec.canDecrypt) return checkObjects(d, options);
-  await d.codec.reload?.(true); // a restore would have only the file
+  await d.codec.reload?.(true); // a restore would have only the keys in the identity file
   if (d.codec.keyFault?.kind === "unusable") throw new BackupError("BACKUP_WRONG_KEY", d.codec.keyFault.error.detail);
   const expected = await source.hash();
   const { appliedIndex } = await source.status();
@@ -34,7 +34,7 @@ export async function rehearse(d: BackupDependencies, options: RehearsalOptions)
     isDone: (machine) => isAt(machine, expected),
     onEnd: async (machine) => {
       if (!isAt(machine, expected)) return;
-      // As the member was asked: for the revision of a compaction, the answer is the hash that the compaction has made.
+      // Hash as the member did: for the revision of a compaction, HashKV returns the hash that the compaction has made.
       const { store } = machine.tables;
       const { hash, compactRevision } = await store.hashKv(store.revision > expected.revision ? expected.revision : 0);
       found = { hash, revision: expected.revision, compactRevision };

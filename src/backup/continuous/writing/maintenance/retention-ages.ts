@@ -19,7 +19,7 @@ export class RetentionAges {
     this.#keepMs = keepMs;
   }
 
-  /** The newest snapshot that is known to be older than the time to keep. */
+  /** The newest snapshot that is known to be older than the retention time. */
   get expired(): RetentionMark | undefined {
     return maybeExpiredMark(this.#counted?.marks ?? [], this.#keepMs);
   }

@@ -33,7 +33,7 @@ export interface SnapshotTakerDependencies extends BackupDependencies {
 export class SnapshotTaker {
   readonly #d: SnapshotTakerDependencies;
   readonly #record: TimelineRecord;
-  /** A copy whose upload has failed, and an upload whose manifest has. */
+  /** A copy whose upload has failed, and an upload whose manifest could not be written. */
   #copy: (DatabaseCopy & { readonly position: FramePosition }) | undefined;
   #uploaded: UploadedSnapshot | undefined;
   #newest: SnapshotName | undefined;
@@ -50,19 +50,19 @@ export class SnapshotTaker {
     return this.#copy !== undefined || this.#uploaded !== undefined;
   }
 
-  /** Tells it the newest snapshot in the store. */
+  /** Records the newest snapshot in the store. */
   onListed(newest: SnapshotName | undefined): void {
     this.#newest = newest;
   }
 
-  /** Call it once at a time. @throws BackupError, DiskError; errors of the source */
+  /** Calls must not overlap. @throws BackupError, DiskError; errors of the source */
   async take(databaseBytes: number): Promise<UploadedSnapshot> {
     const { clock, log, untilDurable } = this.#d;
     const began = clock.now();
     if (this.#uploaded === undefined || !this.#isFresh()) this.#uploaded = await this.#upload(databaseBytes);
     const uploaded = this.#uploaded;
     const { index, revision } = uploaded.name;
-    // The log vouches for the snapshot: it could not have been written by another cluster with this ID.
+    // Once the log up to the snapshot is uploaded, the snapshot cannot come from another cluster with this ID.
     await untilDurable(index);
     await commitSnapshot(this.#d, uploaded);
     this.#uploaded = undefined;
@@ -83,7 +83,7 @@ export class SnapshotTaker {
 
   async #upload(databaseBytes: number): Promise<UploadedSnapshot> {
     if (this.#copy !== undefined && !this.#isFresh()) await this.dropCopy();
-    // A millisecond later, for a new name.
+    // A repeated upload is dated a millisecond later, so that it gets a new name.
     const copy = this.#copy ? { ...this.#copy, at: this.#copy.at + 1 } : await this.#makeCopy(databaseBytes);
     this.#copy = copy;
     try {
@@ -102,7 +102,7 @@ export class SnapshotTaker {
     try {
       const copy = await copySource(this.#d, source, path, pacer.pace);
       this.#copiedAt = this.#d.clock.now();
-      // One that replaces a snapshot of the same state must sort after it, whatever the clock says.
+      // A snapshot that replaces one of the same state must sort after it, whatever the clock says.
       const at = this.#newest?.index === copy.index ? Math.max(copy.at, this.#newest.at + 1) : copy.at;
       return { ...copy, at, position: await (await untilDurable(0)).positionAfter(copy.index) };
     } catch (error) {

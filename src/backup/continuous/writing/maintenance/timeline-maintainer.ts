@@ -26,9 +26,9 @@ import { Pacer } from "../pacer.js";
 
 /** The writer of the log. */
 export interface ChainHolder {
-  /** Undefined while it attaches. */
+  /** Undefined while the writer attaches to a timeline. */
   readonly chain: Chain | undefined;
-  /** The store is not as it thinks. */
+  /** Makes the writer attach again, because the store differs from what it expects. */
   attachAgain(): void;
   onSnapshotUploaded(bytes: number): void;
 }
@@ -43,7 +43,7 @@ export interface MaintainerDependencies extends BackupDependencies {
 
 export class TimelineMaintainer {
   readonly timeline: Timeline;
-  /** Undefined before it was read; `null` if there is none that can be relied on. */
+  /** The last snapshot. Undefined before the store was read; `null` if no snapshot can be relied on. */
   snapshot: LastSnapshot | null | undefined;
   rehearsal: Rehearsal | undefined;
   #flaw: BackupError | undefined;
@@ -57,7 +57,7 @@ export class TimelineMaintainer {
   #pass = { at: -Infinity, sweptAt: -Infinity };
   /** The frame before the newest snapshot whose loss was logged last. */
   #loggedLoss: number | undefined;
-  /** A rehearsal that the store does not know of yet. */
+  /** The result of a rehearsal that is not saved in the store yet. */
   #unsaved: Rehearsal | undefined;
   #failedRehearsals = 0;
 
@@ -76,30 +76,30 @@ export class TimelineMaintainer {
     return hasOtherKeys ? otherRecipients("the newest snapshot") : this.#flaw;
   }
 
-  /** 0 without rehearsals, and before the last one was read. */
+  /** When the next rehearsal is due; 0 without rehearsals, and before the last result was read. */
   get rehearsalDueAt(): number {
     const pause = rehearsalPause(this.rehearsal, this.#failedRehearsals, this.#d.options);
     if (pause === undefined || this.snapshot === undefined) return 0;
     return (this.rehearsal?.at ?? this.timeline.record.start.at) + pause;
   }
 
-  /** Begins what is due. */
+  /** Starts the tasks that are due. */
   onTick(status: SourceStatus, { head }: Chain): void {
     const { clock, codec, options, tasks } = this.#d;
     if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
     const flaw = this.snapshot && (this.flaw ?? maybeOtherRecipients(codec, this.snapshot, head.position));
     if (flaw) this.#onFlaw(flaw);
-    // They share the room for one copy of `db`.
+    // Snapshots and rehearsals share the scratch space for one copy of `db`.
     if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
     const now = clock.wallNow();
     if (this.#taker.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
       return tasks.begin("snapshot", () => this.#takeSnapshot(status));
-    tasks.forget("snapshot"); // that of an earlier leader may have arrived since a failure
+    tasks.forget("snapshot"); // an earlier leader's snapshot may have arrived since a failure
     if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options))
       tasks.begin("rehearsal", () => this.#rehearse(status));
   }
 
-  /** Cancels its tasks. */
+  /** Cancels the running tasks. */
   end(): void {
     const { tasks } = this.#d;
     this.#pacer.cancel();
@@ -109,7 +109,7 @@ export class TimelineMaintainer {
 
   async #keepUp(sequence: number): Promise<void> {
     const { clock, options, holder, log, store } = this.#d;
-    if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects are not this cluster's to change
+    if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects belong to another cluster
     const known = this.snapshot;
     const listing = await listTimeline(store, this.timeline);
     const listed = listing.unmerged.at(-1)?.name ?? 0;
@@ -120,7 +120,7 @@ export class TimelineMaintainer {
     const damage = await this.#upkeep.run(this.timeline, listing, this.#pacer.pace);
     for (const { sequence: at, error } of damage) {
       log.warn("an object of the backup cannot be merged", { error: error.message });
-      if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later one leads past it
+      if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later snapshot gets past the damage
     }
     let { sweptAt } = this.#pass;
     if (clock.now() - sweptAt >= Math.min(options.snapshotMsMax, options.keepMs ?? Infinity)) {
@@ -164,7 +164,7 @@ export class TimelineMaintainer {
       this.rehearsal = await maybeRecord(this.#d.store, rehearsalKey(timeline.number), decodeRehearsal).catch(
         undefinedIfUnreadable,
       );
-    if (this.snapshot !== known) return; // one was committed meanwhile
+    if (this.snapshot !== known) return; // a snapshot was committed meanwhile
     if (found instanceof BackupError) return this.#onFlaw(found);
     this.snapshot = found;
     this.#recipientsId = recipientsId;
@@ -220,7 +220,7 @@ export class TimelineMaintainer {
     }
   }
 
-  /** Upkeep saves it if that fails, and reports why. */
+  /** If saving the result fails, upkeep tries again and reports the error. */
   async #noteRehearsal(result: Omit<Rehearsal, "at">): Promise<void> {
     this.#pacer.check();
     this.#unsaved = this.rehearsal = { ...result, at: Math.floor(this.#d.clock.wallNow()) };

@@ -70,7 +70,7 @@ export class Upkeep {
     return damage;
   }
 
-  /** Removes the timelines that ended before the time to keep, and what interrupted writes have left. @throws BackupError */
+  /** Removes the timelines that ended before the retention time, and what interrupted writes have left. @throws BackupError */
   async sweep(): Promise<void> {
     const { store, clock } = this.#d;
     const { keepMs } = this.#timing;
@@ -94,7 +94,7 @@ export class Upkeep {
     for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, numbers[0]!);
   }
 
-  /** The newest timeline that is known to have begun before the time to keep, and still has a snapshot; 0 if there is none. */
+  /** The newest timeline that is known to have begun before the retention time, and still has a snapshot; 0 if there is none. */
   async #firstNeededTimeline(numbers: readonly number[]): Promise<number> {
     const expired = this.#ages?.expired;
     if (expired === undefined || numbers.indexOf(expired.timeline) < 1) return 0;

@@ -1,4 +1,5 @@
 /** What the tables of the server's flags say about a flag. */
+import type { ServerOptions } from "../../host/options.js";
 import type { GateName } from "./feature-gates.js";
 
 /** A row of the tables. */
@@ -20,6 +21,8 @@ export interface FlagDescription {
   readonly default: string;
   /** What the flag does; undefined for a flag that has no effect here. */
   readonly help?: string;
+  /** What the value sets; see `ServerFlags`. */
+  readonly option?: string;
   /** What a number counts, such as `ms`. Durations carry their own unit. */
   readonly unit?: string;
   /** The only values that are accepted. */
@@ -46,6 +49,29 @@ export interface FlagDescription {
 
 /** Flags by name. */
 export type Flags = Readonly<Record<string, FlagDescription>>;
+
+/**
+ * The rows of flags that have a help text. `option` is the option that gets the value unchanged, such as `member.preVote`: a duration in
+ * milliseconds, and an empty text as undefined if that is the default. It is `converted` where code interprets the value, which
+ * `settings.test.ts` checks, and `none` where the help says that the flag has no effect.
+ */
+export type ServerFlags = Readonly<Record<string, FlagDescription & { readonly help: string } & Target>>;
+
+type Target =
+  | { readonly option: "converted" | "none" }
+  | { readonly kind: "boolean"; readonly option: OptionOf<boolean> }
+  | { readonly kind: "number" | "integer" | "duration"; readonly option: OptionOf<number> }
+  | { readonly kind: "text"; readonly option: OptionOf<string> };
+
+/** The groups that every server has. The others, such as `backup`, turn a feature on by their presence. */
+type Group = "member" | "clientLimits" | "peerTimeouts" | "auth" | "http";
+
+type OptionOf<Value> =
+  | NameIn<ServerOptions, Value>
+  | { [Name in Group]: `${Name}.${NameIn<NonNullable<ServerOptions[Name]>, Value>}` }[Group];
+
+type NameIn<Options, Value> = string &
+  { [Name in keyof Options]-?: [Value] extends [Options[Name]] ? Name : never }[keyof Options];
 
 /** Whether a value can only follow a `=`, because the flag may stand alone. */
 export const mayStandAlone = ({ kind }: FlagDescription): boolean => ["boolean", "parts", "ignored"].includes(kind);

@@ -122,7 +122,7 @@ test("invalid and contradicting gates are rejected with etcd's errors and exit c
 });
 
 test("the gates for the source address and for revocations set their options, without a warning", () => {
-  const optionsOf = (gates: string): boolean[] => {
+  const optionsOf = (gates: string): unknown[] => {
     const { dialFromAdvertisedAddress, member } = settings(`--feature-gates=${gates}`);
     return [dialFromAdvertisedAddress, member.prioritizeRevocations];
   };

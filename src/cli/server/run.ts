@@ -114,34 +114,16 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   log.beforeEachLine(() => bar.close());
   let walnut: MemberServer;
   try {
-    const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);
-    const { dataDir, advertiseClientUrls, ...member } = found.member;
+    const { member: found, ...options } = await withDiscoveredCluster(settings, given, log);
+    const { dataDir, advertiseClientUrls, ...member } = found;
     const starting: Promise<MemberServer> = MemberServer.start(
       {
+        ...options,
         dataDir,
         advertiseClientUrls,
         member: { ...member, ...memory?.sizes.member },
-        listenClientUrls: settings.listenClientUrls,
-        listenClientHttpUrls: settings.listenClientHttpUrls,
-        listenMetricsUrls: settings.listenMetricsUrls,
-        clientTls: settings.clientTls,
-        clientLimits: settings.clientLimits,
-        listenPeerUrls: settings.listenPeerUrls,
-        peerTls,
-        peerTimeouts: settings.peerTimeouts,
-        dialFromAdvertisedAddress: settings.dialFromAdvertisedAddress,
-        auth: settings.auth,
-        http: settings.http,
-        autopilot: settings.autopilot,
-        backup: settings.backup,
         log: { custom: log },
         processMetrics: true,
-        extensiveMetrics: settings.extensiveMetrics,
-        slowCallMs: settings.slowCallMs,
-        requestLog: settings.requestLog,
-        enablePprof: settings.enablePprof,
-        unsafeNoFsync: settings.unsafeNoFsync,
-        stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
         onBootProgress: (progress) => bar.show(progress),
         onFailure: (error) => {
           if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);

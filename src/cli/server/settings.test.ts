@@ -2,10 +2,13 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { defaultOptions } from "../../server/member/options.js";
 import { ArgumentError, parseArguments } from "./arguments.js";
 import { gatherFlags } from "./gather-flags.js";
+import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
+import { readInitialRootPassword } from "./initial-root-password.js";
+import { memoryLimitOf } from "./memory/limit.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 
 const settings = (...args: string[]): ServerSettings => settingsOf(parseArguments(args).given);
@@ -38,6 +41,40 @@ test("the defaults are etcd's, and the log may block the event loop", () => {
   });
   assert.deepEqual(peerTimeouts, { readMs: 5000, writeMs: 5000 });
   assert.deepEqual(log, { level: "info", format: "json", outputs: ["default"], rotation: undefined });
+});
+
+test("the value of every converted flag is read", async () => {
+  // These select where the other flags come from, or how the cluster directory applies, before there are settings.
+  const read = new Set<string>(["config-file", "cluster-dir", "allow-http"]);
+  const get = mock.method(Map.prototype, "get");
+  for (const args of [
+    [
+      "--autopilot",
+      "--autopilot-leader-priority=2",
+      "--backup-url=file:///b",
+      "--enable-log-rotation",
+      "--log-outputs=l",
+    ],
+    ["--discovery-endpoints=a:1", "--discovery-token=t"],
+    ["--discovery-srv=a"],
+  ]) {
+    const { given } = parseArguments(args);
+    const before = get.mock.callCount();
+    settingsOf(given);
+    memoryLimitOf(given);
+    await readInitialRootPassword(given);
+    for (const call of get.mock.calls.slice(before)) read.add(String(call.arguments[0]));
+  }
+  get.mock.restore();
+  const unread = (Object.keys(SERVER_FLAGS) as FlagName[]).filter((name) => {
+    const { option, renamedTo, gate } = flagDescription(name);
+    return option === "converted" && renamedTo === undefined && gate === undefined && !read.has(name);
+  });
+  assert.deepEqual(
+    unread,
+    [],
+    "these flags do nothing: name their option in flag-table.ts, or convert them in settings.ts",
+  );
 });
 
 test("the flags for HTTP clients are etcd's", () => {
@@ -233,7 +270,7 @@ test("an empty value is a list with one empty name, which no certificate has", (
   );
   assert.deepEqual(peerTls?.allowedCommonNames, [""]);
   assert.deepEqual(clientTls?.allowedHostnames, ["a", ""]);
-  assert.deepEqual(http.hostWhitelist, [""]);
+  assert.deepEqual(http?.hostWhitelist, [""]);
   assert.equal(settings().peerTls, undefined);
   assert.equal(settings("--max-concurrent-streams=0").clientLimits.maxConcurrentStreams, 4_294_967_295);
   assert.equal(settings("--max-concurrent-streams=4294967295").clientLimits.maxConcurrentStreams, 4_294_967_295);

@@ -1,13 +1,9 @@
 /** Converts the server's flags to the options of the member, of its ports and of its log. */
 import { resolve } from "node:path";
 import { formatDuration } from "../../base/go-duration.js";
-import type { ClientHttpOptions } from "../../server/api/client-port.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
-import type { BackupOptions } from "../../backup/service/index.js";
-import type { CredentialsOptions } from "../../server/credentials/index.js";
-import type { AutopilotOptions } from "../../host/options.js";
+import type { ServerOptions } from "../../host/options.js";
 import type { ClientLimits } from "../../host/client-ports.js";
-import type { PeerTimeouts } from "../../host/peer-port.js";
 import type { ClientTls, PeerTls, PortTlsOptions } from "../../host/tls.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { defaultOptions, type MemberOptions } from "../../server/member/options.js";
@@ -17,7 +13,7 @@ import { ArgumentError, localPath, type GivenFlags } from "./arguments.js";
 import { autopilotOf } from "./autopilot-settings.js";
 import { backupOf } from "./backup-settings.js";
 import { autoCompactionOf } from "./compaction-settings.js";
-import { flagDescription, type FlagName } from "./flags.js";
+import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
 import { discoveryServiceOf, srvDiscoveryOf, type DiscoveryService } from "./discovery/settings.js";
 import { featureGatesOf, nameAsGiven, withCurrentNames } from "./former-names.js";
@@ -25,36 +21,21 @@ import { parseDuration } from "./go-values.js";
 import { logOutputsOf, logRotationOf } from "./log-settings.js";
 import { faultInBinding, faultInAdvertising, faultInUrl, splitUrls } from "./urls.js";
 
-/** Everything that the flags set. */
-export interface ServerSettings {
+/** Everything that the flags set: the options that the server is started with, and what the command needs before that. */
+export interface ServerSettings extends Omit<ServerOptions, "dataDir" | "advertiseClientUrls"> {
   readonly member: MemberOptions;
   readonly listenClientUrls: readonly string[];
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
+  readonly listenPeerUrls: readonly string[];
+  readonly clientLimits: ClientLimits;
+  readonly http: ServerOptions["http"];
   /** Undefined where no flag of it is set. */
   readonly clientTls: ClientTls | undefined;
-  readonly clientLimits: ClientLimits;
-  readonly listenPeerUrls: readonly string[];
-  /** Undefined where no flag of it is set. */
-  readonly peerTls: PeerTls | undefined;
-  readonly peerTimeouts: PeerTimeouts;
-  readonly dialFromAdvertisedAddress: boolean;
-  readonly auth: CredentialsOptions;
   /** How the members of a new cluster are found by DNS; undefined where the flags list them. */
   readonly discovery: SrvDiscovery | undefined;
   /** Where the members of a new cluster register; undefined without a discovery service. */
   readonly discoveryService: DiscoveryService | undefined;
-  /** Undefined where it is off. */
-  readonly autopilot: AutopilotOptions | undefined;
-  /** Undefined without a URL. */
-  readonly backup: BackupOptions | undefined;
-  readonly slowCallMs: number;
-  readonly extensiveMetrics: boolean;
-  readonly http: ClientHttpOptions;
-  readonly enablePprof: boolean;
-  readonly requestLog: string | undefined;
-  readonly unsafeNoFsync: boolean;
-  readonly stopServiceOnDefragmentation: boolean;
   readonly log: {
     readonly level: "debug" | "info" | "warn" | "error";
     readonly format: "json" | "console";
@@ -106,12 +87,10 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
   const autopilot = autopilotOf(given);
   const discoveryService = discoveryServiceOf(given);
   const defaults = defaultOptions(dataDir);
-  return {
+  const settings: ServerSettings = {
     member: {
       ...defaults,
-      name,
       emulate: emulatedVersion(text("emulate")),
-      learnersMax: number("max-learners"),
       walDir: text("wal-dir") === "" ? undefined : resolve(text("wal-dir")),
       initialAdvertisePeerUrls: peerUrls,
       advertiseClientUrls: urls("advertise-client-urls", "advertise"),
@@ -119,29 +98,17 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
         discoveryService === undefined ? listedCluster(given, name, peerUrls) : new Map([[name, peerUrls]]),
       initialClusterState: text("initial-cluster-state") === "existing" ? "existing" : "new",
       initialClusterToken: discoveryService?.token ?? text("initial-cluster-token"),
-      forceNewCluster: toggle("force-new-cluster"),
-      heartbeatMs: number("heartbeat-interval"),
-      electionMs: number("election-timeout"),
-      preVote: toggle("pre-vote"),
       snapshotCount: number("snapshot-count") === 0 ? defaults.snapshotCount : number("snapshot-count"),
       catchUpEntries: positive(number("snapshot-catchup-entries")) ?? defaults.catchUpEntries,
-      snapshotsKept: number("max-snapshots"),
-      segmentsKept: number("max-wals"),
-      quotaBytes: number("quota-backend-bytes"),
-      requestBytesMax: number("max-request-bytes"),
-      txnOperationsMax: number("max-txn-ops"),
       batchIntervalMs: positive(parseDuration(text("backend-batch-interval"))) ?? defaults.batchIntervalMs,
       batchWritesMax: positive(number("backend-batch-limit")) ?? defaults.batchWritesMax,
       autoCompaction: autoCompactionOf(text("auto-compaction-mode"), text("auto-compaction-retention")),
       compactionBatchMax: positive(number("compaction-batch-limit")) ?? defaults.compactionBatchMax,
       compactionPauseMs: Math.max(0, duration("compaction-sleep-interval")) || defaults.compactionPauseMs,
-      strictReconfigCheck: toggle("strict-reconfig-check"),
-      initialElectionTickAdvance: toggle("initial-election-tick-advance"),
       initialCorruptCheck: gates.InitialCorruptCheck,
       leaseCheckpoint: gates.LeaseCheckpoint,
       leaseCheckpointPersist: gates.LeaseCheckpointPersist,
       prioritizeRevocations: gates.PriorityRequest,
-      leaseRevocationsPerSecond: number("lease-revoke-rate"),
       corruptCheckMs: Math.max(0, duration("corrupt-check-time")),
       bootDefragmentBytes: number("bootstrap-defrag-threshold-megabytes") * 1024 * 1024,
       compactHashCheckMs: compactHashCheckOf(
@@ -150,19 +117,13 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
         nameAsGiven(asGiven, "compact-hash-check-time"),
       ),
       downgradeCheckMs: Math.max(0, duration("downgrade-check-time")),
-      slowApplyMs: duration("warning-apply-duration"),
       watchProgressMs: positive(duration("watch-progress-notify-interval")) ?? defaults.watchProgressMs,
     },
     listenClientUrls: urls("listen-client-urls", "listen"),
     listenClientHttpUrls: urls("listen-client-http-urls", "listen"),
     listenMetricsUrls: urls("listen-metrics-urls", "listen"),
     clientTls: clientTlsOf(text, given),
-    clientLimits: {
-      maxConcurrentStreams: streamsOf(text("max-concurrent-streams")),
-      keepAliveMinMs: duration("grpc-keepalive-min-time"),
-      keepAliveIntervalMs: duration("grpc-keepalive-interval"),
-      keepAliveTimeoutMs: duration("grpc-keepalive-timeout"),
-    },
+    clientLimits: { maxConcurrentStreams: streamsOf(text("max-concurrent-streams")) },
     listenPeerUrls: urls("listen-peer-urls", "listen"),
     peerTls: peerTlsOf(text, given),
     peerTimeouts: {
@@ -170,23 +131,13 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       writeMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-write-timeout")),
     },
     dialFromAdvertisedAddress: gates.SetMemberLocalAddr,
-    auth: {
-      authToken: text("auth-token"),
-      authTokenTtlSeconds: number("auth-token-ttl"),
-      bcryptCost: number("bcrypt-cost"),
-    },
     discovery: srvDiscoveryOf(given),
     discoveryService,
     autopilot,
     backup: backupOf(given),
-    slowCallMs: duration("warning-unary-request-duration"),
-    requestLog: text("request-log") || undefined,
-    enablePprof: toggle("enable-pprof"),
-    unsafeNoFsync: toggle("unsafe-no-fsync"),
     stopServiceOnDefragmentation: gates.StopGRPCServiceOnDefrag,
     extensiveMetrics: text("metrics") === "extensive",
     http: {
-      gateway: toggle("enable-grpc-gateway"),
       cors: originsOf(text("cors")),
       // With an empty value only requests without a host are served, as in etcd.
       hostWhitelist: text("host-whitelist").split(","),
@@ -200,6 +151,20 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
         : undefined,
     },
   };
+  for (const flag of Object.keys(SERVER_FLAGS) as FlagName[]) {
+    const { kind, option = "none", renamedTo, default: usual } = flagDescription(flag);
+    if (option === "none" || option === "converted" || renamedTo !== undefined) continue;
+    if (kind === "text") setOption(settings, option, usual === "" ? text(flag) || undefined : text(flag));
+    else setOption(settings, option, (kind === "boolean" ? toggle : kind === "duration" ? duration : number)(flag));
+  }
+  return settings;
+}
+
+/** @param option a name, or `GROUP.NAME`. `ServerFlags` has checked it against the type of the value */
+function setOption(options: object, option: string, value: unknown): void {
+  const [first, name] = option.split(".") as [string, string?];
+  const group = Reflect.get(options, first) as object | undefined;
+  Reflect.set(options, first, name === undefined ? value : { ...group, [name]: value });
 }
 
 /** etcd rejects an interval of 0 even where the check is disabled. */

@@ -7,7 +7,7 @@ import { checkClientPorts } from "../../host/client-ports.js";
 import { checkPeerPort } from "../../host/peer-port.js";
 import { tlsSettings } from "../../host/tls.js";
 import { loadTls } from "../../net/tls/index.js";
-import { openCredentials } from "../../server/credentials/index.js";
+import { openCredentials, type CredentialsOptions } from "../../server/credentials/index.js";
 import { checkOptions } from "../../server/member/options.js";
 import { type Layout, layoutOf } from "../../storage/data-directory/index.js";
 import { withoutEditorMarks } from "../environment.js";
@@ -77,7 +77,7 @@ async function checkAsStart(platform: Platform, server: ServerSettings): Promise
   checkOptions(member);
   checkClientPorts({ ...server, advertiseClientUrls: member.advertiseClientUrls, servesPeers: true });
   checkPeerPort(server);
-  await openCredentials(platform, server.auth);
+  await openCredentials(platform, server.auth as CredentialsOptions); // each of them has a flag with a default
   const servesTls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls].some((url) =>
     /^\w+s:/.test(url),
   );

@@ -3,21 +3,24 @@ import { readdirSync } from "node:fs";
 import { layoutOf } from "../../../storage/data-directory/layout.js";
 import type { Log } from "../../../base/platform/log.js";
 import { checkOptions, type MemberOptions } from "../../../server/member/options.js";
+import type { ServerOptions } from "../../../host/options.js";
 import type { GivenFlags } from "../arguments.js";
 import { discoverCluster, type SrvDiscovery } from "../discover-srv.js";
 import { rejectNewMember } from "../ignored-settings.js";
 import type { ServerSettings } from "../settings.js";
 import type { DiscoveryService } from "./settings.js";
 
-type ClusterSettings = Pick<ServerSettings, "member" | "peerTls">;
+/** A setting that is no option of the server would be lost at its start, so it makes this type unusable until it is handled here. */
+type ClusterSettings = keyof Remaining extends keyof ServerOptions ? Remaining : never;
+type Remaining = Omit<ServerSettings, "discovery" | "discoveryService">;
 
 /** @throws DiscoveryError, MemberError; ArgumentError as `discoverCluster` and `rejectNewMember` */
 export async function withDiscoveredCluster(
-  settings: ServerSettings,
+  { discovery, discoveryService, ...settings }: ServerSettings,
   given: GivenFlags,
   log: Log,
 ): Promise<ClusterSettings> {
-  const { member, peerTls, discovery, discoveryService } = settings;
+  const { member } = settings;
   const { walDir } = layoutOf(member.dataDir, member.walDir);
   if (mayHaveLog(walDir)) {
     if (discoveryService !== undefined) {
@@ -25,13 +28,13 @@ export async function withDiscoveredCluster(
         "wal-dir": walDir,
       });
     }
-    return { member, peerTls };
+    return settings;
   }
   rejectNewMember(given);
   if (discovery !== undefined) return foundByDns(discovery, settings, log);
   // As in etcd, the service only forms new clusters.
-  if (discoveryService === undefined || member.initialClusterState === "existing") return { member, peerTls };
-  return { member: await foundByService(discoveryService, member, log), peerTls };
+  if (discoveryService === undefined || member.initialClusterState === "existing") return settings;
+  return { ...settings, member: await foundByService(discoveryService, member, log) };
 }
 
 /** An empty folder is no log: `--wal-dir` is often the mount point of a disk. */
@@ -59,7 +62,7 @@ async function foundByService(service: DiscoveryService, member: MemberOptions, 
 
 async function foundByDns(
   discovery: SrvDiscovery,
-  { member, peerTls }: ClusterSettings,
+  { member, peerTls, ...others }: ClusterSettings,
   log: Log,
 ): Promise<ClusterSettings> {
   const { name, initialAdvertisePeerUrls: peerUrls } = member;
@@ -71,6 +74,7 @@ async function foundByDns(
   const checksDomain =
     peerTls?.trustedCaFile === undefined && [...initialCluster.values()].flat().some((url) => url.startsWith("https:"));
   return {
+    ...others,
     member: { ...member, initialCluster, initialAdvertisePeerUrls },
     peerTls: checksDomain ? { ...peerTls, serverName: discovery.domain } : peerTls,
   };

@@ -77,7 +77,7 @@ function checkPlaces(
     refuse(`${unreachable} is not an address at which the other members can reach a member`);
 }
 
-/** Whether a host looks like an IP address, and is none. */
+/** Whether a host looks like an IP address, but is not a valid one. */
 function isMalformedAddress(host: string): boolean {
   if (!host.includes(":")) return /^[\d.]+$/.test(host) && !IPV4.test(host);
   const halves = host.replace(/(?<=:)[\d.]+$/, (end) => (IPV4.test(end) ? "0:0" : end)).split("::");

@@ -18,7 +18,7 @@ export interface SecurityPage {
 /** A file of a cluster directory as it is now. A file that a member does without is left out. */
 export interface FolderFile {
   readonly name: string;
-  /** Of what matters in the file; null if it is missing or invalid. */
+  /** A fingerprint of the file's relevant content; null if the file is missing or invalid. */
   readonly fingerprint: string | null;
   /** Another file whose secret is part of the fingerprint. Fingerprints can be compared only where that file is the same. */
   readonly keyedWith?: string | undefined;
@@ -51,7 +51,7 @@ export interface UsedCertificate extends CertificateSummary {
   readonly authorityId: string | null;
   /** Where it was last used from; empty for a unix socket. */
   readonly address: string;
-  /** The users that have logged in with a password and sent their tokens with it. Earlier releases tell neither this nor the next field. */
+  /** The users that have logged in with a password and sent their tokens with it. Earlier releases report neither this nor the next field. */
   readonly tokenUsers?: readonly string[] | undefined;
   /** When its first and its last connection began. */
   readonly firstConnectedAt?: string | undefined;

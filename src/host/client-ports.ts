@@ -186,7 +186,7 @@ export class BoundClientPorts {
   readonly clientUrls: readonly string[];
   readonly httpUrls: readonly string[];
   readonly metricsUrls: readonly string[];
-  /** Of the client URLs; undefined if no URL uses TLS. */
+  /** The TLS of the client URLs; undefined if no URL uses TLS. */
   readonly tls: Tls | undefined;
   readonly #ports: readonly BoundClientPort[];
   readonly #clientTls: PortTls | undefined;

@@ -1,5 +1,5 @@
 /**
- * Everything around a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
+ * The resources of a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
  * serve when there is one.
  */
 import { withoutUndefined } from "../base/optional.js";

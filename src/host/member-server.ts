@@ -161,7 +161,7 @@ async function startPiloted(
   };
 }
 
-/** The second step is also taken if the first fails. */
+/** Runs `second` after `first`, even if `first` fails. */
 async function inTurn(first: Promise<void>, second: () => Promise<void> | undefined): Promise<void> {
   try {
     await first;

@@ -1,4 +1,4 @@
-/** Tells the log and root which ports are open to the network, and which certificates are in use. */
+/** Reports, in the log and on a page for root, which ports are open to the network and which certificates are in use. */
 import type { Log } from "../base/platform/index.js";
 import {
   isOnNetwork,

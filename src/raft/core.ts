@@ -467,7 +467,7 @@ export class RaftCore implements RaftState {
         this.electionElapsed = 0;
         this.vote = message.from;
       } else if (this.config.yieldsInPreVote && this.role === "pre-candidate" && message.from < this.id) {
-        this.role = "follower"; // its election timeout runs on, in case the other one fails
+        this.role = "follower"; // its election timeout keeps running, in case the other candidate fails
       }
     } else {
       this.#logVote("rejected", message);

@@ -3,7 +3,7 @@ import type { Clock } from "./clock.js";
 import type { Log, LogFields } from "./log.js";
 
 const INTERVAL_MS = 60_000;
-/** Beyond this number of different warnings in an interval, only their messages tell them apart. */
+/** Beyond this number of different warnings in an interval, warnings are distinguished only by their message. */
 const CAUSES_MAX = 100;
 
 /** Logs a warning once a minute for each sender and error, and its repetitions at the level `debug`. */

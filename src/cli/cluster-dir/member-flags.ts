@@ -7,7 +7,7 @@ import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";
 import { ClusterDirError, FILES } from "./layout.js";
 
-export interface MemberPlace {
+export interface ClusterDirFacts {
   /** The path of the cluster directory. */
   readonly folder: string;
   readonly members: readonly ListedMember[];
@@ -25,17 +25,17 @@ type Flags = Partial<Record<FlagName, string>>;
  * @param set by the configuration file, the variables and the command line
  * @throws ClusterDirError if the member's name does not fit the list
  */
-export function impliedFlags(place: MemberPlace, set: GivenFlags): GivenFlags {
-  const path = (file: string): string => join(place.folder, file);
+export function impliedFlags(facts: ClusterDirFacts, set: GivenFlags): GivenFlags {
+  const path = (file: string): string => join(facts.folder, file);
   const has = (name: FlagName): boolean => (set.get(name) ?? "") !== "";
   const managesMembers = /^true$|members/.test(set.get("autopilot") ?? "true") && !has("initial-cluster");
   const allowHttp = set.get("allow-http");
   const flags: Flags = {
-    ...(place.isDrill === true ? {} : urlFlags(ownLine(place, set.get("name")), place, allowHttp)),
+    ...(facts.isDrill === true ? {} : urlFlags(ownLine(facts, set.get("name")), facts, allowHttp)),
     autopilot: "true",
     ...(managesMembers
       ? { "autopilot-members-file": path(FILES.members) }
-      : { "initial-cluster": initialClusterOf(place.members) }),
+      : { "initial-cluster": initialClusterOf(facts.members) }),
     "trusted-ca-file": path(FILES.client.certificates),
     "client-cert-auth": "true",
     ...(has("cert-file") ? {} : { "ca-key-file": path(FILES.client.keys) }),
@@ -51,15 +51,15 @@ export function impliedFlags(place: MemberPlace, set: GivenFlags): GivenFlags {
 
 const hostOf = ({ peerUrls }: ListedMember): string => hostOfUrl(peerUrls[0]!) ?? "";
 
-const membersHere = ({ members, addresses }: MemberPlace): ListedMember[] =>
+const membersHere = ({ members, addresses }: ClusterDirFacts): ListedMember[] =>
   members.filter((member) => addresses.includes(hostOf(member)));
 
-function ownLine(place: MemberPlace, name: string | undefined): ListedMember {
-  const own = place.members.find((member) => member.name === name);
-  const here = membersHere(place).filter((member) => !isLoopback(hostOf(member)));
+function ownLine(facts: ClusterDirFacts, name: string | undefined): ListedMember {
+  const own = facts.members.find((member) => member.name === name);
+  const here = membersHere(facts).filter((member) => !isLoopback(hostOf(member)));
   const reject = (what: string): never => {
-    const names = (here.length > 0 ? here : place.members).map((member) => member.name).join(" or ");
-    const wayOut = `set --name (ETCD_NAME) to ${names}, or correct ${join(place.folder, FILES.members)}`;
+    const names = (here.length > 0 ? here : facts.members).map((member) => member.name).join(" or ");
+    const wayOut = `set --name (ETCD_NAME) to ${names}, or correct ${join(facts.folder, FILES.members)}`;
     throw new ClusterDirError("CLUSTER_DIR_INVALID", `${what}: ${wayOut}`);
   };
   if (own === undefined)
@@ -70,12 +70,12 @@ function ownLine(place: MemberPlace, name: string | undefined): ListedMember {
   return own;
 }
 
-function urlFlags(own: ListedMember, place: MemberPlace, allowHttp: string | undefined): Flags {
+function urlFlags(own: ListedMember, facts: ClusterDirFacts, allowHttp: string | undefined): Flags {
   const asHttp = (url: string): string => url.replace(/^https:/, "http:");
   const clientUrl = clientUrlOf(own);
   const clientUrls = allowHttp !== undefined ? [asHttp(clientUrl), clientUrl] : [clientUrl];
   const peerUrls = allowHttp === "all" ? own.peerUrls.map(asHttp) : own.peerUrls;
-  const listening = (urls: readonly string[]): string => urls.map((url) => listenUrl(url, place)).join(",");
+  const listening = (urls: readonly string[]): string => urls.map((url) => listenUrl(url, facts)).join(",");
   return {
     "advertise-client-urls": clientUrls.join(","),
     "listen-client-urls": listening(clientUrls),
@@ -85,9 +85,9 @@ function urlFlags(own: ListedMember, place: MemberPlace, allowHttp: string | und
 }
 
 /** All interfaces, so that localhost, a host name and a floating address work. Members that share a machine each keep to their address. */
-function listenUrl(url: string, place: MemberPlace): string {
+function listenUrl(url: string, facts: ClusterDirFacts): string {
   const host = hostOfUrl(url);
-  if (host === undefined || isLoopback(host) || (isIP(host) !== 0 && membersHere(place).length > 1)) return url;
-  const mayBeIpv6 = isIP(host) !== 4 && [host, ...place.addresses].some((address) => isIP(address) === 6);
+  if (host === undefined || isLoopback(host) || (isIP(host) !== 0 && membersHere(facts).length > 1)) return url;
+  const mayBeIpv6 = isIP(host) !== 4 && [host, ...facts.addresses].some((address) => isIP(address) === 6);
   return url.replace(/\/\/.*:/, mayBeIpv6 ? "//[::]:" : "//0.0.0.0:");
 }

@@ -18,7 +18,7 @@ import { counted, note, print, writeSlowly } from "../print/print.js";
 import { openBar, withBar } from "../print/progress-bar.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { base64, shownKey } from "../print/shown-key.js";
-import { databasePlace, SOURCE_HELP, sourceOrServerAt } from "../sources/source.js";
+import { databaseLocation, SOURCE_HELP, sourceOrServerAt } from "../sources/source.js";
 
 const EXIT_DIFFERENT = 1;
 const EXIT_FAILED = 2;
@@ -88,7 +88,7 @@ async function diffSources(platform: ReadingPlatform, sources: readonly Source[]
 
 async function open(platform: ReadingPlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
   const { openDatabase } = await import("../../tools/database-view/index.js");
-  const where = await databasePlace(platform.disk, source, note, clients);
+  const where = await databaseLocation(platform.disk, source, note, clients);
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
 

@@ -11,7 +11,7 @@ import { note, writeSlowly } from "../print/print.js";
 import { openBar, withBar } from "../print/progress-bar.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { shownKey } from "../print/shown-key.js";
-import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
 
 const EXIT_FAILED = 1;
 /** Characters that are written at once. */
@@ -62,7 +62,7 @@ async function exportKeys(platform: ReadingPlatform, path: string | undefined, f
 async function exportSource(platform: ReadingPlatform, named: Source, flags: ExportFlags): Promise<number> {
   const { openPairs } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place = await databasePlace(platform.disk, named, note, clients);
+  const place = await databaseLocation(platform.disk, named, note, clients);
   const options = {
     ...(flags.prefix === undefined ? {} : { prefix: Buffer.from(flags.prefix) }),
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),

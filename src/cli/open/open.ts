@@ -6,7 +6,7 @@
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import type { ExplorerPlace, LiveCluster } from "../../tools/explorer/index.js";
+import type { ExplorerLocation, LiveCluster } from "../../tools/explorer/index.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
@@ -92,7 +92,7 @@ async function open(platform: ReadingPlatform, path: string | undefined, flags: 
 /** Serves the page until the process is interrupted. */
 async function serve(
   platform: ReadingPlatform,
-  place: ExplorerPlace,
+  place: ExplorerLocation,
   { port, browser }: OpenFlags,
   live?: LiveCluster,
 ): Promise<number> {

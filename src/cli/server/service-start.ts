@@ -2,7 +2,7 @@
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/log.js";
 import { clearTimeout, setTimeout } from "../../base/platform/node/real-time.js";
-import { notifyServiceManager } from "../../base/platform/node/service-manager.js";
+import { notifyServiceManager } from "./service-manager.js";
 import { seconds } from "../../base/units.js";
 
 /** Short, because the first extension must arrive within the unit's own `TimeoutStartSec`. */

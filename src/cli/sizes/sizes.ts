@@ -16,7 +16,7 @@ import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress-bar.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { base64, shownKey } from "../print/shown-key.js";
-import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
 
 const EXIT_FAILED = 1;
 /** Lines for prefixes and for keys, so that everything fits a screen; and for `--json`. */
@@ -72,7 +72,7 @@ async function sizes(platform: ReadingPlatform, path: string | undefined, flags:
 async function printSizes(platform: ReadingPlatform, named: Source, flags: SizesFlags): Promise<number> {
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place = await databasePlace(platform.disk, named, note, clients);
+  const place = await databaseLocation(platform.disk, named, note, clients);
   try {
     const database = await withBar("Copying", (show) => openDatabase(platform, place, show));
     try {

@@ -9,7 +9,7 @@ import { withRemovalAtExit } from "../temporary-folders.js";
 import { offlinePlatform } from "../command-line/offline-command.js";
 import { backupPointOf } from "../sources/point.js";
 import type { SourceFlags } from "./restore-flags.js";
-import { COPY_ADVICE } from "./restore-places.js";
+import { COPY_ADVICE } from "./restore-cluster.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 
 /** What a restore shows: sentences, and then commands for a shell, which the last sentence introduces. */

@@ -15,7 +15,7 @@ import { findDatabaseFile, withPlainErrors } from "../sources/file-access.js";
 import { requiredFlags } from "../command-line/file-flags.js";
 import { emulatedVersion } from "../emulated-version.js";
 import type { RestoreFlags } from "./restore-flags.js";
-import { COPY_ADVICE, copyPlaces, restoredPlaces } from "./restore-places.js";
+import { COPY_ADVICE, copyCluster, restoredCluster } from "./restore-cluster.js";
 import { sourceAt } from "../sources/source.js";
 
 /** `snapshot restore` */
@@ -51,7 +51,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     dataDir,
     walDir,
     name: flags.name,
-    ...(await (flags.copy === true ? copyPlaces(flags, clusterDir) : restoredPlaces(flags, clusterDir))),
+    ...(await (flags.copy === true ? copyCluster(flags, clusterDir) : restoredCluster(flags, clusterDir))),
     skipHashCheck: flags.skipHashCheck === true,
     bumpRevision,
     emulate: emulatedVersion(globals.emulateFlag, io.env),

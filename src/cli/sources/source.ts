@@ -2,7 +2,7 @@
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { DatabasePlace } from "../../tools/database-view/index.js";
+import type { DatabaseLocation } from "../../tools/database-view/index.js";
 import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
@@ -92,12 +92,12 @@ export async function databasePath(disk: Disk, source: Source, note: (text: stri
 }
 
 /** The same for a command that also reads a server. @param clients must be given for a server */
-export async function databasePlace(
+export async function databaseLocation(
   disk: Disk,
   source: Source,
   note: (text: string) => void,
   clients: Clients | undefined,
-): Promise<DatabasePlace> {
+): Promise<DatabaseLocation> {
   if (source.kind === "file" && isBackupUrl(source.given)) return { path: source.path, name: source.given };
   if (source.kind !== "server") return { path: await databasePath(disk, source, note) };
   return { client: clients!.open(source.given), endpoint: source.given };

@@ -1,4 +1,4 @@
-/** An authority whose key is at hand, and the certificates that it issues for members and clients (docs/start/secure-cluster.md). No I/O. */
+/** An authority whose key is available, and the certificates that it issues for members and clients (docs/start/secure-cluster.md). No I/O. */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { addressBytes, type CertificateOptions, makeCertificate } from "./certificates.js";

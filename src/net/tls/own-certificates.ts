@@ -13,7 +13,7 @@ import { pemBlocks } from "./x509/pem.js";
 import { TrustedCertificates } from "./x509/trusted.js";
 
 export interface CertificateFault {
-  /** Who is affected, and the way out. */
+  /** Who is affected, and what to do. */
   readonly message: string;
   /** What the other side will report. */
   readonly error: string;
@@ -83,7 +83,7 @@ function trustProblem(
   const time = new Date(Math.min(Math.max(now, notBefore.getTime()), notAfter.getTime()));
   if (isPeer && authorities.pem.length > 0)
     return chainProblem({ sent, trusted: authorities.trusted, purpose, now: time });
-  const known = authorities.pem.length > 0 ? authorities.trusted : new TrustedCertificates([]); // the system's take long to load
+  const known = authorities.pem.length > 0 ? authorities.trusted : new TrustedCertificates([]); // the system's authorities take long to load
   const last = sent.at(-1)!;
   const hasIssuer = known.withSubject(last.issuer).some(({ x509 }) => last.x509.verify(x509.publicKey));
   return chainProblem({ sent, trusted: hasIssuer ? known : new TrustedCertificates([last]), purpose, now: time });

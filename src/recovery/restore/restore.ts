@@ -86,9 +86,9 @@ export interface Restored {
 }
 
 const TERM = 1;
-/** More elections than a cluster can have had since its snapshot was saved. */
+/** Added to the term: more elections than a cluster can have had since its snapshot was saved. */
 const TERM_BUMP = 1_000_000;
-/** A higher term is damage. */
+/** A term above this is treated as damage. */
 const TERM_MAX = 2 ** 48;
 /** What a member, its autopilot and a file system leave in a data directory that has no `member`. `member.restored` is a member's data. */
 const LEFT_OVER =

@@ -19,7 +19,7 @@ export interface Codec<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
-/** What services get to work with. */
+/** The dependencies of the services. */
 export interface ServiceDependencies {
   readonly clock: Clock;
   readonly member: MemberServices;

@@ -145,7 +145,7 @@ export class PeerPort {
     });
   }
 
-  /** An address that another one includes is not bound, and gets its connections from that one. */
+  /** An address that another one includes is not bound: it gets its connections from the wider address. */
   async #listen(urls: readonly string[]): Promise<void> {
     const all = urls.map((url, at) => ({ url, at, address: peerAddress(url) }));
     const isWide = ({ address }: (typeof all)[number]): number => Number(listeningHost(address.host) === undefined);

@@ -173,7 +173,7 @@ export class Routes {
     const from = idFromText(fromText ?? "");
     if (from === undefined) throw new RejectedRequest(404, "invalid from");
     if (this.#context.receiver.isRemoved(from)) throw new RejectedRequest(410, "removed member");
-    this.#checkHistory(request); // only now, so that a member that was removed by force hears of it
+    this.#checkHistory(request); // checked only now, so that a member that was removed by force learns of its removal
     if (!this.#inbound.isPeer(from)) {
       // It may have joined after the last entry that this member has applied.
       const urls = peerUrlsOf(request);

@@ -236,12 +236,12 @@ export class Backend implements BucketWriter {
     return this.#bucket(bucket)?.get(key);
   }
 
-  /** The same; faster for keys that are read in ascending order. @param once the value is not worth a place in the cache */
+  /** Like `get`, but faster for keys that are read in ascending order. @param once the value is not worth caching */
   getNear(bucket: string, key: Uint8Array, once = false): Uint8Array | undefined {
     return this.#bucket(bucket)?.getNear(key, once);
   }
 
-  /** The same for a key that exists and whose value never changes; faster for one that was read before with the same `number`. */
+  /** Like `get`, for a key that exists and whose value never changes; faster for one that was read before with the same `number`. */
   getUnchanging(bucket: string, key: Uint8Array, number: number, positions: KeyPositionCache): Uint8Array | undefined {
     return this.#bucket(bucket)?.getUnchanging(key, number, positions);
   }

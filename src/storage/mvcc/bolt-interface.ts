@@ -77,10 +77,10 @@ export interface BoltBucket {
   fillPercent: number;
   /** A view that stays valid for as long as it is referenced. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** The same; faster for keys that are read in ascending order. @param once the value is not worth a place in the cache */
+  /** Like `get`, but faster for keys that are read in ascending order. @param once the value is not worth caching */
   getNear(key: Uint8Array, once?: boolean): Uint8Array | undefined;
   /**
-   * The same for a key that exists and whose value never changes; faster for one that was read before.
+   * Like `get`, for a key that exists and whose value never changes; faster for one that was read before.
    *
    * @param number 0 or more, always the same for a key; preferably a different one for each key
    * @param positions of this bucket's keys

@@ -21,7 +21,7 @@ import {
   readLog,
   type DamagedTail,
   type LogCounts,
-  type LogPlace,
+  type SegmentOffset,
   type RecordSink,
 } from "./reader.js";
 import { scanWal } from "./scan.js";
@@ -55,7 +55,7 @@ export interface LogHistory {
   readonly damagedTail: DamagedTail | undefined;
   readonly counts: LogCounts;
   /** The end of an undamaged log, after which its last segment has only zeros. */
-  readonly end?: LogPlace;
+  readonly end?: SegmentOffset;
 }
 
 /** A place in a log that cannot be read. */

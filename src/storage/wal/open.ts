@@ -24,7 +24,7 @@ import {
   type DamagedTail,
   type LogCounts,
   type LogEnd,
-  type LogPlace,
+  type SegmentOffset,
   type OpenSegment,
   type ReadProgress,
   type RecordSink,
@@ -83,7 +83,7 @@ export type OnProgress = (progress: ReadProgress) => void;
 export interface OpenOptions extends WalOptions {
   readonly onProgress?: OnProgress | undefined;
   /** See `ReadOptions`. */
-  readonly zerosFrom?: LogPlace | undefined;
+  readonly zerosFrom?: SegmentOffset | undefined;
   /** If the segments between the first and the last have more bytes, the data of entries is read on each access, until its segment is released. */
   readonly keptBytesMax?: number | undefined;
   /** Called after the log was read and before anything is changed; when it fails, the log stays unchanged. */

@@ -106,7 +106,7 @@ export interface ReadProgress {
 }
 
 /** A place in a log, in bytes from the beginning of a segment. */
-export interface LogPlace {
+export interface SegmentOffset {
   readonly segment: string;
   readonly offset: number;
 }
@@ -121,7 +121,7 @@ export interface ReadOptions {
    * The end of the log, after which the last segment has only zeros: from an earlier read, if nobody can have written since then. If the log
    * ends there again, the zeros are not read a second time.
    */
-  readonly zerosFrom?: LogPlace | undefined;
+  readonly zerosFrom?: SegmentOffset | undefined;
   /** Limit of the bytes that are read at once; see `SegmentStream`. */
   readonly chunkBytesMax?: number | undefined;
 }
@@ -508,7 +508,7 @@ interface Tail {
 
 const NO_TAIL: Tail = { bytes: new Uint8Array(0), dirty: 0 };
 
-function isSameMember(place: LogPlace | undefined, segment: string, offset: number): boolean {
+function isSameMember(place: SegmentOffset | undefined, segment: string, offset: number): boolean {
   return place?.segment === segment && place.offset === offset;
 }
 

@@ -14,5 +14,5 @@ export { FILE_PARTS } from "./file-parts.js";
 export { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.js";
 export { measureSizes, type SizesReport } from "./sizes.js";
 export type { PrefixPart } from "./prefix-sizes.js";
-export { type DatabasePlace, openDatabase, openPairs } from "./open.js";
+export { type DatabaseLocation, openDatabase, openPairs } from "./open.js";
 export { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";

@@ -29,7 +29,7 @@ export interface ViewDependencies {
 }
 
 /** Where a database is. A path may be that of any source with a database (`tools/inspect/source.ts`). */
-export type DatabasePlace =
+export type DatabaseLocation =
   /** `name` is shown instead of the path of a temporary file. */
   | { readonly path: string; readonly name?: string }
   /** The client stays open: it belongs to the caller. */
@@ -41,7 +41,11 @@ export type DatabasePlace =
  *
  * @throws SourceError where there is no database; ViewError; BoltError for damage; RpcError
  */
-export async function openDatabase(d: ViewDependencies, place: DatabasePlace, onCopy?: OnCopy): Promise<DatabaseFile> {
+export async function openDatabase(
+  d: ViewDependencies,
+  place: DatabaseLocation,
+  onCopy?: OnCopy,
+): Promise<DatabaseFile> {
   const dependencies = { ...d, temporaryFolder: d.temporaryFolder ?? tmpdir(), clone: d.clone ?? cloneFile };
   if ("client" in place) {
     const file = await fetchSnapshot(place.client, place.endpoint, dependencies, onCopy);
@@ -60,7 +64,7 @@ export async function openDatabase(d: ViewDependencies, place: DatabasePlace, on
  */
 export function openPairs(
   d: ViewDependencies,
-  place: DatabasePlace,
+  place: DatabaseLocation,
   options?: PairOptions,
   onCopy?: OnCopy,
 ): Promise<PairSource> {

@@ -14,7 +14,7 @@ import { findSource, type Source } from "../inspect/source.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
+import type { ExplorerDependencies, ExplorerLocation, OnProgress } from "./dependencies.js";
 import type { AsOf, SourceView } from "./views.js";
 
 /** Paths that can be read now. For a running member, `db` is a copy, also in `log`. */
@@ -25,7 +25,7 @@ export interface SourceFiles {
 
 export class DataSource {
   readonly view: SourceView;
-  readonly place: ExplorerPlace;
+  readonly place: ExplorerLocation;
   readonly #d: ExplorerDependencies;
   /** An existing folder of our own, for temporary files. */
   readonly folder: string;
@@ -39,7 +39,7 @@ export class DataSource {
   #readAt: number | undefined;
   #revision: number | undefined;
 
-  private constructor(d: ExplorerDependencies, place: ExplorerPlace, view: SourceView, scratch: string) {
+  private constructor(d: ExplorerDependencies, place: ExplorerLocation, view: SourceView, scratch: string) {
     this.#d = d;
     this.place = place;
     this.view = view;
@@ -47,7 +47,7 @@ export class DataSource {
   }
 
   /** @throws SourceError if a path has neither a log nor a database */
-  static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<DataSource> {
+  static async open(d: ExplorerDependencies, place: ExplorerLocation, scratch: string): Promise<DataSource> {
     if ("client" in place)
       return new DataSource(d, place, { name: place.name ?? place.endpoint, kind: "server" }, scratch);
     const { source, log } = await find(d.disk, place);
@@ -178,7 +178,7 @@ export class DataSource {
 
 async function find(
   disk: Disk,
-  { path, walDir }: Extract<ExplorerPlace, { path: string }>,
+  { path, walDir }: Extract<ExplorerLocation, { path: string }>,
 ): Promise<{ readonly source: Source; readonly log: FoundLog | undefined }> {
   const source = await findSource(disk, path);
   if (maybeDatabaseFile(source) !== undefined) return { source, log: undefined };

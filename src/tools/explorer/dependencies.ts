@@ -26,7 +26,7 @@ export interface ExplorerDependencies {
 }
 
 /** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */
-export type ExplorerPlace =
+export type ExplorerLocation =
   /** `name` is shown instead of the path of a temporary folder. */
   | { readonly path: string; readonly walDir?: string | undefined; readonly name?: string }
   /** `name` is shown instead of the endpoint. `connection` has the flags for printed commands. */

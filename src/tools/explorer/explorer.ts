@@ -10,7 +10,7 @@ import { RpcError } from "../../client/index.js";
 import { SourceError } from "../inspect/source-parts.js";
 import { NoLogError } from "./timeline/no-log-error.js";
 import { DataSource } from "./data-source.js";
-import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
+import type { ExplorerDependencies, ExplorerLocation, OnProgress } from "./dependencies.js";
 import { KeyCatalog } from "./key-catalog.js";
 import { type KeysMode, readFileSizes, readKeys, readNewest } from "./keys-view.js";
 import { bytesOfId } from "./name.js";
@@ -58,7 +58,7 @@ export class Explorer {
    * @param scratch an existing folder for temporary files. The caller removes it
    * @throws SourceError if there is nothing to open
    */
-  static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<Explorer> {
+  static async open(d: ExplorerDependencies, place: ExplorerLocation, scratch: string): Promise<Explorer> {
     return new Explorer(d, await DataSource.open(d, place, scratch));
   }
 

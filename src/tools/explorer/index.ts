@@ -4,7 +4,7 @@
  * `explorer.ts` makes the views from the modules that the commands use, `live/` those of a running cluster. `server.ts` serves them, and
  * `page/` shows them.
  */
-export type { ExplorerPlace } from "./dependencies.js";
+export type { ExplorerLocation } from "./dependencies.js";
 export { Explorer } from "./explorer.js";
 export { LiveCluster } from "./live/live-cluster.js";
 export { type ExplorerServer, serveExplorer } from "./server.js";

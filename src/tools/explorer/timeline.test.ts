@@ -8,7 +8,7 @@ import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { utf8FromText } from "../../base/text.js";
 import { Client } from "../../client/index.js";
 import type { MemberServer } from "../../host/index.js";
-import type { ExplorerPlace } from "./index.js";
+import type { ExplorerLocation } from "./index.js";
 import { Fixture } from "./testing/fixture.js";
 import { startMember, writeSampleKeys } from "./testing/sample-keys.js";
 import {
@@ -128,7 +128,7 @@ class Scene {
     await this.#member.stop();
   }
 
-  async open(place: ExplorerPlace = { path: this.path }): Promise<Fixture> {
+  async open(place: ExplorerLocation = { path: this.path }): Promise<Fixture> {
     const fixture = await Fixture.open(place, join(this.#folder, `scratch-${this.#fixtures.length}`));
     this.#fixtures.push(fixture);
     return fixture;

@@ -5,7 +5,7 @@ export interface Mount {
   /** The folder of the file system that is mounted. */
   readonly root: string;
   readonly point: string;
-  /** Those of this mount, such as `ro` and `noexec`. */
+  /** The options of this mount, such as `ro` and `noexec`. */
   readonly options: readonly string[];
 }
 

@@ -12,7 +12,7 @@ export type Lookup = (name: string) => Promise<readonly string[]>;
 export interface NameSources {
   /** The system's resolver. It needs one of a few threads, and cannot be canceled. */
   readonly system: Lookup;
-  /** Needs no thread, but knows fewer sources, so only its successes count. */
+  /** A lookup that needs no thread. It knows fewer sources, so only its successes count. */
   readonly direct: Lookup;
 }
 
@@ -38,7 +38,7 @@ export class NameCache {
   readonly #clock: Pick<Clock, "now" | "after">;
   /** The most recently used is last. */
   readonly #entries = new Map<string, Entry>();
-  /** The system's lookups of silent names take turns, so that together they hold one thread. */
+  /** The system's lookups of names that got no response run one at a time, so that together they hold one thread. */
   #silentTurns: Promise<unknown> = Promise.resolve();
 
   constructor(sources: NameSources, clock: Pick<Clock, "now" | "after">) {
@@ -76,7 +76,7 @@ export class NameCache {
     });
   }
 
-  /** Whether the system is looking the name up, or has last got no response for it. */
+  /** Whether the system is looking the name up, or its last lookup got no response. */
   isPending(name: string): boolean {
     const entry = this.#entries.get(name);
     return entry !== undefined && (entry.system !== undefined || entry.isSilent);

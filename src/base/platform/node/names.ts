@@ -7,7 +7,7 @@ import { type Lookup, NameCache } from "./name-cache.js";
 import { whilePending } from "./pending-lookups.js";
 
 const ofNames = cacheOf((name) => askSystem(name, 0), lookUpDirectly);
-/** As Node's sockets ask: only for the address families that this machine has. */
+/** Looks up only the address families that this machine has, as Node's sockets do. */
 const ofSockets = cacheOf((name) => askSystem(name, process.platform === "win32" ? 0 : ADDRCONFIG), lookUpDirectly);
 const ofAddresses = cacheOf(askSystemForNames, lookUpNamesDirectly);
 

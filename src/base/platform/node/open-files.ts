@@ -1,4 +1,4 @@
-/** The limits of this process. For that of open files, each connection counts, and so do the log's segments and `db`. */
+/** The limits of this process. Each connection counts as an open file, and so do the log's segments and `db`. */
 import { readFileSync } from "node:fs";
 
 /** Undefined when the limit is unknown or not set. Node raises its own limit to the hard limit when it starts. */

@@ -11,7 +11,7 @@ export interface EmbeddedFiles {
   loadNative(packageName: string): unknown;
   /** A script that provides them to a worker thread. */
   threadPrelude(): string;
-  /** A further place for native code. */
+  /** Another folder from which native code may be loaded. */
   dataDir: string | undefined;
 }
 

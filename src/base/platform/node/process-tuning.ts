@@ -8,7 +8,7 @@ export function residentBytes(): number {
   try {
     lastResidentBytes = process.memoryUsage.rss();
   } catch {
-    // A figure is not worth the member.
+    // A failed measurement must not stop the member.
   }
   return lastResidentBytes;
 }

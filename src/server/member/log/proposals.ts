@@ -99,7 +99,7 @@ export class Proposals implements OutcomeReceiver {
     return new Promise((resolve, reject) => this.#add(requestIdOf(change.id), change, { resolve, reject }, context));
   }
 
-  /** Like `changeConfiguration`, but a change that raft drops is not tried again. */
+  /** Like `changeConfiguration`, but a change that raft drops is not retried. */
   changeConfigurationNow(change: ConfChange): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const id = requestIdOf(change.id);
@@ -156,7 +156,7 @@ export class Proposals implements OutcomeReceiver {
     return count;
   }
 
-  /** Answers come in order, so this takes few steps. What follows a lost request is forgotten at the next tick. */
+  /** Answers come in order, so this takes few steps. Requests after a lost one are forgotten at the next tick. */
   #forgetAnswered(): void {
     const sent = this.#sent;
     let count = 0;

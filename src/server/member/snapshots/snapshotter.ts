@@ -83,10 +83,10 @@ export class Snapshotter {
     this.maybeSnapshot();
   }
 
-  /** Only from the memory. raft then asks for a snapshot that is in no file, but what is sent is the current state anyway. */
+  /** Drops them only from memory. raft then asks for a snapshot that is in no file, but what is sent is the current state anyway. */
   #dropLargeEntries(): void {
     const { membership, current, exchange, storage } = this.#dependencies;
-    if (this.#running !== undefined) return; // it needs the term of its entry
+    if (this.#running !== undefined) return; // a running snapshot needs the term of its entry
     const wanted = this.#kept.droppableUpTo(membership.members().length > 1, current.tables.backend.sizeInUseBytes);
     const forced = Math.min(wanted, this.#keptForReceivers?.droppableUpTo(true, 0) ?? 0);
     if (wanted < storage.firstIndex()) return;

@@ -437,7 +437,7 @@ async function restartMember(
 
   if (forced !== undefined) {
     await writeForced({ wal, snapshots, log }, contents.hardState, forced, isDbAhead);
-    if (damagedEnd !== undefined) await removeMarker(disk, layout); // no leader will send what was lost
+    if (damagedEnd !== undefined) await removeMarker(disk, layout); // a forced member has no leader that would send the lost entries
   }
   log.info(forced === undefined ? "restarting local member" : "forcing restart member", {
     "cluster-id": memberIdText(clusterId),
@@ -664,7 +664,7 @@ function makeNode(
     asyncStorageWrites: true,
     maxSizePerMessage: MESSAGE_ENTRY_BYTES_MAX,
     maxInflightMessages: MESSAGES_IN_FLIGHT_MAX,
-    // What is on its way to a follower takes memory on both members.
+    // Entries in flight to a follower take memory on both members.
     maxInflightBytes: Math.max(MESSAGE_ENTRY_BYTES_MAX, (options.workBytes ?? Infinity) / 4),
     checkQuorum: true,
     preVote: options.preVote,

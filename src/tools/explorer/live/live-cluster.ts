@@ -4,7 +4,7 @@
  */
 import type { ClientOptions } from "../../../client/index.js";
 import type { Connection } from "../../doctor/cluster/index.js";
-import type { ExplorerPlace, Wording } from "../dependencies.js";
+import type { ExplorerLocation, Wording } from "../dependencies.js";
 import type { ViewRequest } from "../explorer.js";
 import { bytesOfId, nameOf, namesAbove } from "../name.js";
 import { searchRequestOf } from "../search-view.js";
@@ -90,7 +90,7 @@ export class LiveCluster {
   }
 
   /** For the views that need a copy of the database: a member that answers when they read it. */
-  get place(): ExplorerPlace {
+  get place(): ExplorerLocation {
     const [access, endpoint] = [this.#access, (): string => this.#endpoints()[0]!];
     return {
       name: this.#options.client.endpoints.join(","),

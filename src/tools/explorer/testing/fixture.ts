@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { quoteBytes } from "../../../base/go-quote.js";
 import { nodePlatform } from "../../../base/platform/node/index.js";
-import { type ExplorerPlace, type ExplorerServer, Explorer, type LiveCluster, serveExplorer } from "../index.js";
+import { type ExplorerLocation, type ExplorerServer, Explorer, type LiveCluster, serveExplorer } from "../index.js";
 import type { AnswerLine } from "../views.js";
 import { CREDENTIAL } from "./sample-keys.js";
 
@@ -19,7 +19,7 @@ export class Fixture {
   }
 
   /** With the live views, too. Close `live` after the fixture. */
-  static async open(place: ExplorerPlace, scratch: string, live?: LiveCluster): Promise<Fixture> {
+  static async open(place: ExplorerLocation, scratch: string, live?: LiveCluster): Promise<Fixture> {
     const wording = {
       time: {
         local: (ms: number): string => new Date(ms).toISOString().slice(0, 19).replace("T", " "),

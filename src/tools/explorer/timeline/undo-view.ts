@@ -1,11 +1,11 @@
 /** The commands that undo a range of a timeline. */
-import type { ExplorerPlace } from "../dependencies.js";
+import type { ExplorerLocation } from "../dependencies.js";
 import { undoOfFiles, undoOfServer } from "../undo-commands.js";
 import type { Filter, UndoView } from "./views.js";
 
 /** A backup is named by its URL, not by the folder into which it was fetched. A running server first has to give a snapshot. */
 export function undoView(
-  source: ExplorerPlace,
+  source: ExplorerLocation,
   points: UndoView["points"],
   { namespace, prefix = "" }: Filter,
 ): UndoView {

@@ -5,7 +5,10 @@ import type { RestoreOptions } from "../../recovery/restore/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { PEER_URL_DEFAULT, type RestoreFlags } from "./restore-flags.js";
 
-type Places = Pick<RestoreOptions, "initialCluster" | "initialAdvertisePeerUrls" | "initialClusterToken" | "copyOf">;
+type ClusterSettings = Pick<
+  RestoreOptions,
+  "initialCluster" | "initialAdvertisePeerUrls" | "initialClusterToken" | "copyOf"
+>;
 
 /** What to do with the directory of a copy. */
 export const COPY_ADVICE =
@@ -13,7 +16,7 @@ export const COPY_ADVICE =
   "and with peer URLs of its own, further members can join it";
 
 /** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
-export async function restoredPlaces(flags: RestoreFlags, clusterDir: string | undefined): Promise<Places> {
+export async function restoredCluster(flags: RestoreFlags, clusterDir: string | undefined): Promise<ClusterSettings> {
   const { name, initialCluster, initialAdvertisePeerUrls, initialClusterToken } = flags;
   const given = { initialCluster, initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(","), initialClusterToken };
   const isDefault = initialCluster === `default=${PEER_URL_DEFAULT}` && initialAdvertisePeerUrls === PEER_URL_DEFAULT;
@@ -24,7 +27,7 @@ export async function restoredPlaces(flags: RestoreFlags, clusterDir: string | u
 }
 
 /** A copy has a random ID, which no second machine could repeat, so it begins with one member. */
-export async function copyPlaces(flags: RestoreFlags, clusterDir: string | undefined): Promise<Places> {
+export async function copyCluster(flags: RestoreFlags, clusterDir: string | undefined): Promise<ClusterSettings> {
   const { name, initialAdvertisePeerUrls: advertised } = flags;
   const members = await membersIn(clusterDir);
   // Without a member's name, the folder is the source's. An old snapshot may not have its present addresses.

@@ -91,6 +91,17 @@ export class BackupCheck {
     return typeof owner === "string" ? { ...facts, owner } : { ...this.#unknown(owner), owner: "unasked" };
   }
 
+  /** Whether a leader of this member's cluster answers through the store. Silence takes `OWNER_SILENT_MS`. @throws the cause of the run's end */
+  async isClusterAlive(): Promise<boolean> {
+    const to = { clusterId: memberIdText(this.#member.clusterId), needsLeader: true };
+    [this.#askedId, this.#answeredAt] = [undefined, -Infinity]; // only a new question shows what runs now
+    for (;;) {
+      const owner = await this.#askOwner(to);
+      if (owner !== "open") return owner === "alive";
+      await this.#run.pause(this.#run.context.timing.busyRoundMs);
+    }
+  }
+
   /**
    * Appends the entries up to the end in `facts`. If it has appended any, this start must end.
    *

@@ -15,6 +15,9 @@ import { withUnlisted } from "../survey.js";
 import { obeyDecision, weighedWait } from "./conflicts.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
+const CLUSTER_ALIVE =
+  "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them";
+
 export class Returns {
   /** See `SourceStatus`. */
   isCopy = false;
@@ -79,6 +82,8 @@ export class Returns {
           const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
+          else if (chosen === "continue" && verdict.cause === "behind-backup" && (await check!.isClusterAlive()))
+            journal.onAction("members", "drop-order", CLUSTER_ALIVE);
           else if (chosen === "continue") await handOver(run, own.clusterId);
           if (usesBackup) seen = undefined;
           break;

@@ -50,12 +50,13 @@ test("no step does by hand what autopilot will do", () => {
   }
 });
 
-test("a member that waits to force a cluster is not told to continue while the others have a leader", () => {
-  const choices = [{ kind: "continue", command: "walnut autopilot continue /d3", effect: null }] as const;
-  const waits = [{ ...waiting(true, "why").waits![0]!, name: "backup-unread", choices }];
-  const autopilot = [samplePilot(3, { isServing: false, waits })];
-  const advice = (...members: MemberChange[]): string =>
-    JSON.stringify(judge(sampleFacts(members, { autopilot })).findings);
-  assert.doesNotMatch(advice({}, {}, "down"), /autopilot continue/);
-  assert.match(advice("down", "down", "down"), /autopilot continue/);
-});
+for (const name of ["backup-unread", "behind-backup"] as const)
+  test(`a member that waits with ${name} is not told to continue while the others have a leader`, () => {
+    const choices = [{ kind: "continue", command: "walnut autopilot continue /d3", effect: null }] as const;
+    const waits = [{ ...waiting(true, "why").waits![0]!, name, choices }];
+    const autopilot = [samplePilot(3, { isServing: false, waits })];
+    const advice = (...members: MemberChange[]): string =>
+      JSON.stringify(judge(sampleFacts(members, { autopilot })).findings);
+    assert.doesNotMatch(advice({}, {}, "down"), /autopilot continue/);
+    assert.match(advice("down", "down", "down"), /autopilot continue/);
+  });

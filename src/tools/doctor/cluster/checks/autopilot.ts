@@ -16,6 +16,10 @@ const DROP_FORCE = step(
   "Do not continue: the cluster has a leader, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network",
 );
 
+const REJOIN = step(
+  "Do not continue: the cluster has a leader. Repair the network of the waiting member, which then catches up by itself",
+);
+
 /** Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
   const pilots = cluster.facts.autopilot;
@@ -30,8 +34,13 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     // The commands are steps of their own. After a lost quorum, only the check of the quorum sees enough to advise one.
     const reason = same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
     const steps =
-      name === "backup-unread" && cluster.leader !== undefined
-        ? [DROP_FORCE]
+      cluster.leader !== undefined && (name === "backup-unread" || name === "behind-backup")
+        ? name === "backup-unread"
+          ? [DROP_FORCE]
+          : [
+              REJOIN,
+              ...choices.filter(({ kind }) => kind !== "continue").map((choice) => choiceStep(same[0]!.pilot, choice)),
+            ]
         : name === "no-quorum" && cluster.answering.length > 0
           ? []
           : choices.map((choice) => choiceStep(same[0]!.pilot, choice));

@@ -257,3 +257,15 @@ export const decodeSuccession = decoder<Succession>("the note of a restore", {
   sequence: isCount,
   clusterId: isId,
 });
+
+/** The end of the backup at which a copy at the same addresses was rejected, with the index of the last request before it. */
+export interface TwinEnd extends Succession {
+  readonly markIndex: number;
+}
+
+export const decodeTwinEnd = decoder<TwinEnd>("the record of a rejected copy", {
+  timelineId: isTimelineId,
+  sequence: isCount,
+  clusterId: isId,
+  markIndex: isCount,
+});

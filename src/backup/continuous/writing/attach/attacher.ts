@@ -1,7 +1,7 @@
 /** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the permission of `Claim`. */
 import { BackupError, type SourceStatus } from "../../../service/index.js";
 import { disputeKey } from "../../format/keys.js";
-import { encodeRecord, type Succession, type TimelineRecord } from "../../format/records.js";
+import { encodeRecord, type TimelineRecord, type TwinEnd } from "../../format/records.js";
 import { Timeline } from "../../reading/timeline.js";
 import {
   compareLog,
@@ -129,7 +129,7 @@ export class Attacher {
     status: SourceStatus,
     newest: Newest | undefined,
     { kind }: Attachment,
-    twinEnd: Succession | undefined,
+    twinEnd: TwinEnd | undefined,
   ): Promise<OwnerCheck> {
     if (newest === undefined || newest.head?.successor === status.clusterId) return () => Promise.resolve(true);
     const mustAsk = this.claim.mustAsk(status, newest, twinEnd);

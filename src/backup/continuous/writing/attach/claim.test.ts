@@ -148,6 +148,38 @@ test("a member of a rejected clone that has not asked itself uploads nothing whe
   await Promise.all([owner.stop(), copy.stop()]);
 });
 
+test("a rejected clone that starts again uploads nothing, also after the idle owner has taken its backup back", async () => {
+  const owner = await production();
+  const copy = await cloneOf(owner, {});
+  await pass(10, owner, copy);
+  await copy.put(5);
+  await owner.followAgain();
+  await pass(30, owner, copy);
+  assert.equal((await Catalog.open(owner.d)).newest.timeline.record.cause, "hand-over");
+  const { index } = await owner.restore();
+  await copy.followAgain();
+  await pass(10, owner, copy);
+  assert.deepEqual([copy.problems(), (await owner.restore()).index], [REJECTED, index]);
+  await Promise.all([owner.stop(), copy.stop()]);
+});
+
+for (const [how, uncheckedAfter] of [
+  ["while the restored one responds"],
+  ["after a start without the store", 1000],
+] as const)
+  test(`an old cluster that starts again with a last write leaves the backup to its successor ${how}`, async () => {
+    const old = await production();
+    const successor = await drillOf(old);
+    await successor.pass(14);
+    await old.followAgain(uncheckedAfter);
+    await old.put(1);
+    await pass(20, old, ...(uncheckedAfter === undefined ? [successor] : []));
+    await successor.write(3);
+    await successor.assertComplete();
+    assert.deepEqual([old.problems(), successor.problems()], [REJECTED, []]);
+    await Promise.all([old.stop(), successor.stop()]);
+  });
+
 test("a restored cluster that a survivor of an earlier release has answered names the hand-over, which works", async () => {
   const old = await production();
   await old.stop();

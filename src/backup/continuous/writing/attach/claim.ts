@@ -12,7 +12,7 @@ import {
 } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { TWIN_KEY } from "../../format/keys.js";
-import { decodeSuccession, encodeRecord, REFUSAL_FILE, type Succession } from "../../format/records.js";
+import { decodeTwinEnd, encodeRecord, REFUSAL_FILE, type TwinEnd } from "../../format/records.js";
 import type { OwnerProbe } from "../../owner-check.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { maybeSuccession, type Newest } from "./attach-facts.js";
@@ -43,31 +43,35 @@ export class Claim {
   }
 
   /** The end of the backup at which a copy at the same addresses was last rejected. @throws BackupError */
-  maybeTwinEnd(): Promise<Succession | undefined> {
-    return maybeRecord(this.#d.store, TWIN_KEY, decodeSuccession).catch(undefinedIfUnreadable);
+  maybeTwinEnd(): Promise<TwinEnd | undefined> {
+    return maybeRecord(this.#d.store, TWIN_KEY, decodeTwinEnd).catch(undefinedIfUnreadable);
   }
 
   /** Whether to ask the owner before using a timeline that the logs allow this member to continue or follow. @param twinEnd see `maybeTwinEnd` */
-  mustAsk(status: SourceStatus, { timeline, head, end }: Newest, twinEnd: Succession | undefined): boolean {
-    const { id, clusterId, start } = timeline.record;
-    // This member may belong to that copy. It may also be the original, so the record only makes it ask.
-    if (twinEnd?.timelineId === id && twinEnd.sequence === end.sequence) return true;
+  mustAsk(status: SourceStatus, { timeline, head }: Newest, twinEnd: TwinEnd | undefined): boolean {
+    const { id, clusterId, start, cause } = timeline.record;
+    const position = head?.position ?? start;
+    // This member may belong to that copy or to the original. Only a new request in the backup tells their logs apart, also after a take-back.
+    const followsTwin = twinEnd?.timelineId === id || (twinEnd?.clusterId === clusterId && cause === "hand-over");
+    if (followsTwin && (position.mark?.index ?? 0) <= twinEnd.markIndex) return true;
     if (id === this.#heldId) return false;
     if (this.#hasSeenTwin) return true;
     const isCopy = status.isCopy === true && this.#heldId === undefined;
-    return clusterId !== status.clusterId || isCopy || isStranger(status, head?.position ?? start);
+    return clusterId !== status.clusterId || isCopy || isStranger(status, position);
   }
 
   /** Tries to take the backup back for a member whose log the newest timeline does not continue. @throws BackupError, DiskError */
   async takeBack(status: SourceStatus, newest: Newest): Promise<TakeBack> {
     const { walDir, memberDir } = this.#d.source;
     const { timelineId } = newest.end;
-    if (this.#lostId === timelineId) return "no";
+    if (this.#lostId === timelineId || status.uncheckedAfter !== undefined) return "no";
     const weights = await weigh(this.#d, { ...status, walDir, memberDir, seat: status, writesMax: 1 }, newest);
     if (weights.backup !== 0) this.#lostId = timelineId;
     // This process has seen the other cluster take the backup, so it is the original, although both have the same addresses.
     const isWitness = weights.taker === "twin" && this.#heldId === timelineId;
-    return decideTakeBack(isWitness ? { ...weights, taker: "elsewhere" } : weights);
+    const way = decideTakeBack(isWitness ? { ...weights, taker: "elsewhere" } : weights);
+    // A process that has never held the backup may belong to a cluster that was given up, and the other one may be its successor.
+    return way !== "no" && this.#heldId === undefined ? "unless-answered" : way;
   }
 
   /** Whether the owner has answered this member before. A later frame that this member's log continues is that of a fellow member. */
@@ -77,8 +81,8 @@ export class Claim {
   }
 
   /** @param isFinal whether an answer also holds when the owner is down later @throws BackupError, DiskError */
-  async ask(status: SourceStatus, { timeline, end }: Newest, isFinal: boolean): Promise<Permission> {
-    const { clusterId } = timeline.record;
+  async ask(status: SourceStatus, { timeline, head, end }: Newest, isFinal: boolean): Promise<Permission> {
+    const { clusterId, start } = timeline.record;
     const needsLeader = clusterId === status.clusterId;
     const isNew = this.#askedId !== end.timelineId;
     const { answeredBy, silentMs } = await this.#d.probe.ask({ clusterId, needsLeader }, isNew);
@@ -87,7 +91,7 @@ export class Claim {
     if (answeredBy === undefined) return this.isAsking ? "open" : "free";
     // A lone member may be what a disaster has left, and an answer of an earlier release may come from a fellow member.
     if (isFinal && (answeredBy === "leader" || (answeredBy === "unknown" && !needsLeader)))
-      await this.#noteRefusal({ ...end, clusterId });
+      await this.#noteRefusal({ ...end, clusterId, markIndex: (head?.position ?? start).mark?.index ?? 0 });
     return "owned";
   }
 
@@ -110,7 +114,7 @@ export class Claim {
     this.dropQuestion();
   }
 
-  async #noteRefusal(note: Succession): Promise<void> {
+  async #noteRefusal(note: TwinEnd): Promise<void> {
     // To the other members of such a copy, their election looks like an ordinary one.
     if (this.#hasSeenTwin) await writeRecord(this.#d.store, TWIN_KEY, note);
     const path = joinPath(this.#d.source.memberDir, REFUSAL_FILE);

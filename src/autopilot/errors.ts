@@ -19,3 +19,6 @@ export class AutopilotError extends CodedError<
 > {
   override readonly name = "AutopilotError";
 }
+
+/** The error for JSON of another member or of a file that cannot be read. */
+export const malformed = (detail: string): AutopilotError => new AutopilotError("AUTOPILOT_MALFORMED", detail);

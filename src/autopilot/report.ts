@@ -4,10 +4,12 @@
  *
  * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
  */
+import { type Fork } from "../storage/membership/forks.js";
+import { malformed } from "./errors.js";
 import { memberIdText, type Member } from "../storage/membership/member.js";
 import type { LogPoint } from "../storage/membership/forks.js";
 import type { History } from "../backup/service/index.js";
-import { count, flag, fork, id, idText, list, object, optional, parse, text, type Reader } from "./json-readers.js";
+import { count, flag, id, idText, list, object, optional, text, type Reader, readJson } from "../base/json.js";
 
 export interface Question {
   /** The member ID of the asker, or its `Report.process` if it has no ID. */
@@ -152,12 +154,12 @@ export function encode(message: Question | Report): string {
 
 /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
 export function decodeQuestion(json: string): Question {
-  return question(parse(json), "the question");
+  return readJson(json, question, "the question", malformed);
 }
 
 /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
 export function decodeReport(json: string): Report {
-  return report(parse(json), "the report");
+  return readJson(json, report, "the report", malformed);
 }
 
 const question = object<Question>({
@@ -194,6 +196,8 @@ const running = object<Running>({
 });
 
 /** An unknown kind, as from a later release, counts as `starting`, on which no member acts. */
+export const fork = object<Fork>({ index: count, term: count, removed: list(text) });
+
 const standing: Reader<ProcessState> = (value, where) => {
   const { kind } = object<{ kind: string }>({ kind: text })(value, where);
   if (kind === "running") return running(value, where);

@@ -1,11 +1,12 @@
 /** Reads the small files that settings name, and reads and writes those that autopilot keeps. */
+import { malformed } from "./errors.js";
 import { passwordOfFile } from "../base/password-file.js";
 import { textOfFile } from "../base/text-file.js";
 import { DiskError, publishFile, type Disk } from "../base/platform/index.js";
 import { utf8FromText } from "../base/text.js";
 import { kibibytes } from "../base/units.js";
 import { MemberError } from "../server/member/index.js";
-import { parse, type Reader } from "./json-readers.js";
+import { type Reader, readJson } from "../base/json.js";
 
 const FILE_BYTES_MAX = kibibytes(64);
 
@@ -44,7 +45,7 @@ async function readBytes(disk: Disk, flag: string, path: string): Promise<Uint8A
 /** Undefined if there is no such file. @throws CodedError */
 export async function maybeReadJson<Value>(disk: Disk, path: string, read: Reader<Value>): Promise<Value | undefined> {
   if ((await disk.stat(path)) === undefined) return undefined;
-  return read(parse(await readSettingFile(disk, "a file of autopilot", path)), path);
+  return readJson(await readSettingFile(disk, "a file of autopilot", path), read, path, malformed);
 }
 
 /** @throws DiskError */

@@ -58,16 +58,17 @@ function hasInputOfNohup(): boolean {
 /** Signals that end a Node process by default, but not a Go program such as etcd. */
 const WITHOUT_EFFECT = ["SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGPROF", "SIGXCPU", "SIGIO", "SIGPWR"] as const;
 
+const { NODE_OPTIONS: OPTIONS_VARIABLE = "" } = process.env;
+
 /** The signals that a server ignores. Node's profilers (`--cpu-prof`, `--prof`) take their samples by SIGPROF. */
-export function straySignals(nodeOptions: readonly string[]): NodeJS.Signals[] {
+export function straySignals(
+  nodeOptions: readonly string[] = [...process.execArgv, OPTIONS_VARIABLE],
+): NodeJS.Signals[] {
   const isProfiled = nodeOptions.some((option) => /(?:^|\s)--(?:cpu-)?prof\b/.test(option));
   return WITHOUT_EFFECT.filter((signal) => signal in constants.signals && !(isProfiled && signal === "SIGPROF"));
 }
 
 /** Ignores them, in a server. */
 export function ignoreStraySignals(): void {
-  const { NODE_OPTIONS: fromEnvironment = "" } = process.env;
-  for (const signal of straySignals([...process.execArgv, fromEnvironment])) {
-    process.on(signal, () => undefined);
-  }
+  for (const signal of straySignals()) process.on(signal, () => undefined);
 }

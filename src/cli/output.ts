@@ -12,6 +12,24 @@ const STDOUT = 1;
 let policy: { readonly exitCode: number } | "ignore" = "ignore";
 let hasFailed = false;
 let isFile: boolean | undefined;
+let eraseBar: (() => void) | undefined;
+let hasReader = false;
+
+/**
+ * Whether a progress bar may be drawn. It would erase any text that appears while it is shown, so `erase` is called before the next output.
+ * Once a pipe has had output, its reader may print at any time, and no bar is allowed.
+ */
+export function claimTerminal(erase: () => void): boolean {
+  eraseBar?.();
+  eraseBar = erase;
+  return !hasReader;
+}
+
+/** Writes to standard error. */
+export function writeError(data: string | Uint8Array): void {
+  eraseBar?.();
+  process.stderr.write(data);
+}
 
 /** For a server: errors of standard output and standard error are ignored. */
 export function ignoreOutputFailures(): void {
@@ -36,7 +54,11 @@ export function endOnOutputFailure(exitCode: number): void {
 export function writeOutput(data: string | Uint8Array): boolean {
   // When the disk becomes full, Node takes a partial write to a file for a complete one.
   isFile ??= fstatSync(STDOUT).isFile();
-  if (!isFile) return process.stdout.write(data);
+  if (!isFile) {
+    eraseBar?.();
+    hasReader ||= !process.stdout.isTTY && !fstatSync(STDOUT).isCharacterDevice();
+    return process.stdout.write(data);
+  }
   if (hasFailed) return true;
   const bytes = typeof data === "string" ? Buffer.from(data) : data;
   try {
@@ -69,7 +91,7 @@ function failed({ code, message }: NodeJS.ErrnoException): void {
   if (policy === "ignore" || hasFailed) return;
   hasFailed = true;
   if (code === "EPIPE") endByBrokenPipe();
-  process.stderr.write(`walnut: standard output cannot be written (${code ?? message}): the output is incomplete\n`);
+  writeError(`walnut: standard output cannot be written (${code ?? message}): the output is incomplete\n`);
   const { exitCode } = policy;
   process.once("exit", (found) => {
     if (found === 0) process.exitCode = exitCode;

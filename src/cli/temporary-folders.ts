@@ -1,11 +1,13 @@
 /** Temporary folders with copies of a database. They are removed however the process ends, short of SIGKILL. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
+import { straySignals } from "./ignored-signals.js";
 import { DiskError } from "../base/platform/disk.js";
 import { IS_FIRST_PROCESS } from "./first-process.js";
 
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+/** The signals that end a process, without those of a faulty instruction, after which no code can run. */
+const SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGABRT", ...straySignals()];
 
 const folders = new Set<string>();
 
@@ -25,7 +27,7 @@ export async function withTemporaryFolder<Value>(
   });
 }
 
-/** The folders that `work` adds are removed if the process ends before it does. */
+/** The folders and files that `work` adds are removed if the process ends before it does. */
 export async function withRemovalAtExit<Value>(
   work: (add: (folder: string) => void) => Promise<Value>,
 ): Promise<Value> {
@@ -42,12 +44,21 @@ export async function withRemovalAtExit<Value>(
   }
 }
 
+/** Runs `work`, which writes a file and then gives it its final name. The file is removed if the process ends first. */
+export function withUnfinished<Value>(path: string, work: () => Promise<Value>): Promise<Value> {
+  return withRemovalAtExit((add) => {
+    add(path);
+    return work();
+  });
+}
+
 /** Call it before the process sends itself a signal. */
 export function removeTemporaryFolders(): void {
   for (const folder of folders) remove(folder);
 }
 
-function makeInTmpdir(): string {
+/** Creates a folder in `TMPDIR`. @throws DiskError */
+export function makeInTmpdir(): string {
   try {
     return mkdtempSync(join(tmpdir(), "walnut-"));
   } catch (cause) {
@@ -64,7 +75,7 @@ function makeInTmpdir(): string {
 
 /** Other threads may still be creating a file in it. */
 function remove(folder: string): void {
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  if (existsSync(folder)) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
 }
 
 function listen(how: "prependListener" | "off"): void {

@@ -4,7 +4,7 @@
  * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's snapshot is of revision 2; its log has both.
  */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -69,7 +69,7 @@ const NOT_THERE = fails(/stat .*: no such file or directory/);
 const NO_LOG = {
   server: refuses(URL, "a log", "name a data directory"),
   empty: fails(/no \.wal file at empty, which is neither .*: name a data directory/),
-  missing: fails(/no \.wal file at missing, which does not exist: name a data directory/),
+  missing: fails(/no \.wal file at \S*missing, which does not exist: name a data directory/),
 };
 
 const noDb = (code = 1): Pick<Row, "empty" | "missing"> => ({
@@ -282,6 +282,9 @@ before(async () => {
   } finally {
     await first.stop();
   }
+  for (const copy of ["above/data", "several/a", "several/b", "nested", "nested/cluster"])
+    cpSync(join(folder, "data"), join(folder, copy), { recursive: true });
+  for (const empty of ["above/data/below", "nested/below"]) mkdirSync(join(folder, empty));
   mkdirSync(join(folder, "bucket"));
   const backedUp = await start("backed-up", backupUrl);
   try {
@@ -338,7 +341,39 @@ async function runCell(name: string, { words, observe }: Row, given: string): Pr
   return { ...output, stdout: observed };
 }
 
+/** Their sources are files and archives. */
+const WITHOUT_DIRECTORY = /^(snapshot restore|archive verify|autopilot restore)$/;
+/** They change a member, or usually read a file. */
+const NEEDS_EXISTING = /^(db |hashkv|snapshot status|check v2store|autopilot |wal repair|migrate|defrag)/;
+
+async function checkNearby(name: string, row: Row): Promise<void> {
+  for (const given of ["above", "above/data/below", "above/data/missing"]) {
+    const output = await runCell(name, row, given);
+    if (name === "doctor") prints(/^$/, /start it with --data-dir=\S+\/above\/data /, 1)(output, given);
+    else if (given.endsWith("missing") && NEEDS_EXISTING.test(name)) row.missing(output, given);
+    else {
+      const note = `walnut: ${given} is no data directory: using ${join(folder, "above/data")}\n`;
+      assert.ok(output.stderr.startsWith(note), output.stderr);
+      row.directory({ ...output, stderr: output.stderr.slice(note.length) }, given);
+    }
+  }
+  for (const [given, candidates] of [
+    ["several", /\/several\/a\b.*\/several\/b\b/],
+    ["nested/below", name === "doctor" ? /\/nested\/member/ : /\/nested, \S+\/nested\/cluster\n/],
+  ] as const)
+    prints(/^$/, candidates, name === "diff" ? 2 : 1)(await runCell(name, row, given), given);
+}
+
+test("autopilot restore finds the member that waits one level down", async () => {
+  mkdirSync(join(folder, "waiting/cluster"), { recursive: true });
+  writeFileSync(join(folder, "waiting/cluster/autopilot-vacancy.json"), "{}");
+  const { stderr } = await runner.start(["autopilot", "restore", "waiting", "backup.db", "--wait=0"]).ended;
+  assert.match(stderr, /waiting is no data directory: using \S+\/waiting\/cluster\n.*AUTOPILOT_MALFORMED/);
+});
+
 for (const [name, row] of Object.entries(TABLE)) {
+  if (!WITHOUT_DIRECTORY.test(name))
+    test(`${name} finds a data directory one level up or down, and rejects several`, () => checkNearby(name, row));
   test(`${name} reads or refuses each kind of source`, async (t) => {
     for (const kind of Object.keys(SOURCES) as (keyof typeof SOURCES)[]) {
       for (const source of SOURCES[kind]) {

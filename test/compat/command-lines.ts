@@ -38,7 +38,6 @@ export function testEnvironment({ input = "", env = {} }: Pick<CommandLine, "inp
     setEcho: () => undefined,
     out: (data) => out.push(Buffer.from(data)),
     err: (text) => (stderr += text),
-    errIsTerminal: false,
     argumentBytes: (argument) => Buffer.from(argument),
     run: () => Promise.resolve({ message: "no processes are started here", exitCode: 1 }),
     onInterrupt: () => () => undefined,

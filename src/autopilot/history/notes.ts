@@ -1,10 +1,11 @@
 /** What autopilot remembers of a member across starts. The file lies in `member`, so it is moved, copied and lost together with the data. */
+import { fork } from "../report.js";
 import { CodedError } from "../../base/errors.js";
 import { joinPath, type Platform } from "../../base/platform/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
 import type { History } from "../../backup/service/index.js";
-import { count, flag, fork, idText, list, object, optional, text } from "../json-readers.js";
+import { count, flag, idText, list, object, optional, text } from "../../base/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 
 const NOTES_FILE = "autopilot.json";

@@ -6,7 +6,7 @@
  */
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import type { Wait } from "../journal.js";
-import { list, object, text, type Reader } from "../json-readers.js";
+import { list, object, text, type Reader } from "../../base/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import type { Choice, Order, OrderKind } from "./order.js";
 

@@ -3,7 +3,7 @@
  * the cluster that wrote it, so that cluster must be known to be gone. Equal peer URLs do not show that: `localhost` is the same everywhere.
  */
 import { majorityOf } from "../../base/majority.js";
-import { formatDuration } from "../../base/go-duration.js";
+import { formatDuration } from "../../base/go-values.js";
 import { utcText } from "../../base/utc-time.js";
 import { OWNER_SILENT_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";

@@ -1,4 +1,5 @@
 /** The archive's own small file: what cannot be read from the archived files themselves. */
+import { maybeJson } from "../../base/json.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
@@ -35,10 +36,8 @@ export async function readState(disk: Disk, archive: string): Promise<ArchiveSta
   try {
     const bytes = new Uint8Array(await file.size());
     await file.read(bytes, 0);
-    const state = JSON.parse(textFromUtf8(bytes)) as ArchiveState;
-    if (state.format === 1 && Array.isArray(state.gaps)) return state;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+    const state = maybeJson(textFromUtf8(bytes)) as ArchiveState | undefined;
+    if (state?.format === 1 && Array.isArray(state.gaps)) return state;
   } finally {
     await file.close();
   }

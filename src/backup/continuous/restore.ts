@@ -17,7 +17,6 @@ import {
   checkRestore,
   makeTemporaryFolder,
   restoreSnapshot,
-  UNFINISHED,
   type Access,
   type Restored,
   type RestoreDependencies,
@@ -37,8 +36,6 @@ export interface BackupRestoreOptions
     Omit<PointOptions, "database" | "onEnd"> {
   /** The revision is raised by at least this. */
   readonly bumpRevisionMin?: number;
-  /** Called with each temporary folder that this restore has made or will make, so that an interrupted process can remove them. */
-  readonly onFolder?: (path: string) => void;
 }
 
 /** `revision` is the revision after it was raised. */
@@ -80,8 +77,6 @@ export async function restoreBackup(
       );
     const { timelineId, sequence } = catalog.end;
     const state = [timelineId, sequence, rebuilt.timeline, rebuilt.index, revision];
-    if (walDir !== undefined && (await disk.stat(walDir + UNFINISHED)) === undefined)
-      options.onFolder?.(walDir + UNFINISHED);
     const restored = await restoreSnapshot(d, {
       ...options,
       dataDir: staged,

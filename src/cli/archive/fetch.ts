@@ -5,7 +5,7 @@ import { shellPath } from "../../base/shell-word.js";
 import { NodeDisk } from "../../base/platform/node/index.js";
 import type { FetchFlags } from "./flags.js";
 import { print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { ShellCommand } from "./shell-command.js";
 
 /** @throws ArchiveError */

@@ -1,9 +1,8 @@
 /** `walnut archive run --to URL`: backs up a running etcd or Walnut until SIGTERM or SIGINT. Loaded only for this command. */
-import { mkdtempSync, rmSync } from "node:fs";
 import type { Server } from "node:http";
-import { constants, setPriority, tmpdir } from "node:os";
-import { join } from "node:path";
+import { constants, setPriority } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
+import { withTemporaryFolder } from "../temporary-folders.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { samplesText } from "../../server/api/metrics/text-format.js";
 import {
@@ -38,19 +37,20 @@ export async function backUpServer(dataDir: string, flags: ArchiveFlags): Promis
   const owner = await ownerOfLog(disk, walDir);
   const clients = await clientsOf(flags);
   const d = await openBackupDependencies(settings, platform);
-  // Without the flag a private folder, since anybody can create files in the system's.
-  const parent = flags.scratch ?? mkdtempSync(join(tmpdir(), "walnut-"));
-  try {
+  const run = async (parent: string): Promise<void> => {
     const serverFolders = walDir.startsWith(`${memberDir}/`) && memberDir.endsWith("/member") ? [memberDir] : [walDir];
     const scratch = scratchFolder({ ...settings, parent, owner: `${walDir} ${d.store.url}`, serverFolders });
     const { endpoints } = clients;
     const servers = endpoints.map((endpoint) => ({ endpoint, client: clients.open(endpoint) }));
     log.info("archiving", { log: walDir, to: d.store.url, endpoints });
     await follow(d, new ServerSource({ walDir, memberDir, owner, servers, clock }), scratch, flags);
+  };
+  try {
+    // Without the flag a private folder, since anybody can create files in the system's.
+    await (flags.scratch === undefined ? withTemporaryFolder(run) : run(flags.scratch));
   } finally {
     d.store.close();
     clients.close();
-    if (flags.scratch === undefined) rmSync(parent, { recursive: true, force: true, maxRetries: 3 });
   }
 }
 

@@ -12,7 +12,7 @@ import { withTemporaryFolder } from "../temporary-folders.js";
 import type { VerifyFlags } from "./flags.js";
 import { offlinePlatform } from "../command-line/offline-command.js";
 import { counted, print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
 
 const EXIT_LOST = 4;
@@ -21,7 +21,7 @@ const EXIT_LOST = 4;
 export async function printVerification(path: string, flags: VerifyFlags): Promise<number> {
   const { scratch, json } = flags;
   const platform = offlinePlatform();
-  const source = await sourceAt(platform.disk, path);
+  const source = await sourceAt(platform.disk, path, "never");
   const archive = source.kind === "backup" ? source.given : archiveFolderOf(source);
   const verify = async (folder: string): Promise<boolean> => {
     if (source.kind === "backup")

@@ -1,9 +1,10 @@
 /** `walnut autopilot`. `continue` and `set-aside` show what a decision would lose, ask, and give it to the member. */
 import { resolve } from "node:path";
 import { InvalidArgumentError } from "commander";
+import { maybeDataDirNear } from "../sources/source.js";
 import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
 import type { OrderKind } from "../../autopilot/index.js";
-import { maybeDataDirAround } from "../../storage/data-directory/index.js";
+import { maybeDataDirAround, locate } from "../../storage/data-directory/index.js";
 import { addCommand, type OfflineContext, type RegisterCommands } from "../command-line/offline-command.js";
 import { rejectUrl } from "../command-line/path-flags.js";
 import { note, print } from "../print/print.js";
@@ -57,7 +58,9 @@ async function runOrder(
   flags: OrderFlags,
 ): Promise<void> {
   const { AutopilotError, planOrder } = await import("../../autopilot/index.js");
-  const dataDir = await maybeDataDirAround(platform.disk, resolve(path));
+  const { disk } = platform;
+  const isPart = (await locate(disk, resolve(path))) !== undefined;
+  const dataDir = await (isPart ? maybeDataDirAround(disk, resolve(path)) : maybeDataDirNear(disk, path, "existing"));
   if (dataDir === undefined) {
     const advice = "name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
     throw new AutopilotError(

@@ -1,8 +1,9 @@
 /** `walnut autopilot restore`: makes the files of a waiting member from a snapshot or a backup, and gives them to it. */
 import { createHash } from "node:crypto";
-import { createWriteStream, mkdtempSync, statSync } from "node:fs";
+import { existsSync, createWriteStream, mkdtempSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { maybeDataDirNear } from "../sources/source.js";
 import {
   AutopilotError,
   awaitDataDir,
@@ -16,7 +17,7 @@ import type { Platform } from "../../base/platform/index.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
 import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
-import { layoutOf, tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { layoutOf, tableOf, withDatabaseFile, locate } from "../../storage/data-directory/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { restoreStateAt } from "../snapshot/restore-backup.js";
@@ -27,11 +28,16 @@ import { findSnapshotFile } from "../snapshot/snapshot.js";
 /** @param source a path, the URL of a backup, or `-` for standard input @throws CodedError; the member then goes on waiting */
 export async function restoreIntoMember(
   platform: Platform,
-  dataDir: string,
+  given: string,
   source: string,
   flags: SourceFlags & { readonly wait: number },
 ): Promise<void> {
   const file = source === "-" || isBackupUrl(source) ? undefined : await mustFindSnapshot(platform, source);
+  const { disk } = platform;
+  // A member that waits for a restore has a notice instead of data. A folder that may not be read has none for this user.
+  const waits = (dir: string): Promise<boolean> => Promise.resolve(existsSync(receiverNoticePath(dir)));
+  const isNamed = (await waits(given)) || (await locate(disk, given)) !== undefined;
+  const dataDir = (isNamed ? undefined : await maybeDataDirNear(disk, given, "existing", waits)) ?? given;
   await awaitDataDir(platform, dataDir, flags.wait * 1000);
   await withFolderBeside(layoutOf(dataDir).memberDir, async (folder) => {
     const { id, name, peerUrls, walDir, emulate } = await awaitReceiver(platform, dataDir, flags.wait * 1000);

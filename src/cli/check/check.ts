@@ -6,6 +6,7 @@
  */
 import { performance } from "node:perf_hooks";
 import type { Command } from "commander";
+import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { shellWord } from "../../base/shell-word.js";
 import { utf8FromText } from "../../base/text.js";
@@ -15,7 +16,7 @@ import type { Run, CommandContext } from "../command-line/command-context.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { openClient } from "../connection/global-flags.js";
 import { aborted, untilInterrupted } from "../command-line/interrupt.js";
-import { startProgress } from "../print/progress.js";
+import { createBar } from "../print/progress.js";
 import { counted, type LoadFigures, paced, runLoad } from "./run-load.js";
 
 /** The flags of both commands. */
@@ -119,17 +120,17 @@ export const checkPerf: Run<CheckFlags> = async (context, _args, flags) => {
 
 /** Stops the load after some seconds, and shows a progress bar until then. */
 function stopAfter({ io }: CommandContext, seconds: number, stop: AbortController): () => void {
-  const progress = startProgress(io, "check {bar} {percentage}% | {value} of {total} s");
+  const progress = createBar("check {bar} {percentage}% | {value} of {total} s");
   const began = io.now();
-  progress.update(0, seconds);
+  progress.show(0, seconds);
   const end = io.every(100, () => {
     const passed = (io.now() - began) / 1000;
-    progress.update(Math.min(Math.floor(passed), seconds), seconds);
+    progress.show(Math.min(Math.floor(passed), seconds), seconds);
     if (passed >= seconds) stop.abort();
   });
   return () => {
     end();
-    progress.stop();
+    progress.close();
   };
 }
 
@@ -175,16 +176,16 @@ export const checkDatascale: Run<CheckFlags> = async (context, _args, flags) => 
   );
   const figures = await withClients(context, count, (clients) =>
     untilInterrupted(io, async (interrupted) => {
-      const progress = startProgress(io, "check {bar} {percentage}% | {value} of {total} pairs | {eta_formatted}");
+      const progress = createBar("check {bar} {percentage}% | {value} of {total} pairs | {eta_formatted}");
       let done = 0;
       try {
-        const showPut = (): void => progress.update(++done, pairs);
+        const showPut = (): void => progress.show(++done, pairs);
         const made = await runLoad(clients, counted(pairs, interrupted), { ...DATASCALE_SIZES, prefix }, io, showPut);
         if (interrupted.aborted) await cleanUp(context, { ...flags, autoCompact: false });
         interrupted.throwIfAborted();
         return made;
       } finally {
-        progress.stop();
+        progress.close();
       }
     }),
   );
@@ -206,9 +207,9 @@ async function residentBytes(context: CommandContext, moment: "before" | "after"
   try {
     const { fetchMetrics } = await import("./metrics-page.js"); // needs HTTP and TLS, which take a while to load
     const metrics = await fetchMetrics(globals.endpoints[0] ?? "", globals.client.tls);
-    const value = new RegExp(String.raw`^${key} (\S+)$`, "m").exec(metrics)?.[1];
+    const value = new Metrics(metrics).value(key);
     if (value === undefined) throw new Error(`could not find: ${key}`);
-    return Number(value);
+    return value;
   } catch (cause) {
     io.out(`${sentence(cause)}\nFAIL: Could not read ${key} ${moment} the put operations.\n`);
     throw new CommandFailure(ExitCode.error, "the check failed", { isReported: true, cause });

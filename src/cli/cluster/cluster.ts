@@ -1,5 +1,6 @@
 /** The commands for keys, members, endpoints and alarms. They run after their flags are parsed. */
 import { setTimeout as pause } from "node:timers/promises";
+import { formatDuration } from "../../base/go-values.js";
 import { describeError } from "../../base/errors.js";
 import { parsePeerUrls } from "../../base/peer-urls.js";
 import { type Client, RpcError } from "../../client/index.js";
@@ -9,7 +10,7 @@ import type { CommandContext, Run } from "../command-line/command-context.js";
 import { readAll } from "../command-line/command-io.js";
 import { CommandFailure, describeCallError, ExitCode, rejectArguments } from "../command-line/failure.js";
 import { type Globals, openClient } from "../connection/global-flags.js";
-import { formatGoDuration, parseHexId, quoteText } from "../command-line/go-text.js";
+import { parseHexId, quoteText } from "../command-line/go-text.js";
 import {
   clampInteger,
   type DelOptions,
@@ -241,7 +242,7 @@ export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDi
   let failed = false;
   for (const endpoint of await endpointsOf(context, cluster)) {
     const began = io.now();
-    const took = (end: string): string => (defragShowsTime ? `. took ${formatGoDuration(io.now() - began)}${end}` : "");
+    const took = (end: string): string => (defragShowsTime ? `. took ${formatDuration(io.now() - began)}${end}` : "");
     try {
       await client.defragment(endpoint);
       io.out(`Finished defragmenting etcd member[${endpoint}]${took("")}\n`);
@@ -307,7 +308,7 @@ async function checkHealth(globals: Globals, endpoint: string): Promise<Endpoint
       // A missing permission is an answer of the cluster, too.
       if (!(error instanceof RpcError) || error.text !== "etcdserver: permission denied") throw error;
     } finally {
-      took = formatGoDuration(performance.now() - start);
+      took = formatDuration(performance.now() - start);
     }
     const error = await alarmsOf(client);
     return { endpoint, health: error === "", took, error };

@@ -2,6 +2,7 @@
  * Finds the command in a command line, and converts the line to the order and the forms that the parser accepts. As in etcdctl and etcdutl, the flags
  * of a command may stand before its words and between them.
  */
+import { parseGoBoolean } from "../../base/go-values.js";
 import { parseOnOff } from "../../base/typed-values.js";
 import { isOfflineCommand } from "./is-offline-command.js";
 import { mayStandAlone } from "../server/flag-description.js";
@@ -159,8 +160,8 @@ function plainSwitches(args: readonly string[], command: string): string[] {
     else if (!afterFlags && SWITCH_FLAGS.has(word)) plain.push(`${word}=true`);
     else if (!afterFlags && isOwnSwitch(name, command) && isOn !== undefined) plain.push(...(isOn ? [name] : []));
     else if (afterFlags || value === undefined || !isSwitch(name, command)) plain.push(word);
-    else if (["1", "t", "T", "true", "TRUE", "True"].includes(value)) plain.push(name);
-    else if (!["0", "f", "F", "false", "FALSE", "False"].includes(value)) plain.push(word);
+    else if (parseGoBoolean(value) === true) plain.push(name);
+    else if (parseGoBoolean(value) === undefined) plain.push(word);
     // A switch that is on by default has an opposite.
     else if (isOnByDefault(name, command)) plain.push(name.replace("--", "--not-"));
   }

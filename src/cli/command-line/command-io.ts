@@ -6,7 +6,7 @@ import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { setEcho, standardInput } from "../hidden-input.js";
 import { isHangupIgnored } from "../ignored-signals.js";
-import { mustWriteOutput, writeOutput } from "../output.js";
+import { mustWriteOutput, writeOutput, writeError } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
 
 /** All input and output of the commands but the client's connections and files. */
@@ -19,8 +19,6 @@ export interface CommandIo {
   readonly err: (text: string) => void;
   /** Turns the echo of the terminal on or off, for the input of passwords. */
   readonly setEcho: (isShown: boolean) => void;
-  /** Whether stderr is a terminal, so that progress can be shown. */
-  readonly errIsTerminal: boolean;
   /** The bytes of an argument, which need not be UTF-8. */
   readonly argumentBytes: (argument: string) => Uint8Array;
   /**
@@ -68,9 +66,8 @@ export function processIo(): CommandIo {
     setEcho,
     err: (message) => {
       const text = withoutPasswords(message);
-      process.stderr.write(process.stderr.isTTY ? forTerminal(text) : printable(escapeLines(text)));
+      writeError(process.stderr.isTTY ? forTerminal(text) : printable(escapeLines(text)));
     },
-    errIsTerminal: process.stderr.isTTY,
     argumentBytes: bytesFromRaw,
     run: runCommand,
     onInterrupt,

@@ -9,7 +9,7 @@ import { registerClientCommands, runClientCommand, type CommandIo } from "./run.
 async function output(...args: string[]): Promise<{ code: number; text: string }> {
   let text = "";
   const write = (data: string | Uint8Array): void => void (text += String(data));
-  const io = { env: {}, out: write, err: write, errIsTerminal: false } as unknown as CommandIo;
+  const io = { env: {}, out: write, err: write } as unknown as CommandIo;
   const code = await runClientCommand(args, io);
   return { code, text };
 }

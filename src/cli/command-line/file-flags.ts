@@ -1,7 +1,8 @@
 /** The flags of etcdutl's commands `hashkv`, `migrate` and `check v2store`, and its `--timeout`. */
 import { type Command, InvalidArgumentError } from "commander";
+import { parseDuration } from "../../base/go-values.js";
 import { CommandFailure, ExitCode } from "./failure.js";
-import { parseGoDuration, quoteAscii, quoteText } from "./go-text.js";
+import { quoteAscii, quoteText } from "./go-text.js";
 import { parseInteger } from "../keys/requests.js";
 
 export interface TimeoutFlag {
@@ -27,7 +28,7 @@ export interface V2StoreFlags {
 /** Adds `--timeout`. @param help what happens without it, or why it has no effect */
 export function addTimeoutFlag(command: Command, help: string): Command {
   return command.option("--timeout <duration>", help, (text) => {
-    const milliseconds = parseGoDuration(text);
+    const milliseconds = parseDuration(text);
     if (milliseconds === undefined) throw new InvalidArgumentError(`time: invalid duration ${quoteAscii(text)}`);
     return milliseconds;
   });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { quoteBytes } from "../../base/go-quote.js";
 import { bytesFromRaw } from "../raw-text.js";
-import { formatGoDuration, goJson, goUnquote, hexEscaped, humanBytes, parseGoDuration } from "./go-text.js";
+import { goJson, goUnquote, hexEscaped, humanBytes } from "./go-text.js";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -30,27 +30,6 @@ test("a quoted string is unquoted to the same bytes", () => {
   assert.equal(goUnquote('"\\101\\x41\\u00e9"'), "AAé");
   assert.equal(goUnquote('"\\ud800"'), undefined);
   assert.equal(goUnquote('"\\q"'), undefined);
-});
-
-test("durations are parsed and formatted as in Go", () => {
-  assert.deepEqual(
-    ["5s", "300ms", "1m30s", "1.5h", "0", "-2us"].map(parseGoDuration),
-    [5000, 300, 90_000, 5_400_000, 0, -0.002],
-  );
-  assert.deepEqual(["", "5", "s", "5 s", "1x"].map(parseGoDuration), Array(5).fill(undefined));
-  const written: [number, string][] = [
-    [0, "0s"],
-    [0.000_001, "1ns"],
-    [0.0015, "1.5µs"],
-    [2.345_678, "2.345678ms"],
-    [1000, "1s"],
-    [61_500, "1m1.5s"],
-    [3_600_000, "1h0m0s"],
-  ];
-  for (const [milliseconds, expected] of written) {
-    assert.equal(formatGoDuration(milliseconds), expected);
-    assert.equal(parseGoDuration(expected), milliseconds);
-  }
 });
 
 test("sizes are shown in powers of 1000", () => {

@@ -65,43 +65,6 @@ export function parseUnsigned(text: string): number | string {
   return Number.isSafeInteger(value) ? value : wrong("value out of range");
 }
 
-const NANOSECONDS: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  µs: 1e3,
-  μs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3600e9,
-};
-
-/** `time.ParseDuration`, in milliseconds; undefined for an invalid duration. */
-export function parseGoDuration(text: string): number | undefined {
-  const match = /^([+-]?)((?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+|0)$/.exec(text);
-  if (match === null) return undefined;
-  let nanoseconds = 0;
-  for (const [, count, unit] of match[2]!.matchAll(/([\d.]+)(ns|us|µs|μs|ms|s|m|h)/g)) {
-    nanoseconds += Number(count) * NANOSECONDS[unit!]!;
-  }
-  return (match[1] === "-" ? -nanoseconds : nanoseconds) / 1e6;
-}
-
-/** A duration as Go prints it: 1.234567ms, 2.5s, 1m3s. */
-export function formatGoDuration(milliseconds: number): string {
-  const nanoseconds = Math.round(milliseconds * 1e6);
-  if (nanoseconds === 0) return "0s";
-  const decimal = (unit: number, digits: number): string => (nanoseconds / unit).toFixed(digits).replace(/\.?0+$/, "");
-  if (nanoseconds < 1e3) return `${nanoseconds}ns`;
-  if (nanoseconds < 1e6) return `${decimal(1e3, 3)}µs`;
-  if (nanoseconds < 1e9) return `${decimal(1e6, 6)}ms`;
-  const hours = Math.floor(nanoseconds / 3600e9);
-  const minutes = Math.floor(nanoseconds / 60e9) % 60;
-  const seconds = `${((nanoseconds % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "")}s`;
-  if (hours > 0) return `${hours}h${minutes}m${seconds}`;
-  return minutes > 0 ? `${minutes}m${seconds}` : seconds;
-}
-
 /** A value to encode as Go does. Zero fields are omitted (`omitempty`), unless they are marked `always`. */
 export type GoJson =
   | string

@@ -21,7 +21,7 @@ function offered(line: string): { texts: string[]; files: boolean } {
 }
 
 const silent = (out: (data: string | Uint8Array) => void): CommandIo =>
-  ({ env: {}, out, err: () => undefined, errIsTerminal: false }) as unknown as CommandIo;
+  ({ env: {}, out, err: () => undefined }) as unknown as CommandIo;
 
 test("the first word is a command or a group, the second one a command of the group", () => {
   assert.deepEqual(offered("").texts, commandNames());

@@ -1,6 +1,7 @@
 /** Lets an offline command read a running server, too: the flags for a connection, with the names and variables of the client's commands. */
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
+import { writeError } from "../output.js";
 import { maskEndpoint } from "../../base/mask.js";
 import { withoutPasswords } from "../given-passwords.js";
 import { escapeLines } from "../../base/control-characters.js";
@@ -105,7 +106,7 @@ export async function withClientErrors(exitCode: number, work: () => Promise<num
     ]);
     const isExpected = [CommandFailure, RpcError, UnreachableError].some((kind) => error instanceof kind);
     if (!isExpected) throw error;
-    process.stderr.write(`${escapeLines(withoutPasswords(failureLines(error).lines.join("\n")))}\n`);
+    writeError(`${escapeLines(withoutPasswords(failureLines(error).lines.join("\n")))}\n`);
     return exitCode;
   }
 }

@@ -1,6 +1,7 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
+import { parseGoBoolean, formatDuration, parseDuration } from "../../base/go-values.js";
 import { maskEndpoint } from "../../base/mask.js";
 import { shownValue } from "../given-passwords.js";
 import { Client, type ClientOptions } from "../../client/index.js";
@@ -12,7 +13,7 @@ import { commandVersion } from "../command-line/command-version.js";
 import { discoverEndpoints } from "./discovery.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";
-import { formatGoDuration, parseGoDuration, quoteAscii, quoteText } from "../command-line/go-text.js";
+import { quoteAscii, quoteText } from "../command-line/go-text.js";
 import { clampInteger, goInteger } from "../keys/requests.js";
 import { readTls } from "./tls-files.js";
 
@@ -94,7 +95,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
   }
   const text = (name: string): string => values.get(name)!;
   const toggle = (name: string): boolean => parseSwitch(name, text(name));
-  const duration = (name: string): number => parseDuration(name, text(name));
+  const duration = (name: string): number => durationOfFlag(name, text(name));
   if (toggle("debug")) io.err(describeFlags(values, behaviour));
   for (const name of ["cert", "key", "cacert"]) {
     if (given.has(name) && text(name) === "") {
@@ -185,7 +186,7 @@ function describeFlags(values: ReadonlyMap<string, string>, behaviour: CommandBe
     const shown = {
       text: name === "endpoints" ? `[${value.split(",").map(csvField).join(",")}]` : value,
       switch: String(parseSwitch(name, kind === "switch" ? value : "false")),
-      duration: kind === "duration" ? formatGoDuration(parseDuration(name, value)) : "",
+      duration: kind === "duration" ? formatDuration(durationOfFlag(name, value)) : "",
       integer: kind === "integer" ? String(parseCount(name, value)) : "",
     };
     return `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}=${shown[kind]}\n`;
@@ -205,8 +206,8 @@ export function openClient(globals: Globals, endpoints: readonly string[] = glob
 
 /** Parses a boolean as Go's flag package does. @throws CommandFailure for other values */
 function parseSwitch(name: string, text: string): boolean {
-  if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return true;
-  if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) return false;
+  const value = parseGoBoolean(text);
+  if (value !== undefined) return value;
   throw new CommandFailure(
     ExitCode.error,
     `invalid argument ${quoteText(text)} for "--${name}" flag: strconv.ParseBool: parsing ${quoteText(text)}: invalid syntax`,
@@ -222,8 +223,8 @@ function parseCount(name: string, text: string): number {
   );
 }
 
-function parseDuration(name: string, text: string): number {
-  const milliseconds = parseGoDuration(text);
+function durationOfFlag(name: string, text: string): number {
+  const milliseconds = parseDuration(text);
   if (milliseconds !== undefined) return milliseconds;
   throw new CommandFailure(
     ExitCode.error,

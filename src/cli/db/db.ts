@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { note, print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { registerDbSalvage } from "./salvage.js";
 import { databasePath, SOURCE_HELP, sourceAt } from "../sources/source.js";
 
@@ -26,7 +26,7 @@ export function registerDb(program: Command, context: OfflineContext): void {
 }
 
 async function check(platform: NodePlatform, path: string): Promise<number> {
-  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
     print(`${file}: consistent`);
@@ -39,7 +39,7 @@ async function check(platform: NodePlatform, path: string): Promise<number> {
 }
 
 async function stats(platform: NodePlatform, path: string): Promise<void> {
-  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const report = await withBar("Reading", (show) => boltStats(platform, file, show));
   print(
     `file        ${report.path}`,

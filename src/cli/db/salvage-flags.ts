@@ -4,7 +4,7 @@ import type { Disk } from "../../base/platform/disk.js";
 import { releaseMemory } from "../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../tools/inspect/source-parts.js";
 import type { OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
-import { openBar, type Bar } from "../print/progress-bar.js";
+import { openBar, type Bar } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
 
 /** Adds `--from`, whose values are in `from`. */
@@ -19,7 +19,7 @@ export function addFromFlag(command: Command): Command {
 /** The database of each source. @throws SourceError */
 export async function sourceDatabases(disk: Disk, given: readonly string[] = []): Promise<string[]> {
   const paths: string[] = [];
-  for (const each of given) paths.push((await databaseOf(disk, await sourceAt(disk, each))).path);
+  for (const each of given) paths.push((await databaseOf(disk, await sourceAt(disk, each, "existing"))).path);
   return paths;
 }
 

@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { withUnfinished } from "../temporary-folders.js";
 import { parentPath } from "../../base/platform/disk.js";
 import { maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import type { Salvage, SalvageOptions, SalvageReport } from "../../recovery/salvage/index.js";
@@ -51,7 +52,9 @@ async function salvageTo(platform: NodePlatform, given: string, flags: SalvageFl
   const { report, keyList } = await withSalvageBars((onProgress) =>
     withSalvage(platform, { ...options, onProgress }, async (salvage) => ({
       report: salvage.report,
-      keyList: isAccepted(salvage.report) ? await write(platform, salvage, output) : null,
+      keyList: isAccepted(salvage.report)
+        ? await withUnfinished(`${output}.part`, () => write(platform, salvage, output))
+        : null,
     })),
   );
   if (report.damage.length === 0) {
@@ -86,7 +89,7 @@ function nextSteps(output: string, keyList: string | null): string[] {
 
 /** A data directory also gives its log, up to the last committed entry. */
 async function optionsOf(platform: NodePlatform, given: string, { walDir }: SalvageFlags): Promise<SalvageOptions> {
-  const source = await sourceAt(platform.disk, given);
+  const source = await sourceAt(platform.disk, given, "existing");
   const path = await databasePath(platform.disk, source, note);
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return { path };
   const { historyOf } = await import("../../recovery/verdict/judge.js");

@@ -19,7 +19,7 @@ export function defragmentDirectory(dataDir: string, timeoutMs: number, io: Comm
 
 async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo): Promise<void> {
   const platform = nodePlatform({ log: { level: "warn" } });
-  const source = await sourceAt(platform.disk, dataDir);
+  const source = await sourceAt(platform.disk, dataDir, "existing");
   if (source.kind === "server")
     throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
   // A snapshot would lose its checksum, and the archive with it a state to recover from.

@@ -15,7 +15,7 @@ import { addClientFlags, type Clients, clientsOf, withClientErrors } from "../co
 import type { MemberDifference } from "./members.js";
 import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
 import { counted, note, print, writeSlowly } from "../print/print.js";
-import { openBar, withBar } from "../print/progress-bar.js";
+import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { base64, shownKey } from "../print/shown-key.js";
 import { databaseLocation, SOURCE_HELP, sourceOrServerAt } from "../sources/source.js";

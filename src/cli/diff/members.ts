@@ -8,7 +8,7 @@ import { readComparison } from "../../recovery/verdict/members/read-comparison.j
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import type { Source } from "../../tools/inspect/source.js";
 import type { NodePlatform } from "../command-line/offline-command.js";
-import { withScratchFile } from "../sources/scratch-file.js";
+import { withScratch } from "../sources/scratch.js";
 
 /** How two members differ after the entry `index`. */
 export interface MemberDifference {
@@ -26,25 +26,29 @@ export async function compareAsMembers(
 ): Promise<MemberDifference | undefined> {
   const paths = sources.flatMap((source) => (source.kind === "directory" ? [source.path] : []));
   if (paths.length < 2) return undefined;
-  return withScratchFile("Reading the logs", async ({ scratch, onProgress }) => {
-    const members: Examined[] = [];
-    for (const path of paths) {
-      const member = await maybeMember(platform, path, onProgress);
-      if (member === undefined) return undefined;
-      members.push(member);
-    }
-    if (groupByCluster(members).length > 1) return undefined;
-    const comparison = await readComparison(platform, members, { scratch });
-    const [a, b] = members.map((each) => comparison?.digests.get(each));
-    const differences = a === undefined || b === undefined ? [] : differencesOf(b, a);
-    if (differences.length === 0) return undefined;
-    const [right] = agreementOf(comparison!).right;
-    return {
-      index: comparison!.index,
-      differences,
-      wrong: right === undefined ? null : right === members[0] ? "b" : "a",
-    };
-  });
+  return withScratch(
+    "Reading the logs",
+    async ({ scratch }, onProgress) => {
+      const members: Examined[] = [];
+      for (const path of paths) {
+        const member = await maybeMember(platform, path, onProgress);
+        if (member === undefined) return undefined;
+        members.push(member);
+      }
+      if (groupByCluster(members).length > 1) return undefined;
+      const comparison = await readComparison(platform, members, { scratch });
+      const [a, b] = members.map((each) => comparison?.digests.get(each));
+      const differences = a === undefined || b === undefined ? [] : differencesOf(b, a);
+      if (differences.length === 0) return undefined;
+      const [right] = agreementOf(comparison!).right;
+      return {
+        index: comparison!.index,
+        differences,
+        wrong: right === undefined ? null : right === members[0] ? "b" : "a",
+      };
+    },
+    true,
+  );
 }
 
 /** Undefined also for what `doctor` cannot read, such as a copy of `member` under another name: its `db` is still compared. */

@@ -15,9 +15,9 @@ import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import { addClusterFlags } from "./cluster-flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { note, print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { addFromFlag, sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
-import { withScratchFile } from "../sources/scratch-file.js";
+import { withScratch } from "../sources/scratch.js";
 import { sourceAt } from "../sources/source.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
@@ -94,7 +94,7 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
   try {
     for (const dir of dirs) {
       try {
-        const found = await examine(directoryPathOf(await sourceAt(platform.disk, dir)));
+        const found = await examine(directoryPathOf(await sourceAt(platform.disk, dir, "never")));
         if (examined.every(({ facts }) => facts.directory !== found.facts.directory)) examined.push(found);
       } catch (error) {
         const code = noteFailure(error);
@@ -146,7 +146,11 @@ async function compare(
 ): Promise<JudgedTogether> {
   if (examined.length + unreadable.length < 2) return { examined: [...examined], clusters: [] };
   const { judgeTogether } = await import("../../tools/doctor/directory/members/judge-together.js");
-  return withScratchFile("Comparing", (options) => judgeTogether(platform, examined, { ...options, unreadable }));
+  return withScratch(
+    "Comparing",
+    ({ scratch }, onProgress) => judgeTogether(platform, examined, { scratch, onProgress, unreadable }),
+    true,
+  );
 }
 
 async function report(

@@ -8,7 +8,7 @@ import { checkBackupFlags, withDatabase } from "../sources/sources.js";
 import { addClientFlags, clientsOf, withClientErrors } from "../connection/client-flags.js";
 import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
 import { note, writeSlowly } from "../print/print.js";
-import { openBar, withBar } from "../print/progress-bar.js";
+import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { shownKey } from "../print/shown-key.js";
 import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";

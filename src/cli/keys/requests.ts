@@ -1,5 +1,6 @@
 /** Creates the requests of get, put and del, for the commands and for the lines of a transaction. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseGoInteger } from "../../base/go-values.js";
 import {
   DeleteRangeRequest,
   type PutRequest,
@@ -24,11 +25,8 @@ export function parseInteger(text: string): number {
 
 /** Parses a 64-bit number as Go does; undefined for an invalid one. */
 export function goInteger(text: string): bigint | undefined {
-  if (!/^[+-]?(0[xX][0-9a-fA-F]+|0[bB][01]+|0[oO]?[0-7]+|\d+)$/.test(text)) return undefined;
-  const negative = text.startsWith("-");
-  const digits = text.replace(/^[+-]/, "").replace(/^0(?=\d)/, "0o");
-  const value = negative ? -BigInt(digits) : BigInt(digits);
-  return BigInt.asIntN(64, value) === value ? value : undefined;
+  const value = parseGoInteger(text);
+  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
 }
 
 /** Converts a number, and limits it to the exact ones. */

@@ -18,7 +18,7 @@ import { LOCAL_TIME } from "../print/local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
 import { note } from "../print/print.js";
-import { openBar } from "../print/progress-bar.js";
+import { openBar } from "../print/progress.js";
 import { withScratch } from "../sources/scratch.js";
 import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
 

@@ -25,7 +25,7 @@ import type { Run, CommandContext } from "../command-line/command-context.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { noOption, parseUser } from "../connection/global-flags.js";
 import { parseInteger } from "../keys/requests.js";
-import { startProgress } from "../print/progress.js";
+import { createBar } from "../print/progress.js";
 import { readTls } from "../connection/tls-files.js";
 import { rawLines } from "../keys/txn-text.js";
 
@@ -122,12 +122,12 @@ async function mirror(context: CommandContext, target: Client, flags: MirrorFlag
   const { io, client } = context;
   const prefix = io.argumentBytes(flags.prefix);
   const toTarget = renaming(prefix, flags.noDestPrefix === true, io.argumentBytes(flags.destPrefix));
-  const progress = startProgress(io, "mirrored {value} keys, {state}");
+  const progress = createBar("mirrored {value} keys, {state}");
   let copied = 0;
   const stopTimer = io.every(COUNT_INTERVAL_MS, () => io.out(`${copied}\n`));
   const count = (more: number, state: string): void => {
     copied += more;
-    progress.update(copied, copied, { state });
+    progress.show(copied, copied, { state });
   };
   try {
     let from = flags.rev;
@@ -148,7 +148,7 @@ async function mirror(context: CommandContext, target: Client, flags: MirrorFlag
     throw new CommandFailure(ExitCode.error, "the watch of the source has ended");
   } finally {
     stopTimer();
-    progress.stop();
+    progress.close();
   }
 }
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { withoutPasswords } from "../given-passwords.js";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
-import { writeOutput } from "../output.js";
+import { writeOutput, writeError } from "../output.js";
 
 /** A number with its noun: `1 byte`, `2 bytes`. */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -19,5 +19,5 @@ export async function writeSlowly(text: string): Promise<void> {
 
 /** Prints an error or a remark on standard error. */
 export function note(text: string): void {
-  process.stderr.write(`walnut: ${escapeLines(withoutPasswords(text))}\n`);
+  writeError(`walnut: ${escapeLines(withoutPasswords(text))}\n`);
 }

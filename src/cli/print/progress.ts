@@ -1,27 +1,57 @@
-/** Progress bars on stderr, if it is a terminal. */
-import { Presets, SingleBar } from "cli-progress";
-import type { CommandIo } from "../command-line/command-io.js";
+/** Progress bars on standard error, which are shown only on a terminal. `output.ts` keeps them from erasing other text. */
+import progress, { type Options, SingleBar } from "cli-progress";
+import { claimTerminal } from "../output.js";
 
-/** A progress bar. */
-export interface Progress {
+const ESTIMATE_AFTER_MS = 2_000;
+
+export interface Bar {
   /** @param texts replace the names in braces in the format */
-  update(done: number, total: number, texts?: Readonly<Record<string, string>>): void;
-  stop(): void;
+  show(done: number, total: number, texts?: Readonly<Record<string, string>>): void;
+  close(): void;
 }
 
-/** Creates a bar, which is shown at the first update. @param format for `cli-progress`, such as `{bar} {percentage}% | {value} of {total}` */
-export function startProgress({ errIsTerminal }: Pick<CommandIo, "errIsTerminal">, format: string): Progress {
-  if (!errIsTerminal) return { update: () => undefined, stop: () => undefined };
-  const options = { format, clearOnComplete: true, hideCursor: true, stream: process.stderr };
-  const bar = new SingleBar(options, Presets.shades_classic);
-  let isStarted = false;
+/**
+ * Creates a bar, which is drawn by the first `show`. The cursor stays visible, because a signal would leave it hidden.
+ *
+ * @param format for `cli-progress`, such as `{bar} {percentage}% | {value} of {total}`
+ */
+export function createBar(format: string, options: Options = {}): Bar {
+  const began = performance.now();
+  // The first estimates are far off, and without progress the library gives a word instead of a number.
+  const formatTime = (seconds: number, given: Options, step: number): string =>
+    Number.isFinite(seconds) && performance.now() - began > ESTIMATE_AFTER_MS
+      ? progress.Format.TimeFormat(seconds, given, step)
+      : "";
+  const bar = new SingleBar({ format, formatTime, stream: process.stderr, clearOnComplete: true, ...options });
+  const close = (): void => bar.stop();
   return {
-    update: (done, total, texts = {}) => {
-      if (isStarted) bar.setTotal(total);
-      else bar.start(total, done, texts);
-      isStarted = true;
-      bar.update(done, texts);
+    show: (done, total, texts = {}) => {
+      if (bar.isActive) {
+        bar.setTotal(total);
+        bar.update(done, texts);
+      } else if (claimTerminal(close)) bar.start(total, done, texts); // which does nothing without a terminal
     },
-    stop: () => bar.stop(),
+    close,
   };
+}
+
+/** Draws a bar with a title, a percentage and the remaining time; undefined where stderr is no terminal. */
+export function openBar(title: string): Bar | undefined {
+  if (!process.stderr.isTTY) return undefined;
+  const bar = createBar(`${title} {bar} {percentage}% {eta_formatted}`);
+  bar.show(0, 1);
+  return bar;
+}
+
+/** Shows such a bar while `work` runs. */
+export async function withBar<Value>(
+  title: string,
+  work: (show: (done: number, total: number) => void) => Promise<Value>,
+): Promise<Value> {
+  const bar = openBar(title);
+  try {
+    return await work((done, total) => bar?.show(done, total));
+  } finally {
+    bar?.close();
+  }
 }

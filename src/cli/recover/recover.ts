@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
+import { withUnfinished } from "../temporary-folders.js";
 import type { Source } from "../../tools/inspect/source.js";
 import type { Recovered, ReplayProgress, ReplayTarget } from "../../recovery/replay/index.js";
 import { checkBackupFlags } from "../sources/sources.js";
@@ -12,7 +13,7 @@ import { entryUpTo, revisionInstead } from "../sources/entry-up-to.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { maybePoint } from "../sources/point.js";
 import { print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { addSourceFlags, replaySources, type SourceFlags } from "../sources/replay-sources.js";
 import { restoreAdvice } from "../snapshot/restore-advice.js";
 import { sourceAt } from "../sources/source.js";
@@ -43,7 +44,7 @@ export function registerRecover(program: Command, { platform }: OfflineContext):
       const source = await sourceAt(platform.disk, dir);
       checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
       const output = resolve(flags.output);
-      const recovered = await recoverTo(platform, source, output, flags);
+      const recovered = await withUnfinished(`${output}.tmp`, () => recoverTo(platform, source, output, flags));
       if (flags.json) print(JSON.stringify({ output, ...recovered }));
       else print(...describeRecovered(flags.output, recovered));
     });

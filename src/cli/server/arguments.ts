@@ -17,7 +17,7 @@ import { hasRawBytes } from "../raw-text.js";
 import { formatGates, parseGates } from "./feature-gates.js";
 import { mayStandAlone, type FlagDescription } from "./flag-description.js";
 import { flagDescription, flagOfVariable, isFlagName, SERVER_FLAGS, variablesOf, type FlagName } from "./flags.js";
-import { parseDuration, parseGoBoolean, parseGoInteger } from "./go-values.js";
+import { parseDuration, parseGoBoolean, parseGoInteger } from "../../base/go-values.js";
 import { meantFlag } from "./meant-flag.js";
 import { faultInUrl, splitUrls } from "./urls.js";
 

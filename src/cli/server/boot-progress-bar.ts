@@ -1,5 +1,5 @@
 /** The progress bar of a long start, on a terminal. */
-import { SingleBar } from "cli-progress";
+import { createBar, type Bar } from "../print/progress.js";
 import { monotonicNow } from "../../base/platform/node/real-time.js";
 import type { BootProgress } from "../../server/member/index.js";
 
@@ -12,7 +12,7 @@ export const SHOWN_AFTER_MS = 1_000;
 export class BootProgressBar {
   readonly #stream: NodeJS.WriteStream | undefined;
   readonly #now: () => number;
-  #bar: SingleBar | undefined;
+  #bar: Bar | undefined;
   #phase: BootProgress["phase"] | undefined;
   #phaseBegan = 0;
 
@@ -29,18 +29,15 @@ export class BootProgressBar {
       this.#phase = phase;
       this.#phaseBegan = this.#now();
     }
-    if (this.#bar !== undefined) this.#bar.update(done);
-    else if (this.#now() - this.#phaseBegan >= SHOWN_AFTER_MS) {
-      const format =
-        total === undefined ? `${TITLES[phase]}: {value}` : `${TITLES[phase]} {bar} {percentage}% {eta_formatted}`;
-      this.#bar = new SingleBar({ format, stream: this.#stream, hideCursor: true });
-      this.#bar.start(total ?? 0, done);
-    }
+    if (this.#now() - this.#phaseBegan < SHOWN_AFTER_MS) return;
+    const format = TITLES[phase] + (total === undefined ? ": {value}" : " {bar} {percentage}% {eta_formatted}");
+    this.#bar ??= createBar(format, { stream: this.#stream, clearOnComplete: false });
+    this.#bar.show(done, total ?? 0);
   }
 
   /** Ends the bar with a line break. Erasing it would leave escape codes before the next line of a recorded log. */
   close(): void {
-    this.#bar?.stop();
+    this.#bar?.close();
     this.#bar = undefined;
   }
 }

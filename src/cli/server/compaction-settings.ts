@@ -1,5 +1,5 @@
 /** Interprets the flags of the automatic compaction. etcd accepts more values than make sense; the others cause a warning. */
-import { formatDuration, parseDuration } from "../../base/go-duration.js";
+import { formatDuration, parseDuration } from "../../base/go-values.js";
 import type { AutoCompaction } from "../../server/member/options.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { flagDescription, type FlagName } from "./flags.js";

@@ -10,12 +10,13 @@
  * Unlike etcd, it also accepts a time with a unit, such as `5s`.
  */
 import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptions, type SchemaOptions } from "yaml";
+import { isObject } from "../../base/json.js";
 import { closestWord } from "../../base/closest-word.js";
 import { describeError } from "../../base/errors.js";
 import { ArgumentError, checked, type GivenFlags, type Warning } from "./arguments.js";
 import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
-import { parseDuration } from "./go-values.js";
+import { parseDuration } from "../../base/go-values.js";
 import { adviceFor, meantFlag } from "./meant-flag.js";
 
 /** The units of the numbers that are times, in milliseconds. */
@@ -51,7 +52,7 @@ export function parseConfigFile(
         return;
       }
       case "section":
-        if (!isMapping(value)) {
+        if (!isObject(value)) {
           const keys = Object.keys(meaning.section).join(", ");
           const found = /^discovery/i.test(key) ? "of another type" : shown(value); // it may have a password
           throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be a mapping with ${keys}`);
@@ -139,7 +140,7 @@ function readDocuments(text: string, path: string): { readonly mapping: Mapping;
     );
   }
   if (content === null || content === undefined) return { mapping: {}, documents: documents.length };
-  if (isMapping(content)) return { mapping: content, documents: documents.length };
+  if (isObject(content)) return { mapping: content, documents: documents.length };
   throw new ArgumentError(
     "CONFIG_FILE_INVALID",
     `${path} contains no mapping of flags to values: write lines such as "name: m1", as in etcd.conf.yml.sample`,
@@ -157,10 +158,6 @@ function describeYamlError(error: unknown): string {
 function pasteHint(text: string): string {
   if (/^```/m.test(text)) return "; remove the lines with ```";
   return text.includes("\u00a0") ? "; replace its non-breaking spaces (U+00A0) with spaces" : "";
-}
-
-function isMapping(value: unknown): value is Mapping {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Checks that a value has the type that etcd expects, and returns it as on the command line. */

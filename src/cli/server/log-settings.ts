@@ -1,4 +1,5 @@
 /** Interprets the flags of the log: its outputs and the rotation of its file. Invalid values are rejected as in etcd. */
+import { isObject, maybeJson } from "../../base/json.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { ArgumentError } from "./arguments.js";
 
@@ -58,18 +59,14 @@ export function logRotationOf(outputs: readonly string[], json: string): LogRota
 
 /** The fields by their names in lower case, since Go ignores the case. Unknown ones are ignored. */
 function fieldsOf(json: string): ReadonlyMap<string, unknown> {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(json);
-  } catch (cause) {
-    throw invalid(json, "it is not JSON", { cause });
-  }
+  const parsed = maybeJson(json);
+  if (parsed === undefined) throw invalid(json, "it is not JSON");
   if (parsed === null) return new Map();
-  if (typeof parsed !== "object" || Array.isArray(parsed)) throw invalid(json, "it is not a JSON object");
-  return new Map(Object.entries(parsed).map(([name, value]) => [name.toLowerCase(), value as unknown]));
+  if (!isObject(parsed)) throw invalid(json, "it is not a JSON object");
+  return new Map(Object.entries(parsed).map(([name, value]) => [name.toLowerCase(), value]));
 }
 
-function invalid(json: string, why: string, options?: ErrorOptions): ArgumentError {
+function invalid(json: string, why: string): ArgumentError {
   const detail = `--log-rotation-config-json: ${why} in ${json}; write it as {"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}`;
-  return new ArgumentError("FLAG_INVALID", detail, options);
+  return new ArgumentError("FLAG_INVALID", detail);
 }

@@ -1,6 +1,6 @@
 /** Converts the server's flags to the options of the member, of its ports and of its log. */
 import { resolve } from "node:path";
-import { formatDuration } from "../../base/go-duration.js";
+import { formatDuration, parseDuration } from "../../base/go-values.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
 import type { ServerOptions } from "../../host/options.js";
 import type { ClientLimits } from "../../host/client-ports.js";
@@ -17,7 +17,6 @@ import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
 import { discoveryServiceOf, srvDiscoveryOf, type DiscoveryService } from "./discovery/settings.js";
 import { featureGatesOf, nameAsGiven, withCurrentNames } from "./former-names.js";
-import { parseDuration } from "./go-values.js";
 import { logOutputsOf, logRotationOf } from "./log-settings.js";
 import { faultInBinding, faultInAdvertising, faultInUrl, splitUrls } from "./urls.js";
 

@@ -13,7 +13,7 @@ import { checkBackupFlags, withDatabase } from "../sources/sources.js";
 import { addClientFlags, clientsOf, flagsToRepeat, withClientErrors } from "../connection/client-flags.js";
 import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
 import { note, print } from "../print/print.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { base64, shownKey } from "../print/shown-key.js";
 import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";

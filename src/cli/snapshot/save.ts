@@ -1,21 +1,17 @@
 /** `snapshot save`: copies a member's database file, and verifies its SHA-256 before the file gets its name. */
-import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { withUnfinished } from "../temporary-folders.js";
+import { receiveSnapshot } from "../../client/receive-snapshot.js";
 import type { Client } from "../../client/index.js";
 import { NodeDisk } from "../../base/platform/node/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
 import { humanBytes } from "../command-line/go-text.js";
-import { startProgress } from "../print/progress.js";
+import { createBar } from "../print/progress.js";
 
 /** The path that stands for standard output. */
 export const STANDARD_OUTPUT = "-";
-
-const SHA256_BYTES = 32;
-
-/** Bytes that are gathered before they are written. */
-const WRITE_BYTES = 1024 * 1024;
 
 /**
  * Saves a snapshot to `path`: the database file, followed by its SHA-256, as etcdutl expects it. The file gets its name only when it is complete.
@@ -30,7 +26,7 @@ export async function saveSnapshot(
   timeoutMs: number | undefined,
   io: CommandIo,
 ): Promise<string> {
-  const receive = (write: Write): Promise<string> => copyVerified(client.snapshot(endpoint, timeoutMs), write, io);
+  const receive = (write: Write): Promise<string> => copyVerified(client.snapshot(endpoint, timeoutMs), write);
   try {
     return await (path === STANDARD_OUTPUT ? receive(outputOf(io)) : saveToFile(path, receive));
   } catch (error) {
@@ -57,9 +53,11 @@ async function saveToFile(path: string, receive: (write: Write) => Promise<strin
   const disk = new NodeDisk();
   let version = "";
   try {
-    await publishFile(disk, temporary, final, async (file) => {
-      version = await receive((parts, offset) => file.write(parts, offset));
-    });
+    await withUnfinished(temporary, () =>
+      publishFile(disk, temporary, final, async (file) => {
+        version = await receive((parts, offset) => file.write(parts, offset));
+      }),
+    );
     return version;
   } catch (error) {
     await disk.removeFile(temporary).catch(() => undefined);
@@ -68,43 +66,17 @@ async function saveToFile(path: string, receive: (write: Write) => Promise<strin
 }
 
 /** @returns the storage version */
-async function copyVerified(parts: ReturnType<Client["snapshot"]>, write: Write, io: CommandIo): Promise<string> {
-  let version: string | undefined;
-  const progress = startProgress(io, "snapshot {bar} {percentage}% | {done} of {size}");
+async function copyVerified(parts: ReturnType<Client["snapshot"]>, write: Write): Promise<string> {
+  const progress = createBar("snapshot {bar} {percentage}% | {done} of {size}");
   try {
-    const hash = createHash("sha256");
-    let written = 0;
-    let gathered: Uint8Array[] = [];
-    let gatheredBytes = 0;
-    let digest: Uint8Array | undefined;
-    const flush = async (): Promise<void> => {
-      await write(gathered, written);
-      written += gatheredBytes;
-      gathered = [];
-      gatheredBytes = 0;
-    };
-    for await (const part of parts) {
-      const { blob, remainingBytes } = part;
-      version ??= part.version;
-      // Both the last part of the file and the checksum have no remaining bytes. The checksum is the last message.
-      if (digest !== undefined) hash.update(digest);
-      digest = undefined;
-      if (remainingBytes === 0 && blob.length === SHA256_BYTES) digest = blob;
-      else hash.update(blob);
-      gathered.push(blob);
-      gatheredBytes += blob.length;
-      if (gatheredBytes >= WRITE_BYTES) await flush();
-      const done = written + gatheredBytes;
-      const total = done + remainingBytes;
-      progress.update(done, total, { done: humanBytes(done), size: humanBytes(total) });
-    }
-    await flush();
-    if (digest === undefined) throw interrupted(`sha256 checksum not found [bytes: ${written}]`);
-    if (!hash.digest().equals(digest))
-      throw interrupted("the SHA-256 does not match the received data: run the command again");
-    return version ?? "";
+    const { checksum, bytes, version } = await receiveSnapshot(parts, write, (done, total) =>
+      progress.show(done, total, { done: humanBytes(done), size: humanBytes(total) }),
+    );
+    if (checksum === "missing") throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
+    if (checksum === "wrong") throw interrupted("the SHA-256 does not match the received data: run the command again");
+    return version;
   } finally {
-    progress.stop();
+    progress.close();
   }
 }
 

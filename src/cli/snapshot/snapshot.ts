@@ -1,6 +1,7 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { withRemovalAtExit } from "../temporary-folders.js";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
@@ -67,7 +68,9 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
   const { memberId, clusterId } = await withPlainErrors(
-    restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot: file }),
+    withRemovalAtExit((onFolder) =>
+      restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot: file, onFolder }),
+    ),
   );
   io.err(
     `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +
@@ -77,7 +80,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
 
 /** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
 export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
-  const source = await sourceAt(disk, given);
+  const source = await sourceAt(disk, given, "never");
   const file = source.kind === "unknown" ? source.path : maybeDatabaseFile(source);
   if (file === undefined) throw wrongKind(source, "a snapshot file", snapshotAdvice(source));
   return file;

@@ -2,7 +2,7 @@
 import type { BackupDependencies, RebuildProgress } from "../../backup/continuous/index.js";
 import { openBackupDependencies } from "../../backup/continuous/node/index.js";
 import type { NodePlatform } from "../command-line/offline-command.js";
-import { openBar, type Bar } from "../print/progress-bar.js";
+import { openBar, type Bar } from "../print/progress.js";
 import { identityFileOf, type BackupFlags } from "./backup-flags.js";
 
 /** @throws BackupError */

@@ -15,14 +15,14 @@ const ATTEMPTS_SILENT = 10;
 
 /** The database of any source with one. A path that does not exist is returned, so that the command fails in etcdutl's words. */
 export async function findDatabaseFile(disk: Disk, given: string, { err }: CommandIo): Promise<string> {
-  const source = await sourceAt(disk, given);
+  const source = await sourceAt(disk, given, "existing");
   if (source.kind === "unknown" && !source.exists) return source.path;
   return databasePath(disk, source, (text) => err(`walnut: ${escapeLines(text)}\n`));
 }
 
 /** The data directory of which `given` is a part. Any other folder is returned, likewise. @throws SourceError for other kinds of source */
 export async function findDataDir(disk: Disk, given: string): Promise<string> {
-  const path = directoryPathOf(await sourceAt(disk, given));
+  const path = directoryPathOf(await sourceAt(disk, given, "existing"));
   return (await maybeDataDirAround(disk, path)) ?? path;
 }
 

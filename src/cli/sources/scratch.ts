@@ -1,17 +1,32 @@
 /** A scratch file for commands that replay a log. */
+import { randomUUID } from "node:crypto";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HistoryOptions } from "../../tools/history/index.js";
-import { withTemporaryFolder } from "../temporary-folders.js";
-import { withBar } from "../print/progress-bar.js";
+import { makeInTmpdir, withTemporaryFolder } from "../temporary-folders.js";
+import { withBar } from "../print/progress.js";
 
-/** Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. It is in `TMPDIR`, not in the data directory. */
+/**
+ * Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. It is in `TMPDIR`, not in the data directory.
+ *
+ * @param mayBeUnused an unusable `TMPDIR` is then no error until `work` creates the file
+ */
 export async function withScratch<Value>(
   title: string,
-  work: (options: Required<HistoryOptions>) => Promise<Value>,
+  work: (options: Required<HistoryOptions>, show: (done: number, total: number) => void) => Promise<Value>,
+  mayBeUnused = false,
 ): Promise<Value> {
-  return withTemporaryFolder((folder) =>
-    withBar(title, (show) =>
-      work({ scratch: join(folder, "db"), onProgress: (_step, done, total) => show(done, total) }),
-    ),
+  const run = (scratch: string): Promise<Value> =>
+    withBar(title, (show) => work({ scratch, onProgress: (_step, done, total) => show(done, total) }, show));
+  let folder: string;
+  try {
+    folder = makeInTmpdir();
+  } catch (error) {
+    if (!mayBeUnused) throw error;
+    return withTemporaryFolder(run, () => join(tmpdir(), `walnut-${randomUUID()}.db`));
+  }
+  return withTemporaryFolder(
+    () => run(join(folder, "db")),
+    () => folder,
   );
 }

@@ -1,7 +1,9 @@
 /** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
 import { tmpdir } from "node:os";
-import { resolve } from "node:path";
+import { extname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { dataDirsNear } from "../../storage/data-directory/index.js";
+import { note } from "../print/print.js";
 import type { DatabaseLocation } from "../../tools/database-view/index.js";
 import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
@@ -25,8 +27,34 @@ export const WAL_DIR_HELP = "the directory of the log, if it is not in the data 
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
+/**
+ * Whether a path that is no data directory stands for the one a level above or below it. `existing` is for commands that change a member, or
+ * whose argument is usually a file: a mistyped name must not select the directory around it.
+ */
+export type Search = "always" | "existing" | "never";
+
+/** The data directory that is meant by a path that is none, which the user is told. @throws SourceError if there are several */
+export async function maybeDataDirNear(
+  disk: Disk,
+  given: string,
+  search: Search,
+  isWanted?: (dataDir: string) => Promise<boolean>,
+): Promise<string | undefined> {
+  const path = resolve(given);
+  if (search === "never") return undefined;
+  const mayBeMistyped = search === "existing" || extname(path) !== "" || HOST_AND_PORT.test(given);
+  if (mayBeMistyped && (await disk.stat(path)) === undefined) return undefined;
+  const found = await dataDirsNear(disk, path, isWanted);
+  if (found.length > 1) {
+    const detail = `${given} is no data directory, and there are several near it: name one of ${found.join(", ")}`;
+    throw new SourceError("DIRECTORY_NOT_FOUND", detail);
+  }
+  if (found[0] !== undefined) note(`${given} is no data directory: using ${found[0]}`);
+  return found[0];
+}
+
 /** @param given an argument as it was typed @throws SourceError for a URL that is not that of a server or a backup; BackupError for an invalid one */
-export async function sourceAt(disk: Disk, given: string): Promise<Source> {
+export async function sourceAt(disk: Disk, given: string, search: Search = "always"): Promise<Source> {
   const source = await findSource(disk, given, resolve(given));
   if (source.kind === "backup") {
     const { parseBackupUrl } = await import("../../backup/continuous/node/url.js");
@@ -37,7 +65,8 @@ export async function sourceAt(disk: Disk, given: string): Promise<Source> {
   if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
   if (await isFolderOfBackup(disk, given))
     throw new SourceError("INSPECT_NOT_FOUND", `${given} is a backup: give its URL, ${pathToFileURL(given).href}`);
-  return source;
+  const near = source.kind === "unknown" ? await maybeDataDirNear(disk, given, search) : undefined;
+  return near === undefined ? source : findSource(disk, near);
 }
 
 async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {
@@ -49,7 +78,7 @@ async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {
 
 /** The same for a flag that may be missing, such as `--wal-dir`. */
 export async function maybeSourceAt(disk: Disk, given: string | undefined): Promise<Source | undefined> {
-  return given === undefined ? undefined : sourceAt(disk, given);
+  return given === undefined ? undefined : sourceAt(disk, given, "never");
 }
 
 /** For a command that also reads a server. @throws SourceError for an address without its scheme */
@@ -77,13 +106,13 @@ export async function sourceOrEndpoint(
 /**
  * The path of the source's database.
  *
- * @param note is told when that is a snapshot in an archive, which may be older than the end of its log
+ * @param tell is told when that is a snapshot in an archive, which may be older than the end of its log
  * @throws SourceError
  */
-export async function databasePath(disk: Disk, source: Source, note: (text: string) => void): Promise<string> {
+export async function databasePath(disk: Disk, source: Source, tell: (text: string) => void): Promise<string> {
   const { path, archived } = await databaseOf(disk, source);
   if (archived !== undefined) {
-    note(
+    tell(
       `${source.given} is an archive: reading its newest snapshot, of revision ${archived.revision}. ` +
         `For the changes after it, ${snapshotAdvice(source)}`,
     );
@@ -95,11 +124,11 @@ export async function databasePath(disk: Disk, source: Source, note: (text: stri
 export async function databaseLocation(
   disk: Disk,
   source: Source,
-  note: (text: string) => void,
+  tell: (text: string) => void,
   clients: Clients | undefined,
 ): Promise<DatabaseLocation> {
   if (source.kind === "file" && isBackupUrl(source.given)) return { path: source.path, name: source.given };
-  if (source.kind !== "server") return { path: await databasePath(disk, source, note) };
+  if (source.kind !== "server") return { path: await databasePath(disk, source, tell) };
   return { client: clients!.open(source.given), endpoint: source.given };
 }
 

@@ -24,7 +24,7 @@ import { scanWal } from "../../storage/wal/index.js";
 import { isKnown, type KeysHash, type Unknown } from "../../tools/doctor/cluster/facts.js";
 import { reasonOf } from "../../tools/doctor/cluster/gather/endpoint-probe.js";
 import { fetchSnapshot } from "../../tools/database-view/server-snapshot.js";
-import { withBar } from "../print/progress-bar.js";
+import { withBar } from "../print/progress.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { copyAndClose, copyLog, copySnapshots } from "./copy-directory.js";
 

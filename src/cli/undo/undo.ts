@@ -18,7 +18,7 @@ import { LOCAL_TIME } from "../print/local-time.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
 import { note } from "../print/print.js";
-import { openBar } from "../print/progress-bar.js";
+import { openBar } from "../print/progress.js";
 import { addSourceFlags, replaySources, type SourceFlags } from "../sources/replay-sources.js";
 import { sourceAt } from "../sources/source.js";
 import { UndoReport } from "./report.js";

@@ -16,8 +16,8 @@ import { repairWal } from "../../storage/wal/index.js";
 import { isOutputLost } from "../output.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { note, print, writeSlowly } from "../print/print.js";
-import { openBar, withBar } from "../print/progress-bar.js";
-import { SOURCE_HELP, sourceAt } from "../sources/source.js";
+import { openBar, withBar } from "../print/progress.js";
+import { SOURCE_HELP, sourceAt, type Search } from "../sources/source.js";
 
 const EXIT_DAMAGE = 1;
 const EXIT_TORN = 2;
@@ -46,8 +46,8 @@ export function registerWal(program: Command, { platform, exit }: OfflineContext
     .action(async (dir: string) => exit(await repair(platform, dir)));
 }
 
-async function layoutOfLog({ disk }: NodePlatform, dir: string): Promise<Layout> {
-  return (await logOf(disk, await sourceAt(disk, dir))).layout;
+async function layoutOfLog({ disk }: NodePlatform, dir: string, search?: Search): Promise<Layout> {
+  return (await logOf(disk, await sourceAt(disk, dir, search))).layout;
 }
 
 async function verify(platform: NodePlatform, dir: string): Promise<number> {
@@ -155,7 +155,7 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
 }
 
 async function repair(platform: NodePlatform, dir: string): Promise<number> {
-  const layout = await layoutOfLog(platform, dir);
+  const layout = await layoutOfLog(platform, dir, "existing");
   const { log, start } = await readLogAndDb(platform, layout, "Reading");
   if (log.damagedTail !== undefined && start.end === "refused") {
     print("nothing was changed: the server would not start with a repaired log either", ...verdictLines(log, start));

@@ -10,6 +10,7 @@
  * Output that contains empty lines is enclosed between two lines of `----` each. A line that ends with a backslash continues on the next
  * one. `subtest NAME` and `subtest end` group commands and have no output.
  */
+import { parseGoBoolean } from "../../base/go-values.js";
 export interface Argument {
   readonly key: string;
   /** Empty for an argument without `=`. */
@@ -188,7 +189,7 @@ export function parseId(text: string): bigint {
 
 /** @throws ScriptError */
 export function parseBool(text: string): boolean {
-  if (/^(1|t|T|true|TRUE|True)$/.test(text)) return true;
-  if (/^(0|f|F|false|FALSE|False)$/.test(text)) return false;
+  const value = parseGoBoolean(text);
+  if (value !== undefined) return value;
   throw new ScriptError(`'${text}' is neither true nor false`);
 }

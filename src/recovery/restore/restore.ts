@@ -78,6 +78,8 @@ export interface RestoreOptions extends ClusterOptions {
   readonly segmentBytes?: number;
   /** Makes the first member of a copy. It has what is known of the source besides the members in the snapshot. The token must be random. */
   readonly copyOf?: CopyOrigin | undefined;
+  /** Called with each temporary folder that this restore has made, so that an interrupted process can remove them. */
+  readonly onFolder?: (path: string) => void;
 }
 
 export interface Restored {
@@ -109,6 +111,7 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
     const dataDir = await makeTemporaryFolder(d.disk, partOf(options.dataDir), made);
     const walFolder =
       options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
+    for (const folder of made) options.onFolder?.(folder);
     const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
     const formerUrls = await makeDatabase(d, dbPath, cluster, options);

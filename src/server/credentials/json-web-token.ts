@@ -1,4 +1,5 @@
 /** JSON Web Tokens in their compact form: `HEADER.CLAIMS.SIGNATURE`, each in base64url (RFC 7519). */
+import { isObject } from "../../base/json.js";
 import type { SignMethod } from "./auth-token.js";
 import { isSignedBy, type Key, signatureOf } from "./signatures.js";
 
@@ -36,9 +37,8 @@ export async function verifyToken(method: SignMethod, key: Key, token: string, n
 
 function decode(part: string): Claims {
   const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString());
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new Error("a part is not a JSON object");
-  return value as Claims;
+  if (!isObject(value)) throw new Error("a part is not a JSON object");
+  return value;
 }
 
 /** Seconds since 1970; 0 means none, as in etcd. */

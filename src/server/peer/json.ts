@@ -1,4 +1,5 @@
 /** The JSON bodies of the peer protocol, in Go's format. */
+import { isObject } from "../../base/json.js";
 import { textFromUtf8 } from "../../base/text.js";
 import { CodedError } from "../../base/errors.js";
 import { decodeMember, encodeMember, type Member } from "../../storage/membership/index.js";
@@ -73,8 +74,8 @@ export function decodeHashKv(text: string): HashKVResponse {
 
 function fieldsOf(text: string, what: string): Readonly<Record<string, unknown>> {
   const value = parse(text, what);
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw malformed(what, text);
-  return value as Readonly<Record<string, unknown>>;
+  if (!isObject(value)) throw malformed(what, text);
+  return value;
 }
 
 function parse(text: string, what: string): unknown {

@@ -4,6 +4,7 @@
  * - Its cluster ID begins with the bytes of "copy". Every member that joins it, also an etcd, stores that ID in its log.
  * - Its first member has the file `member/copy-of.json`, which says where the source's members and backup are.
  */
+import { fieldsOf, fits, list, maybeJson, text } from "../../base/json.js";
 import { CodedError } from "../../base/errors.js";
 import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
@@ -43,16 +44,10 @@ export function maybeSourceUrl(
 
 /** @throws CopyOriginError */
 export function decodeOrigin(path: string, bytes: Uint8Array): CopyOrigin {
-  const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every((url) => typeof url === "string");
-  let cause: unknown;
-  try {
-    const origin = JSON.parse(textFromUtf8(bytes)) as CopyOrigin;
-    if (isTexts(origin.peerUrls)) return origin;
-  } catch (error) {
-    cause = error;
-  }
+  const origin = maybeJson(textFromUtf8(bytes));
+  if (fits(list(text), fieldsOf(origin)["peerUrls"])) return origin as CopyOrigin;
   const detail = `${path} is damaged, and without it this copy could disturb its source: make the copy again`;
-  throw new CopyOriginError("COPY_ORIGIN_INVALID", detail, { cause });
+  throw new CopyOriginError("COPY_ORIGIN_INVALID", detail);
 }
 
 /** Undefined unless the directory is that of a copy's first member. @throws CopyOriginError, DiskError */

@@ -47,6 +47,33 @@ export async function logFoldersNear(disk: Disk, { dataDir, memberDir, walDir }:
   return found;
 }
 
+/**
+ * The data directories that a path may mean if it is none itself: those directly inside it, or else its parent. With the parent come the others
+ * inside the parent, since the path may be a wrong name of one of them.
+ *
+ * @param isWanted by default, whether the directory has a log or a `db`
+ */
+export async function dataDirsNear(
+  disk: Disk,
+  path: string,
+  isWanted = (dataDir: string): Promise<boolean> => hasData(disk, dataDir),
+): Promise<string[]> {
+  const wantedFrom = async (folder: string): Promise<string[]> => {
+    const found: string[] = [];
+    for (const each of await foldersFrom(disk, folder, 1)) if (await isWanted(each)) found.push(each);
+    return found;
+  };
+  const inside = await wantedFrom(path);
+  return inside.length === 0 && (await isWanted(parentPath(path))) ? wantedFrom(parentPath(path)) : inside;
+}
+
+async function hasData(disk: Disk, dataDir: string): Promise<boolean> {
+  const { snapDir, walDir } = layoutOf(dataDir);
+  return (
+    (await namesIn(disk, snapDir)).includes(PART_NAMES.db) || segmentsAmong(await namesIn(disk, walDir)).length > 0
+  );
+}
+
 /** A folder, and those up to `depth` levels below it. */
 async function foldersFrom(disk: Disk, folder: string, depth: number): Promise<string[]> {
   const found = [folder];

@@ -6,6 +6,7 @@
  * `--initial-cluster` therefore have the same IDs without communicating.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
+import { isObject } from "../../base/json.js";
 import { goJsonString } from "../../base/go-quote.js";
 import { hexText, textFromUtf8, utf8FromText } from "../../base/text.js";
 import { CodedError } from "../../base/errors.js";
@@ -186,8 +187,8 @@ function parseFields(text: string, what: string): Fields {
   } catch (cause) {
     throw new MembershipFormatError("MEMBERSHIP_MALFORMED", `${what} is not JSON: ${text.slice(0, 200)}`, { cause });
   }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw malformed(what, text.slice(0, 200));
-  return value as Fields;
+  if (!isObject(value)) throw malformed(what, text.slice(0, 200));
+  return value;
 }
 
 function malformed(what: string, found: string): MembershipFormatError {

@@ -17,7 +17,7 @@
  * covers what its compaction has not deleted yet, so its hash changes until the end; Walnut covers what is left at the end.
  */
 import { crc32c } from "../../base/crc32c.js";
-import { formatDuration } from "../../base/go-duration.js";
+import { formatDuration } from "../../base/go-values.js";
 import {
   COMPACTION_BATCH_BYTES_MAX,
   COMPACTION_BATCH_MAX,

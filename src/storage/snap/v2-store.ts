@@ -11,6 +11,7 @@
  * The whole store is kept: its tree (including keys written with the v2 API below `/1`), its history of the last 1,000 events, its
  * counters. A store written by etcd is encoded to the same bytes, and changes here have the same result as in etcd.
  */
+import { isObject } from "../../base/json.js";
 import { compareBytes } from "../../base/bytes.js";
 import { describeError, invariant } from "../../base/errors.js";
 import { goJsonString } from "../../base/go-quote.js";
@@ -371,8 +372,8 @@ function malformed(place: string, why: string, cause?: unknown): SnapshotError {
 }
 
 function asObject(value: unknown, place: string): JsonObject {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw malformed(place, "expected an object");
-  return value as JsonObject;
+  if (!isObject(value)) throw malformed(place, "expected an object");
+  return value;
 }
 
 function asArray(value: unknown, place: string): unknown[] {

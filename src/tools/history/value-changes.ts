@@ -1,4 +1,5 @@
 /** What changed between two values: by path for JSON, by line for other texts, in bytes otherwise. */
+import { maybeJson } from "../../base/json.js";
 import { equalBytes } from "../../base/bytes.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 
@@ -47,12 +48,7 @@ function cut(text: string): string {
 
 /** Undefined for other texts, and for numbers that a JavaScript number cannot hold exactly. */
 function jsonOf(text: string): unknown {
-  if (!/^\s*[[{]/.test(text) || /\d{16}/.test(text)) return undefined;
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
+  return /^\s*[[{]/.test(text) && !/\d{16}/.test(text) ? maybeJson(text) : undefined;
 }
 
 function isDocument(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -1,6 +1,6 @@
 /** Values whose JSON differs from their protobuf: times, durations, quantities, numbers that may be names, and JSON stored as bytes. */
 import { WireError, WireReader, WireType } from "../../base/bytes.js";
-import { formatDuration } from "../../base/go-duration.js";
+import { formatDuration } from "../../base/go-values.js";
 import { latin1FromBytes, textFromUtf8 } from "../../base/text.js";
 import { utcText } from "../../base/utc-time.js";
 import { base64FromBytes } from "../../base/proto/base64.js";

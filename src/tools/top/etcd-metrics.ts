@@ -1,4 +1,5 @@
 /** What two readings of etcd's `/metrics` say about its load. No I/O. */
+import { Metrics } from "../doctor/cluster/gather/metrics.js";
 import { type Load, NO_RATES, type RateRow } from "./rates.js";
 
 /** The counters of one reading. */
@@ -19,12 +20,12 @@ const WATCHERS = "etcd_debugging_mvcc_watcher_total";
 /** Undefined for a page that is not etcd's. Of the calls that have ended, it keeps the failed ones. */
 export function countersOf(page: string, at: number): Counters | undefined {
   const values = new Map<string, number>();
-  for (const [, name, labels = "", value] of page.matchAll(/^((?:grpc_server|etcd)_\w+)(\{.*\})? (\S+)$/gm)) {
-    if (name === HANDLED && /grpc_code="(?:OK|Canceled)"/.test(labels)) continue;
-    if (name === SECONDS && !labels.includes('grpc_type="unary"')) continue;
-    const method = /grpc_method="([^"]*)"/.exec(labels)?.[1];
-    for (const key of method === undefined ? [name!] : [name!, `${name!} ${method}`])
-      values.set(key, (values.get(key) ?? 0) + Number(value));
+  for (const { name, labels, value } of new Metrics(page).samples) {
+    const { grpc_code: code, grpc_type: type, grpc_method: method } = labels;
+    if (name === HANDLED && (code === "OK" || code === "Canceled")) continue;
+    if (name === SECONDS && type !== "unary") continue;
+    for (const key of method === undefined ? [name] : [name, `${name} ${method}`])
+      values.set(key, (values.get(key) ?? 0) + value);
   }
   return values.has(SENT) ? { at, values } : undefined;
 }

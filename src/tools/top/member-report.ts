@@ -1,9 +1,9 @@
 /** Asks one member for its report of who uses it. */
+import { fieldsOf, maybeJson } from "../../base/json.js";
 import { fetchPage } from "../../client/http-page.js";
 import type { ClientOptions } from "../../client/index.js";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.js";
 import { reasonOf, timeout } from "../doctor/cluster/gather/endpoint-probe.js";
-import { fieldsOf, parseJson } from "../doctor/cluster/gather/journal.js";
 
 /** `none`: the server keeps no report, as etcd. `mayNeedLogin`: the token is missing or has expired. */
 export type ReportAnswer =
@@ -22,7 +22,7 @@ export async function readReport(endpoint: string, options: ClientOptions, secon
     const { status, text } = await fetchPage(endpoint, path, options, timeout(options.callTimeoutMs), headers);
     if (status === 404) return { kind: "none" };
     if (status === 401 || status === 403) return failed(`${NEEDS_ROOT} (${text.trim().slice(0, 100)})`, status === 401);
-    const page = parseJson(text);
+    const page = maybeJson(text);
     return isUsagePage(page) ? { kind: "report", page } : failed(`${USAGE_PATH} has no report (HTTP status ${status})`);
   } catch (error) {
     return failed(reasonOf(error));

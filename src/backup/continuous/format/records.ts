@@ -1,4 +1,18 @@
 /** The JSON in a backup. None of it is encrypted, so none has a key, a value or a name from the database. All of it is checked when it is read. */
+import {
+  count,
+  fieldsOf,
+  fits,
+  flag,
+  id,
+  list,
+  maybeJson,
+  object,
+  only,
+  optional,
+  text,
+  type Reader,
+} from "../../../base/json.js";
 import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError, type AutomaticRestore, type Rehearsal } from "../../service/index.js";
@@ -94,118 +108,87 @@ export interface Manifest {
   readonly logBytes: number;
 }
 
-type Check = (value: unknown) => boolean;
+const time = only(count, (ms) => ms <= TIME_MAX);
+const matching = (pattern: RegExp): Reader<string> => only(text, (found) => pattern.test(found));
+const oneOf = (values: readonly string[]): Reader<string> => only(text, (found) => values.includes(found));
 
-const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-const isTime: Check = (value) => isCount(value) && (value as number) <= TIME_MAX;
-const isText: Check = (value) => typeof value === "string";
-const isBoolean: Check = (value) => typeof value === "boolean";
-const matching =
-  (pattern: RegExp): Check =>
-  (value) =>
-    typeof value === "string" && pattern.test(value);
-const oneOf =
-  (values: readonly unknown[]): Check =>
-  (value) =>
-    values.includes(value);
-const optional =
-  (check: Check): Check =>
-  (value) =>
-    value === undefined || check(value);
-const listOf =
-  (check: Check): Check =>
-  (value) =>
-    Array.isArray(value) && value.every(check);
-const objectOf =
-  (fields: Readonly<Record<string, Check>>): Check =>
-  (value) =>
-    typeof value === "object" &&
-    value !== null &&
-    Object.entries(fields).every(([name, check]) => check((value as Record<string, unknown>)[name]));
-
-const isId = matching(/^[0-9a-f]{1,16}$/);
-const isTimelineId = matching(/^[0-9a-f]{32}$/);
-const isPosition = objectOf({
-  index: isCount,
-  at: isTime,
-  mark: optional(objectOf({ index: isCount, request: isId })),
-  voters: listOf(listOf(matching(/^\P{Cc}{0,2000}$/u))),
-  memberIds: optional(listOf(isId)),
-  revision: optional(isCount),
-  movedTo: optional(listOf(isText)),
-  logBytes: isCount,
-  clockSetBackIndex: optional(isCount),
-  recipients: optional(objectOf({ id: optional(isText), sinceIndex: isCount })),
+const timelineId = matching(/^[0-9a-f]{32}$/);
+const position = object({
+  index: count,
+  at: time,
+  mark: optional(object({ index: count, request: id })),
+  voters: list(list(matching(/^\P{Cc}{0,2000}$/u))),
+  memberIds: optional(list(id)),
+  revision: optional(count),
+  movedTo: optional(list(text)),
+  logBytes: count,
+  clockSetBackIndex: optional(count),
+  recipients: optional(object({ id: optional(text), sinceIndex: count })),
 });
 
 /** Reads one kind of record. @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
 export type Decoder<Record> = (bytes: Uint8Array) => Record;
 
-function decoder<Record>(kind: string, fields: Readonly<{ [Name in keyof Record]-?: Check }>): Decoder<Record> {
-  const check = objectOf(fields);
+function decoder<Record>(
+  kind: string,
+  fields: Readonly<{ [Name in keyof Record]-?: Reader<unknown> }>,
+): Decoder<Record> {
+  const read = object<object>(fields);
   return (bytes) => {
-    const value = maybeJson(bytes);
-    const format = (value as { format?: unknown } | null | undefined)?.format;
+    const value = maybeJson(textFromUtf8(bytes));
+    const { format } = fieldsOf(value);
     if (typeof format === "number" && format > FORMAT) {
       throw new BackupError("BACKUP_SETTING_INVALID", `the backup has the format ${format}: use a newer Walnut`);
     }
-    if (!check(value)) throw new BackupError("BACKUP_DAMAGED", `it is not ${kind}`);
+    if (!fits(read, value)) throw new BackupError("BACKUP_DAMAGED", `it is not ${kind}`);
     return value as Record;
   };
-}
-
-function maybeJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(textFromUtf8(bytes));
-  } catch {
-    return undefined;
-  }
 }
 
 export const encodeRecord = (record: object): Uint8Array => utf8FromText(`${JSON.stringify(record)}\n`);
 
 const TIMELINE_FIELDS = {
-  format: oneOf([FORMAT]),
-  number: isCount,
-  id: isTimelineId,
-  clusterId: isId,
+  format: only(count, (format) => format === FORMAT),
+  number: count,
+  id: timelineId,
+  clusterId: id,
   cause: oneOf(CAUSES),
-  ancestors: optional(listOf(isId)),
-  start: isPosition,
-  restore: optional(objectOf({ at: isTime, stateAt: isTime, index: isCount })),
-  earlyWrites: optional(isCount),
+  ancestors: optional(list(id)),
+  start: position,
+  restore: optional(object({ at: time, stateAt: time, index: count })),
+  earlyWrites: optional(count),
 };
 
 export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", TIMELINE_FIELDS);
 
 export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
-  timelineId: isTimelineId,
-  sequence: isCount,
-  first: isCount,
-  position: isPosition,
-  arrivals: listOf((range) => Array.isArray(range) && range.length === 3 && range.every(isCount) && isTime(range[1])),
-  isEncrypted: isBoolean,
-  plainBytes: isCount,
-  successor: optional(isId),
+  timelineId,
+  sequence: count,
+  first: count,
+  position,
+  arrivals: list(only(list(count), (range) => range.length === 3 && range[1]! <= TIME_MAX)),
+  isEncrypted: flag,
+  plainBytes: count,
+  successor: optional(id),
   cause: optional(oneOf(CAUSES)),
-  isForTwin: optional(isBoolean),
+  isForTwin: optional(flag),
 });
 
 export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
-  timeline: objectOf(TIMELINE_FIELDS),
-  index: isCount,
-  isEncrypted: isBoolean,
-  recipientsId: optional(isText),
-  bytes: isCount,
+  timeline: object(TIMELINE_FIELDS),
+  index: count,
+  isEncrypted: flag,
+  recipientsId: optional(text),
+  bytes: count,
   sha256: matching(/^[0-9a-f]{64}$/),
-  plainBytes: isCount,
-  logBytes: isCount,
+  plainBytes: count,
+  logBytes: count,
 });
 
 export const decodeRehearsal = decoder<Rehearsal>("the record of a rehearsal", {
-  at: isTime,
+  at: time,
   outcome: oneOf(["restored", "checked", "failed"]),
-  index: isCount,
+  index: count,
 });
 
 /** A timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */
@@ -215,7 +198,7 @@ export interface RetentionMark extends AgeMark {
 }
 
 export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>("a retention record", {
-  marks: listOf(objectOf({ timeline: isCount, timelineId: isTimelineId, index: isCount, ageMs: isCount })),
+  marks: list(object({ timeline: count, timelineId, index: count, ageMs: count })),
 });
 
 /** Asks whether a cluster still runs. The answer is a copy of the question. */
@@ -233,10 +216,10 @@ export interface OwnerQuestion {
 }
 
 export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the backup's owner", {
-  id: isTimelineId,
-  clusterId: (value) => value === UNKNOWN_CLUSTER || isId(value),
-  needsLeader: optional(isBoolean),
-  isRoutine: optional(isBoolean),
+  id: timelineId,
+  clusterId: only(text, (found) => found === UNKNOWN_CLUSTER || fits(id, found)),
+  needsLeader: optional(flag),
+  isRoutine: optional(flag),
   by: optional(oneOf(["leader", "member"])),
 });
 
@@ -253,9 +236,9 @@ export const SUCCESSION_FILE = "restored-from.json";
 export const REFUSAL_FILE = "backup-in-use.json";
 
 export const decodeSuccession = decoder<Succession>("the note of a restore", {
-  timelineId: isTimelineId,
-  sequence: isCount,
-  clusterId: isId,
+  timelineId,
+  sequence: count,
+  clusterId: id,
 });
 
 /** The end of the backup at which a copy at the same addresses was rejected, with the index of the last request before it. */
@@ -264,8 +247,8 @@ export interface TwinEnd extends Succession {
 }
 
 export const decodeTwinEnd = decoder<TwinEnd>("the record of a rejected copy", {
-  timelineId: isTimelineId,
-  sequence: isCount,
-  clusterId: isId,
-  markIndex: isCount,
+  timelineId,
+  sequence: count,
+  clusterId: id,
+  markIndex: count,
 });

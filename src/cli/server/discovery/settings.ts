@@ -4,7 +4,7 @@ import type { TlsFlags } from "../../connection/tls-files.js";
 import { ArgumentError, type GivenFlags } from "../arguments.js";
 import type { SrvDiscovery } from "../discover-srv.js";
 import { flagDescription, type FlagName } from "../flags.js";
-import { parseDuration } from "../go-values.js";
+import { parseDuration } from "../../../base/go-values.js";
 
 /** A v3 discovery service, and how to connect to it. Times are in milliseconds. */
 export interface DiscoveryService {

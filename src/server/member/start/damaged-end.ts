@@ -17,6 +17,7 @@
  * after an ordinary crash, as etcd always does: after a power loss of all members every log may have a torn end, and a cluster without voters would
  * never recover.
  */
+import { fieldsOf, maybeJson } from "../../../base/json.js";
 import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { describeError } from "../../../base/errors.js";
 import { DAMAGED_END_VOTE_ANY_TIMEOUTS, DAMAGED_END_VOTE_SOME_TIMEOUTS } from "../../../base/limits.js";
@@ -55,12 +56,8 @@ export async function readDamagedEnd(disk: Disk, layout: Layout): Promise<Damage
 }
 
 function parseMarker(text: string, path: string): DamagedEnd {
-  try {
-    const { healedAt, summary } = JSON.parse(text) as Partial<DamagedEnd>;
-    if (Number.isSafeInteger(healedAt) && typeof summary === "string") return { healedAt: healedAt!, summary };
-  } catch {
-    // Reported below, like any other invalid content.
-  }
+  const { healedAt, summary } = fieldsOf(maybeJson(text));
+  if (Number.isSafeInteger(healedAt) && typeof summary === "string") return { healedAt: healedAt as number, summary };
   throw new MemberError(
     "DATA_DIR_UNUSABLE",
     `${path} marks a damaged end of the log, but cannot be parsed: remove this member and add it again, ` +

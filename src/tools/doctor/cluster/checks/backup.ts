@@ -1,5 +1,5 @@
 /** Whether the continuous backup is current, and can be restored. */
-import { formatDuration } from "../../../../base/go-duration.js";
+import { formatDuration } from "../../../../base/go-values.js";
 import { shellWord } from "../../../../base/shell-word.js";
 import { utcText } from "../../../../base/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";

@@ -1,10 +1,10 @@
 /** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
+import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
 import type { BackupPage } from "../facts.js";
-import { fieldsOf, parseJson, textOf } from "./journal.js";
 
 /** Null for any other page, such as that of a proxy. */
 export function parseBackupPage(text: string): BackupPage | null {
-  const page = fieldsOf(parseJson(text));
+  const page = fieldsOf(maybeJson(text));
   const { duty, problems, isConditional, isEncrypted } = page;
   if (typeof duty !== "string" || !Array.isArray(problems)) return null;
   const number = (name: string): number | null => (typeof page[name] === "number" ? page[name] : null);

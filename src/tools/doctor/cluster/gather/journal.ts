@@ -1,9 +1,10 @@
 /** Reads the page `/walnut/autopilot` (docs/operate/autopilot.md). No I/O. */
+import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
 import type { Journal, JournalRow, PilotChoice } from "../facts.js";
 
 /** Undefined for any other page, such as that of a proxy. */
 export function parseJournal(text: string): Journal | undefined {
-  const { name, parts, isServing, actions, waits } = fieldsOf(parseJson(text));
+  const { name, parts, isServing, actions, waits } = fieldsOf(maybeJson(text));
   if (!Array.isArray(parts) || !Array.isArray(actions) || !Array.isArray(waits)) return undefined;
   return {
     name: textOf(name),
@@ -34,15 +35,3 @@ function rowOf(row: unknown): JournalRow {
   const { at, part, name, reason } = fieldsOf(row);
   return { at: textOf(at) ?? "", part: textOf(part) ?? "", name: textOf(name) ?? "", reason: textOf(reason) };
 }
-
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
-export const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
-export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};

@@ -1,12 +1,25 @@
 /** Reads single values from a page in Prometheus' text format. */
 import type { Histogram } from "../facts.js";
 
+/** A line of the page. Escapes in the values of labels are kept. */
+export interface Sample {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
+
 /** The page `/metrics` of a member. */
 export class Metrics {
-  readonly #lines: readonly string[];
+  readonly samples: readonly Sample[];
 
   constructor(text: string) {
-    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_") || line.startsWith("walnut_"));
+    this.samples = Array.from(text.matchAll(/^(\w+)(\{.*\})? (\S+)/gm), ([, name, labels = "", value]) => {
+      const pairs = Array.from(
+        labels.matchAll(/[{,](\w+)="((?:[^"\\]|\\.)*)"/g),
+        (pair) => [pair[1]!, pair[2]!] as const,
+      );
+      return { name: name!, labels: Object.fromEntries(pairs), value: Number(value) };
+    });
   }
 
   /** Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go. */
@@ -17,8 +30,7 @@ export class Metrics {
 
   /** The value of a metric without labels; undefined if the page does not have it. */
   value(name: string): number | undefined {
-    const line = this.#lines.find((each) => each.startsWith(`${name} `));
-    const value = Number(line?.slice(name.length));
+    const value = this.samples.find((each) => each.name === name && Object.keys(each.labels).length === 0)?.value;
     return Number.isFinite(value) ? value : undefined;
   }
 
@@ -42,10 +54,8 @@ export class Metrics {
   }
 
   #series(name: string, label: string): [label: string, value: number][] {
-    const pattern = new RegExp(`^${name}\\{(?:.*,)?${label}="([^"]*)".*\\} (\\S+)`);
-    return this.#lines.flatMap((line): [string, number][] => {
-      const match = pattern.exec(line);
-      return match === null ? [] : [[match[1]!, Number(match[2])]];
-    });
+    return this.samples.flatMap(({ name: found, labels, value }): [string, number][] =>
+      found === name && label in labels ? [[labels[label]!, value]] : [],
+    );
   }
 }

@@ -1,13 +1,13 @@
 /** Reads the page `/walnut/security`. No I/O. */
+import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
 import type { CertificateSummary, FolderFile, PortSecurity, SecurityPage } from "../../../../base/security-page.js";
-import { fieldsOf, parseJson, textOf } from "./journal.js";
 
 const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
 const text = (value: unknown): string => textOf(value) ?? "";
 
 /** Null for any other page, such as that of a proxy. */
 export function parseSecurityPage(body: string): SecurityPage | null {
-  const { isAuthEnabled, plainClientUrls, client, peer, folder } = fieldsOf(parseJson(body));
+  const { isAuthEnabled, plainClientUrls, client, peer, folder } = fieldsOf(maybeJson(body));
   if (typeof isAuthEnabled !== "boolean") return null;
   return {
     isAuthEnabled,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { formatDuration, parseDuration } from "./go-duration.js";
+import { formatDuration, parseDuration } from "./go-values.js";
 
 test("durations are printed as in Go", () => {
   const printed: readonly (readonly [milliseconds: number, text: string])[] = [
@@ -21,6 +21,12 @@ test("durations are printed as in Go", () => {
     [-1500, "-1.5s"],
   ];
   for (const [milliseconds, text] of printed) assert.equal(formatDuration(milliseconds), text);
+});
+
+test("durations are parsed as in Go", () => {
+  const texts = ["5s", "300ms", "1m30s", "1.5h", "0", "-2us"];
+  assert.deepEqual(texts.map(parseDuration), [5000, 300, 90_000, 5_400_000, 0, -0.002]);
+  assert.deepEqual(["", "5", "s", "5 s", "1x", "2562048h"].map(parseDuration), Array(6).fill(undefined));
 });
 
 test("a printed duration is parsed to the same value, to the nanosecond", () => {

@@ -1,6 +1,6 @@
+/** A bug that is added to the server on purpose. `canaries.ts` lists them. */
 import type { PilotPlan } from "./autopilot/plan.js";
 
-/** A bug that is added to the server on purpose. `canaries.ts` lists them. */
 export interface Canary {
   readonly name: string;
   /** Description of the bug. */

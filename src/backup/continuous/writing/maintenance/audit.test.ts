@@ -28,6 +28,21 @@ for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^merged/, /^log/, /^(log|
   });
 }
 
+for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^snapshots/, /^/]) {
+  test(`an idle leader heals the loss of ${String(lost)} long before its next pass`, async () => {
+    const f = await BackupFixture.start({ timing: { upkeepMs: 300_000 } });
+    await f.write(2);
+    f.store.requests.length = 0;
+    await f.pass(65);
+    assert.equal(f.store.requests.filter((request) => !request.startsWith("read owner-")).length, 2);
+    lose(f, lost);
+    await f.pass(35);
+    await f.assertComplete();
+    assert.deepEqual(f.problems(), []);
+    await f.stop();
+  });
+}
+
 test("a loss is a problem until it is healed", async () => {
   const f = await BackupFixture.start({ timing });
   await f.write(3);

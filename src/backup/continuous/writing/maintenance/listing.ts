@@ -1,5 +1,12 @@
 /** The objects of a timeline, and what their names and sizes say about whether its newest state can be restored. */
-import { folderOf, maybeSnapshotName, ownerOf, type MergedName, type SnapshotName } from "../../format/keys.js";
+import {
+  folderOf,
+  maybeSnapshotName,
+  ownerOf,
+  snapshotKey,
+  type MergedName,
+  type SnapshotName,
+} from "../../format/keys.js";
 import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { listNamed } from "../../reading/objects.js";
 import type { Timeline } from "../../reading/timeline.js";
@@ -19,9 +26,19 @@ export interface Listing {
 export async function listTimeline(store: ObjectStore, timeline: Timeline): Promise<Listing> {
   // In this order, a frame that another writer merges or lets expire meanwhile does not look lost.
   const [unmerged, merged] = [await timeline.unmerged(), await timeline.merged()];
+  return { timelineId: timeline.record.id, snapshots: await listSnapshots(store, timeline), merged, unmerged };
+}
+
+/** Whether the store has both a snapshot and its manifest. It takes one request. @throws BackupError */
+export async function hasSnapshot(store: ObjectStore, timeline: Timeline, wanted: SnapshotName): Promise<boolean> {
+  const stem = stemOf(snapshotKey(timeline.number, wanted, false));
+  const found = (await listSnapshots(store, timeline)).filter(({ key }) => stemOf(key) === stem);
+  return found.some(({ name }) => name.isManifest) && found.some(({ name }) => !name.isManifest);
+}
+
+async function listSnapshots(store: ObjectStore, timeline: Timeline): Promise<Listing["snapshots"]> {
   const snapshots = await listNamed(store, folderOf("snapshots", timeline.number), maybeSnapshotName);
-  snapshots.sort((a, b) => compareSnapshots(a.name, b.name));
-  return { timelineId: timeline.record.id, snapshots, merged, unmerged };
+  return snapshots.sort((a, b) => compareSnapshots(a.name, b.name));
 }
 
 /** What the keys of a snapshot and of its manifest have in common. */

@@ -14,7 +14,7 @@ import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/o
 import { Timeline } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
 import { audit, maybeOtherRecipients, otherRecipients } from "./audit.js";
-import { listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
+import { hasSnapshot, listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
 import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
 import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
@@ -23,6 +23,9 @@ import { SnapshotTaker } from "./snapshot-taker.js";
 import type { Tasks } from "../tasks.js";
 import { Upkeep } from "./upkeep.js";
 import { Pacer } from "../pacer.js";
+
+/** Without its snapshot nothing can be restored, so the leader also looks for it between two passes. */
+const SNAPSHOT_LOOK_MS = 30_000;
 
 /** The writer of the log. */
 export interface ChainHolder {
@@ -55,6 +58,8 @@ export class TimelineMaintainer {
   readonly #taker: SnapshotTaker;
   /** The last pass and the last sweep, on the monotonic clock. */
   #pass = { at: -Infinity, sweptAt: -Infinity };
+  /** The last look for `snapshot` between two passes, on the monotonic clock. */
+  #lookedAt = -Infinity;
   /** The frame before the newest snapshot whose loss was logged last. */
   #loggedLoss: number | undefined;
   /** The result of a rehearsal that is not saved in the store yet. */
@@ -87,6 +92,8 @@ export class TimelineMaintainer {
   onTick(status: SourceStatus, { head }: Chain): void {
     const { clock, codec, options, tasks } = this.#d;
     if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
+    else if (clock.now() - Math.max(this.#pass.at, this.#lookedAt) >= SNAPSHOT_LOOK_MS)
+      tasks.begin("upkeep", () => this.#lookForSnapshot());
     const flaw = this.snapshot && (this.flaw ?? maybeOtherRecipients(codec, this.snapshot, head.position));
     if (flaw) this.#onFlaw(flaw);
     // Snapshots and rehearsals share the scratch space for one copy of `db`.
@@ -128,6 +135,13 @@ export class TimelineMaintainer {
       sweptAt = clock.now();
     }
     this.#pass = { at: clock.now(), sweptAt };
+  }
+
+  /** More than the snapshot may be lost, so a loss makes the next pass due. */
+  async #lookForSnapshot(): Promise<void> {
+    const { clock, store } = this.#d;
+    if (this.snapshot && !(await hasSnapshot(store, this.timeline, this.snapshot))) this.#pass.at = -Infinity;
+    this.#lookedAt = clock.now();
   }
 
   /** Writes the timeline's record again if it was lost. Returns false if the store has another backup or a later timeline in its place. */

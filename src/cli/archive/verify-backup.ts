@@ -7,6 +7,7 @@ import {
   type BackupReport,
   type TimelineReport,
 } from "../../backup/continuous/index.js";
+import { FILES } from "../cluster-dir/layout.js";
 import { humanBytes } from "../command-line/go-text.js";
 import type { VerifyFlags } from "./flags.js";
 import type { NodePlatform } from "../command-line/offline-command.js";
@@ -47,7 +48,7 @@ function textLines(url: string, report: BackupReport): string[] {
     ...(unopened === 0
       ? []
       : [
-          `Only the checksums of ${unopened} encrypted snapshots and frames were compared: to open them, give --backup-identity-file their key.`,
+          `Only the checksums of ${unopened} encrypted snapshots and frames were compared: to open them, give --backup-identity-file their key. A cluster directory has its replaced keys in ${FILES.oldBackupKeys}.`,
         ]),
     ...(isComplete ? [] : ["Moments outside of the ranges above cannot be recovered."]),
   ];

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import test from "node:test";
 import type { Codec } from "../../../src/backup/continuous/index.js";
 import { openCodec } from "../../../src/backup/continuous/node/codec/codec.js";
-import { fileWith, newKey } from "./codec-fixture.js";
+import { fileWith, folder, newKey } from "./codec-fixture.js";
 
 const [former, added] = [await newKey(), await newKey()];
 
@@ -69,4 +69,13 @@ test("an empty, invalid or missing file is reported, and the former key stays in
   rmSync(path);
   await codec.reload!(true);
   assert.deepEqual([await openedBy(codec), codec.keyFault!.kind], [[true, false], "unusable"]);
+});
+
+test("a wrong key in a cluster directory names the file of the replaced keys, if there is one", async () => {
+  const packed = await buffer((await openCodec([], former.file)).pack([Uint8Array.of(1)]));
+  writeFileSync(`${folder}/backup-key.txt`, added.identity);
+  const codec = await openCodec([], `${folder}/backup-key.txt`);
+  await assert.rejects(buffer(codec.unpack([packed], true)), { code: "BACKUP_WRONG_KEY", detail: /opens it$/ });
+  writeFileSync(`${folder}/backup-key.old.txt`, former.identity);
+  await assert.rejects(buffer(codec.unpack([packed], true)), { detail: /replaced are in \/.*\/backup-key\.old\.txt$/ });
 });

@@ -1,5 +1,6 @@
 /** Encryption in the format of age. The library's own messages may repeat a key, so they are not passed on. */
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { kibibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../service/errors.js";
@@ -14,6 +15,14 @@ const HEADER_BYTES_MAX = 4 * BLOCK_BYTES;
 export async function newIdentityText(): Promise<string> {
   const identity = await generateX25519Identity();
   return `# public key: ${await identityToRecipient(identity)}\n${identity}\n`;
+}
+
+/** In a cluster directory, `walnut authority` moves the replaced keys of `backup-key.txt` to `backup-key.old.txt`. */
+function wrongKeyClause(identityFile: string): string {
+  const clause = `no identity in ${printable(identityFile)} opens it`;
+  const former = identityFile.replace(/\bbackup-key\.txt$/, "backup-key.old.txt");
+  if (former === identityFile || !existsSync(former)) return clause;
+  return `${clause}. The keys that \`walnut authority\` has replaced are in ${printable(former)}`;
 }
 
 export class AgeKeys {
@@ -100,7 +109,7 @@ export class AgeKeys {
     } catch (error) {
       if (source.failure !== undefined) throw source.failure.error;
       if (!isWrongKey(error)) throw new BackupError("BACKUP_DAMAGED", fault);
-      throw new BackupError("BACKUP_WRONG_KEY", `no identity in ${printable(this.identityFile ?? "")} opens it`);
+      throw new BackupError("BACKUP_WRONG_KEY", wrongKeyClause(this.identityFile ?? ""));
     } finally {
       source.close();
     }

@@ -12,6 +12,9 @@ import {
 } from "./facts.js";
 import { type Step, step } from "./finding.js";
 
+/** The causes of autopilot's waits for a choice between two histories. */
+export const HISTORY_CHOICES: readonly string[] = ["forked", "replaced"];
+
 /** A member that has answered. */
 export interface Answering extends MemberFacts {
   readonly state: MemberState;
@@ -87,6 +90,13 @@ export class ClusterView {
   /** Whether members are added and promoted by autopilot. One voter with it is enough: it asks for the leadership. */
   get managesMembers(): boolean {
     return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
+  }
+
+  /** Whether a person must choose between two histories. That decision also settles who has the backup. */
+  get hasHistoryChoice(): boolean {
+    return this.facts.autopilot.some(({ waits }) =>
+      waits.some(({ name, needsPerson }) => needsPerson && HISTORY_CHOICES.includes(name)),
+    );
   }
 
   hasAlarm(type: string): boolean {

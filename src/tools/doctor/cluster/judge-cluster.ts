@@ -16,7 +16,7 @@ import { checkLag, checkLeader } from "./checks/replication.js";
 import { checkAlarms } from "./checks/alarms.js";
 import { checkReclaimable, checkSize } from "./checks/space.js";
 import { checkVersions } from "./checks/versions.js";
-import { ClusterView } from "./cluster-view.js";
+import { ClusterView, HISTORY_CHOICES } from "./cluster-view.js";
 import type { Connection } from "./command-lines.js";
 import { backupOf, CHECK_NAMES, type CheckName, type ClusterFacts } from "./facts.js";
 import type { Finding, Outcome, Severity } from "./finding.js";
@@ -59,7 +59,7 @@ export interface ClusterReport<Name = CheckName> {
   /** The worst result of a check. */
   readonly verdict: ClusterVerdict;
   readonly checks: readonly CheckResult<Name>[];
-  /** The most severe first. */
+  /** A choice between two histories comes first, because other findings follow from it. Then the most severe come first. */
   readonly findings: readonly Finding<Name>[];
 }
 
@@ -90,10 +90,12 @@ export function reportOf<Name extends string>(
     return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps.map(withoutWaitReason) };
   });
   const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
+  const rankOf = ({ code, severity }: Finding<Name>): number =>
+    HISTORY_CHOICES.some((cause) => code === `autopilot-${cause}`) ? -1 : WORST_FIRST.indexOf(severity);
   return {
     verdict: verdictOf(findings, hasGaps),
     checks,
-    findings: WORST_FIRST.flatMap((level) => findings.filter(({ severity }) => severity === level)),
+    findings: findings.toSorted((a, b) => rankOf(a) - rankOf(b)),
   };
 }
 

@@ -26,6 +26,7 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
   const waits = pilots.flatMap((pilot) => pilot.waits.map((wait) => ({ pilot, ...wait })));
   const byReason = new Map<string, typeof waits>();
   for (const wait of waits.filter(({ needsPerson }) => needsPerson)) {
+    if (wait.name === "backup-rejected" && cluster.hasHistoryChoice) continue; // its reason advises a hand-over
     const key = wait.reason ?? wait.name;
     byReason.set(key, [...(byReason.get(key) ?? []), wait]);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import type { BackupPage } from "../facts.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
-import { sampleFacts } from "../testing/sample-facts.js";
+import { sampleFacts, samplePilot } from "../testing/sample-facts.js";
 
 const PAGE: BackupPage = {
   url: "s3://b/p",
@@ -84,4 +84,23 @@ test("the restore of an old state is a warning with its date and its age", () =>
   const [finding] = judge({ restore }, {}, {}).findings;
   assert.equal(finding?.severity, "warning");
   assert.match(finding.summary, /at 2026-04-01T00:00:00Z, to the state of 2026-01-01T00:00:00Z \(then 2160h0m0s old/);
+});
+
+test("a choice between two histories comes first, and no hand-over is advised while it is open", () => {
+  const reason = "it has another history. Run `walnut archive hand-over`";
+  const backup = { ...PAGE, duty: "leader", lagSeconds: 400, ...failing("BACKUP_OTHER_CLUSTER", reason) };
+  const wait = { at: "2030-06-01T00:00:00Z", part: "members", needsPerson: true };
+  for (const name of ["forked", "replaced"]) {
+    const autopilot = [
+      samplePilot(1, { waits: [{ ...wait, name: "backup-rejected", reason }] }),
+      samplePilot(2, { waits: [{ ...wait, name, reason: "choose" }] }),
+    ];
+    const facts = sampleFacts([{ backup }, { backup: PAGE }], { autopilot });
+    const { verdict, findings } = judgeCluster(facts, { flags: {}, variables: [] });
+    assert.deepEqual(
+      [verdict, ...findings.map(({ code }) => code)],
+      ["critical", `autopilot-${name}`, "backup-lags", "backup-other-cluster"],
+    );
+    assert.doesNotMatch(JSON.stringify(findings), /hand-over/);
+  }
 });

@@ -150,13 +150,23 @@ function problems(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
     const members = membersOf(same);
     const tasks = [...new Set(same.map(({ task }) => task))].join(", ");
     const isRejected = code === "BACKUP_OTHER_CLUSTER";
-    return {
+    const finding = {
       code: `backup-${code
         .replace(/^BACKUP_/, "")
         .replaceAll("_", "-")
         .toLowerCase()}`,
       severity: isRejected ? "critical" : "warning",
       members: idsOf(members),
+    } as const;
+    // The member's reason advises a hand-over, which would settle only half of the conflict.
+    if (isRejected && cluster.hasHistoryChoice) {
+      const summary = `The writes of ${namesOf(members)} are not backed up, because the backup has another history.`;
+      const choose =
+        "Choose a history first, as shown above. The history that you keep gets the backup. Then check again";
+      return { ...finding, summary, steps: [cluster.checkAgain(choose)] };
+    }
+    return {
+      ...finding,
       summary: `The backup fails on ${namesOf(members)} (${tasks}): ${reason ?? code}.`,
       steps: [
         ...(reason === null ? [step('The reason is in the log there, in the lines about "the backup"')] : []),

@@ -24,7 +24,12 @@ export interface FolderFile {
   readonly keyedWith?: string | undefined;
   /** Whether it has a change that applies only at the member's next start. */
   readonly awaitsRestart?: boolean | undefined;
+  /** Set for the file of root's password if root has another password in the cluster. */
+  readonly isNotInUse?: boolean | undefined;
 }
+
+/** Returns the files of a member's cluster directory. @param rootHasOther whether root has a password, and not this one */
+export type DescribeFolder = (rootHasOther: (password: string) => Promise<boolean>) => Promise<readonly FolderFile[]>;
 
 export interface PortSecurity extends PortCertificates {
   /** The listen URLs that other machines can use without a certificate or a password. */

@@ -31,7 +31,7 @@ import {
   type Metrics,
   type PeerTransport,
 } from "../server/member/index.js";
-import type { FolderFile } from "../base/security-page.js";
+import type { DescribeFolder } from "../base/security-page.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
@@ -235,7 +235,7 @@ export class MemberResources {
     member: MemberServices,
     wrap?: (handlers: HandlerTable) => HandlerTable,
     monitoringEndpoints?: ReadonlyMap<string, PageHandler>,
-    describeFolder?: () => readonly FolderFile[],
+    describeFolder?: DescribeFolder,
   ): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;

@@ -13,7 +13,7 @@ import { WAITING_ELECTIONS, type StartControl } from "../server/member/member.js
 import type { HostedBackup } from "./backup.js";
 import { JournalPage } from "./journal-page.js";
 import { GRACE_MS, stopServing } from "./stop-serving.js";
-import type { FolderFile } from "../base/security-page.js";
+import type { DescribeFolder } from "../base/security-page.js";
 import type { MemberResources } from "./member-resources.js";
 
 /** For a caller that follows the member through its starts. */
@@ -21,7 +21,7 @@ export interface PilotControl extends StartControl {
   /** Called when a member has read its data, before it changes anything in the cluster. An error ends the start. */
   readonly checkMember?: ((member: Member) => void) | undefined;
   /** The present state of the cluster directory, which root may read. */
-  readonly describeFolder?: (() => readonly FolderFile[]) | undefined;
+  readonly describeFolder?: DescribeFolder | undefined;
   /** Called when a member begins to serve, and with undefined when it stops. */
   readonly onMember?: (member: Member | undefined) => void;
   /** Called at intervals while autopilot keeps the member from serving. */

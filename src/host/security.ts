@@ -3,7 +3,7 @@ import type { Log } from "../base/platform/index.js";
 import {
   isOnNetwork,
   SECURITY_PATH,
-  type FolderFile,
+  type DescribeFolder,
   type PortCertificates,
   type SecurityPage,
   type UsedCertificate,
@@ -39,9 +39,9 @@ export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Lo
 
 /** `GET /walnut/security`, for the client ports. */
 export function securityEndpoint(
-  { access }: MemberServices,
+  { access, auth }: MemberServices,
   ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
-  describeFolder?: () => readonly FolderFile[],
+  describeFolder?: DescribeFolder,
 ): [path: string, PageHandler] {
   const certificates = ({ tls }: ListeningPort): PortCertificates => tls?.connections.report() ?? NO_CERTIFICATES;
   // `walnut certificate` puts the user into the subject. But a client with a password may be another user than its certificate names.
@@ -64,7 +64,7 @@ export function securityEndpoint(
         openUrls: access.isEnabled ? [] : openUrls(client),
       },
       peer: { ...certificates(peer), openUrls: openUrls(peer) },
-      folder: describeFolder?.(),
+      folder: await describeFolder?.(async (password) => (await auth.hasOtherPassword?.("root", password)) === true),
     };
     return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
   });

@@ -55,12 +55,44 @@ test("doctor names the files that differ, are invalid or wait for a restart, and
   site.copy(["m1"]);
   assert.match(
     await findings(site),
-    /^warning folder-awaits-restart: A change of walnut.yml waits for a restart of m1.$/,
+    /^warning folder-awaits-restart: A change of walnut.yml waits for a restart of m1.\nwarning folder-password-differs: .*$/,
   );
   await site.must(`echo 'quota: 1' >> m1/prod/walnut.yml; walnut auth disable ${DIR}`);
   const found = await findings(site);
   assert.match(found, /^warning folder-invalid: .* of m1 lacks a valid copy of walnut.yml,/m);
   assert.match(found, /^warning authentication-disabled/m);
+});
+
+test("doctor finds a password of root that a restore has revived, and its command ends that", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  await site.must(`cp prod/root-password leaked; walnut snapshot save before.db ${DIR}`);
+  await site.must(`walnut authority add --only root-password ${DIR}; walnut authority switch ${DIR}`);
+  assert.match(await findings(site), /^warning folder-differs: .*$/);
+  await site.wipe("m1");
+  await site.must(`cd m1; walnut snapshot restore ../before.db ${DIR} --name m1 --data-dir data`);
+  await site.start("m1");
+  const withLeaked = `walnut get a ${DIR} --user "root:$(cat leaked)"`;
+  await site.must(withLeaked);
+  const { stdout } = await site.shell(`walnut doctor ${DIR} --skip hashes,disks`);
+  assert.match(stdout, /Warning: Root has another password/);
+  await site.must(/walnut user passwd .*/.exec(stdout)![0]);
+  await site.fails(withLeaked, /authentication failed/);
+  assert.equal(await findings(site), "");
+});
+
+test("doctor names a wrong peer port and a changed name in the file of members, instead of advising a restart", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  await site.must("cp prod/members right; sed -E 's/:[0-9]+$/:1/' right | tee m1/prod/members > prod/members");
+  assert.match(await findings(site), /^warning folder-moves-member: .* m1 the peer URL https:..127.0.0.1:1, but .*$/);
+  await site.must("sed s/^m1=/m4=/ right | tee m1/prod/members > prod/members");
+  assert.match(await findings(site), /^warning folder-renames-member: .* the name m4 .* knows it as m1\..*$/);
+  await site.stop("m1");
+  await site.start("m1", ["--cluster-dir=prod", "--name=m4"]);
+  await untilFound(site, /^$/);
 });
 
 test("a backup key that was overwritten or deleted is reported, and the folder still opens the backup", async (t) => {

@@ -1,6 +1,7 @@
 /** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
 import { statSync } from "node:fs";
-import type { FolderFile } from "../../base/security-page.js";
+import { passwordOfFile } from "../../base/password-file.js";
+import type { DescribeFolder, FolderFile } from "../../base/security-page.js";
 import type { Member } from "../../server/member/index.js";
 import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";
@@ -37,7 +38,7 @@ export function withClusterDir(overrides: GivenFlags): Settings & { readonly isD
 }
 
 /** Call it at a member's start. The result tells how its cluster directory is now, and which changes the member has not taken. */
-export function followFolder(given: GivenFlags): () => FolderFile[] {
+export function followFolder(given: GivenFlags): DescribeFolder {
   const folder = new ClusterDir(given.get("cluster-dir")!);
   const ownLine = (): string | null =>
     maybeFingerprint(() => JSON.stringify(folder.members().filter(({ name }) => name === given.get("name"))));
@@ -48,10 +49,17 @@ export function followFolder(given: GivenFlags): () => FolderFile[] {
     name === FILES.members
       ? ownLine() !== lineAtStart
       : name === FILES.configuration && fingerprint !== atStart.get(name);
-  return () =>
-    fingerprintsOf(folder)
-      .filter(({ name, fingerprint }) => (fingerprint ?? atStart.get(name)) !== null)
-      .map((file) => ({ ...file, awaitsRestart: file.fingerprint !== null && awaitsRestart(file) }));
+  return (rootHasOther) =>
+    Promise.all(
+      fingerprintsOf(folder)
+        .filter(({ name, fingerprint }) => (fingerprint ?? atStart.get(name)) !== null)
+        .map(async (file) => {
+          if (file.fingerprint === null) return { ...file, awaitsRestart: false };
+          const isNotInUse =
+            file.name === FILES.rootPassword && (await rootHasOther(passwordOfFile(folder.read(file.name)).password));
+          return { ...file, awaitsRestart: awaitsRestart(file), isNotInUse };
+        }),
+    );
 }
 
 /** Flags with which a file of the directory is not used. */

@@ -1,7 +1,7 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
 import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
 import { type ClusterFacts, type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/index.js";
-import { maybeClusterDir } from "../cluster-dir/layout.js";
+import { FILES, maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf, withClientErrors } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
@@ -41,7 +41,10 @@ async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
   if (path === undefined) return undefined;
   const { ClusterDir } = await import("../cluster-dir/cluster-dir.js");
   const { fingerprintsOf } = await import("../cluster-dir/fingerprints.js");
-  return fingerprintsOf(new ClusterDir(path));
+  const folder = new ClusterDir(path);
+  const files = fingerprintsOf(folder);
+  const hasList = files.some(({ name, fingerprint }) => name === FILES.members && fingerprint !== null);
+  return { path: folder.path, files, members: hasList ? folder.members() : [] };
 }
 
 /** How to print a report on this terminal, for this command line. */

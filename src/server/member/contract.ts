@@ -176,6 +176,8 @@ export type AuthRequestKind = keyof AuthRequests;
 export interface AuthCalls {
   /** Returns a token for a user name and password. */
   authenticate(request: AuthenticateRequest, context?: CallContext): Promise<AuthenticateResponse>;
+  /** Whether a user logs in with a password, and not with this one. Unlike a login, it needs no quorum and adds no entry to the log. */
+  hasOtherPassword?(name: string, password: string): Promise<boolean>;
   /** Passwords are hashed here, before the request is proposed. */
   call<Kind extends AuthRequestKind>(
     kind: Kind,

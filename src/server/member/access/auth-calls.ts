@@ -67,6 +67,13 @@ export class LoggedAuthCalls implements AuthCalls {
     }
   }
 
+  async hasOtherPassword(name: string, password: string): Promise<boolean> {
+    const tables = this.#d.current.tables.auth;
+    const user = tables.user(name);
+    if (!tables.isEnabled || user === undefined || user.options?.noPassword === true) return false;
+    return !(await this.#d.credentials.hasher.matches(password, user.password));
+  }
+
   /** @returns the auth revision at which the password was correct */
   async #checkPassword(name: string, password: string): Promise<number> {
     const tables = this.#d.current.tables.auth;

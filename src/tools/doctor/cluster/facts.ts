@@ -60,7 +60,16 @@ export interface ClusterFacts {
   /** One for each process with autopilot that has answered, whether its member serves or not. */
   readonly autopilot: readonly PilotFacts[];
   /** The user's own cluster directory. */
-  readonly folder?: readonly FolderFile[] | undefined;
+  readonly folder?: OwnFolder | undefined;
+}
+
+/** The cluster directory of the user who runs the check. */
+export interface OwnFolder {
+  /** Absolute. */
+  readonly path: string;
+  readonly files: readonly FolderFile[];
+  /** The lines of its file `members`; empty if that file is invalid. */
+  readonly members: readonly Pick<MemberFacts, "name" | "peerUrls">[];
 }
 
 /** An action of autopilot, or a wait. */

@@ -19,12 +19,13 @@ export function parseSecurityPage(body: string): SecurityPage | null {
 }
 
 function fileOf(value: unknown): FolderFile {
-  const { name, fingerprint, keyedWith, awaitsRestart } = fieldsOf(value);
+  const { name, fingerprint, keyedWith, awaitsRestart, isNotInUse } = fieldsOf(value);
   return {
     name: text(name),
     fingerprint: textOf(fingerprint),
     keyedWith: textOf(keyedWith) ?? undefined,
     awaitsRestart: awaitsRestart === true,
+    isNotInUse: isNotInUse === true,
   };
 }
 

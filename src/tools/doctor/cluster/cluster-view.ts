@@ -92,7 +92,7 @@ export class ClusterView {
     return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
   }
 
-  /** Whether a person must choose between two histories. That decision also settles who has the backup. */
+  /** Whether a person must choose between two histories. Who gets the backup follows from that decision. */
   get hasHistoryChoice(): boolean {
     return this.facts.autopilot.some(({ waits }) =>
       waits.some(({ name, needsPerson }) => needsPerson && HISTORY_CHOICES.includes(name)),

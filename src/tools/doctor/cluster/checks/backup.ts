@@ -161,8 +161,7 @@ function problems(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
     // The member's reason advises a hand-over, which would settle only half of the conflict.
     if (isRejected && cluster.hasHistoryChoice) {
       const summary = `The writes of ${namesOf(members)} are not backed up, because the backup has another history.`;
-      const choose =
-        "Choose a history first, as shown above. The history that you keep gets the backup. Then check again";
+      const choose = "Choose a history first, as shown above. Then check again";
       return { ...finding, summary, steps: [cluster.checkAgain(choose)] };
     }
     return {

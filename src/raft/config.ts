@@ -44,7 +44,7 @@ export interface RaftConfig {
   readonly bindsProposals?: boolean | undefined;
   /** Of two pre-candidates with equal logs, the one with the higher ID gives up, so that they do not split the vote. */
   readonly yieldsInPreVote?: boolean | undefined;
-  /** The lowest term in which this member becomes a candidate. A pre-vote still asks for the next term. */
+  /** The lowest term in which this member becomes a candidate. It needs `preVote`, which asks for the next term: only a cluster without a leader then sees the high one. */
   readonly campaignTermMin?: number | undefined;
   /** A follower drops proposals instead of forwarding them to the leader. */
   readonly disableProposalForwarding?: boolean | undefined;
@@ -101,7 +101,7 @@ export function completeConfig(config: RaftConfig): CompleteConfig {
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
     bindsProposals: config.bindsProposals ?? false,
     yieldsInPreVote: config.yieldsInPreVote ?? false,
-    campaignTermMin: config.campaignTermMin ?? 0,
+    campaignTermMin: config.preVote === true ? (config.campaignTermMin ?? 0) : 0,
     countsReader: config.countsReader ?? false,
   };
 }

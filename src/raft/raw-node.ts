@@ -193,6 +193,11 @@ export class RawNode {
     this.#core.step(makeMessage({ type: MessageType.transferLeader, from: to }));
   }
 
+  /** Whether the next election would skip terms to reach `campaignTermMin`. @internal */
+  get wouldSkipTerms(): boolean {
+    return this.#core.term + 1 < this.#core.config.campaignTermMin;
+  }
+
   /** Makes a follower forget its leader, which is known to have failed, so that it can vote before the lease expires. */
   forgetLeader(): void {
     this.#core.step(makeMessage({ type: MessageType.forgetLeader }));

@@ -8,31 +8,40 @@ import { Cluster } from "../support/cluster.js";
 import { initialCluster, peerUrl, runToEnd, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 
-test("a member that is restored into a running cluster stops, and its raised term does not spread", () =>
-  TestServers.with(async (servers) => {
-    const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], {
-      flags: ["--election-timeout=3000"],
-    });
-    const leader = await cluster.leader();
-    const member = cluster.others(leader)[0]!;
-    const { memberConfig } = member;
-    const memberConfigs = cluster.members.map((each) => each.memberConfig);
-    const file = join(servers.folder, "saved.db");
-    const must = async (...args: string[]): Promise<void> => {
-      const [program, ...words] = walnut().command;
-      const { code, stderr } = await run(program!, [...words, ...args]);
-      assert.equal(code, 0, stderr);
-    };
-    await leader.client.put("key", "value");
-    await cluster.caughtUp(member);
-    await must("snapshot", "save", file, `--endpoints=${leader.address}`);
-    await member.stop();
-    rmSync(memberConfig.dataDir, { recursive: true });
-    const place = [`--name=${member.name}`, `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`];
-    const list = `--initial-cluster=${initialCluster(memberConfigs)}`;
-    await must("snapshot", "restore", file, `--data-dir=${memberConfig.dataDir}`, list, ...place);
-    const { exit, log } = await runToEnd(walnut(), memberConfig, { founding: { memberConfigs, state: "new" } });
-    assert.notEqual(exit, "still running");
-    assert.match(log.join("\n"), /out of range/);
-    assert.ok((await leader.status()).term < 1_000_000);
-  }));
+const must = async (...args: string[]): Promise<void> => {
+  const [program, ...words] = walnut().command;
+  const { code, stderr } = await run(program!, [...words, ...args]);
+  assert.equal(code, 0, stderr);
+};
+
+for (const [size, title] of [
+  [3, "a member that is restored into a running cluster"],
+  [1, "a member that is restored from the time when it was alone"],
+] as const)
+  test(`${title} stops, and its raised term does not spread`, () =>
+    TestServers.with(async (servers) => {
+      const binaries = Array.from({ length: size }, () => walnut());
+      const cluster = await Cluster.start(servers, binaries, { flags: ["--election-timeout=3000"] });
+      const member = cluster.members[0]!;
+      const { memberConfig } = member;
+      const memberConfigs = cluster.members.map((each) => each.memberConfig);
+      const file = join(servers.folder, "saved.db");
+      await member.client.put("key", "value");
+      await must("snapshot", "save", file, `--endpoints=${member.address}`);
+      while (cluster.members.length < 3) await cluster.add(walnut());
+      const leader = cluster.others(member)[0]!;
+      await cluster.moveLeader(leader);
+      await cluster.caughtUp(member);
+      await member.stop();
+      rmSync(memberConfig.dataDir, { recursive: true });
+      const place = [`--name=${member.name}`, `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`];
+      const list = `--initial-cluster=${initialCluster(memberConfigs)}`;
+      await must("snapshot", "restore", file, `--data-dir=${memberConfig.dataDir}`, list, ...place);
+      const { exit, log } = await runToEnd(walnut(), memberConfig, {
+        founding: { memberConfigs, state: "new" },
+        flags: ["--election-timeout=30000"], // the leader must reach the member before it campaigns
+      });
+      assert.notEqual(exit, "still running");
+      assert.match(log.join("\n"), /out of range/);
+      assert.ok((await leader.status()).term < 1_000_000);
+    }));

@@ -97,7 +97,8 @@ export class Ticks {
   maybeCampaignAlone(): boolean {
     const { leadership, current, storage, node } = this.#d;
     if (leadership.hasLeader || !this.isOnlyVoter) return false;
-    if (current.appliedIndex < storage.initialState().hardState.commit) return false;
+    // The cluster that this member was restored from may have grown and still run. Its leader must be heard before the term rises.
+    if (node.wouldSkipTerms || current.appliedIndex < storage.initialState().hardState.commit) return false;
     this.#updateAbstention();
     node.campaign();
     return true;

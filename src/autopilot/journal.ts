@@ -1,4 +1,5 @@
 /** What autopilot did, and what it waits for: each is a line in the log, a count in the metrics and a row for `walnut doctor --endpoints`. */
+import type { AutopilotAction, WaitCause } from "../base/autopilot-codes.js";
 import type { Clock, Log } from "../base/platform/index.js";
 import type { Choice } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
@@ -6,8 +7,7 @@ import type { AutopilotPart } from "./settings.js";
 /** A decision not to act. */
 export interface Wait {
   readonly kind: "wait";
-  /** One of a fixed set of words: a label of the metrics. */
-  readonly cause: string;
+  readonly cause: WaitCause;
   /** One or two sentences, with the way out. It must not contain anything that changes at each round, or a user's key. */
   readonly reason: string;
   /** Whether it lasts until a person acts, as far as can be known. */
@@ -19,16 +19,16 @@ export interface Wait {
 }
 
 /** A wait that ends by itself. */
-export const waitFor = (cause: string, reason: string): Wait => ({ kind: "wait", cause, reason, needsPerson: false });
+export const waitFor = (cause: WaitCause, reason: string): Wait => ({ ...askFor(cause, reason), needsPerson: false });
 /** A wait that a person has to end. */
-export const askFor = (cause: string, reason: string): Wait => ({ kind: "wait", cause, reason, needsPerson: true });
+export const askFor = (cause: WaitCause, reason: string): Wait => ({ kind: "wait", cause, reason, needsPerson: true });
 
 export interface JournalRow {
   /** Milliseconds since 1970. */
   readonly at: number;
   readonly part: AutopilotPart;
   /** The action, or the cause of the wait. */
-  readonly name: string;
+  readonly name: AutopilotAction | WaitCause;
   readonly reason: string;
 }
 
@@ -82,7 +82,7 @@ export class Journal {
   }
 
   /** Call it before the action, so that the log has its reason even if the process ends in it. */
-  onAction(part: AutopilotPart, action: string, reason: string): void {
+  onAction(part: AutopilotPart, action: AutopilotAction, reason: string): void {
     this.onWait(part, undefined);
     this.#actions.push({ at: this.#clock.wallNow(), part, name: action, reason });
     const alike = this.#actions.filter(({ name }) => name === action);

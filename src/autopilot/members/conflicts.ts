@@ -64,7 +64,7 @@ export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, o
   // A member that serves gets new entries all the time, so its offer is bound to the fork.
   const state = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
   const effects = byLoss(lead > 0 ? choices.toReversed() : choices);
-  return { ...offer({ dataDir, own: state }, "side", situation.join(". "), effects), cause: "forked", sides };
+  return { ...offer({ dataDir, own: state }, "forked", situation.join(". "), effects, "side"), sides };
 }
 
 /** Counts the writes on both sides for `conflictWait`. @throws the cause of the run's end */

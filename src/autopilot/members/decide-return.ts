@@ -150,7 +150,7 @@ function needlessForce(facts: ReturnFacts): Return | undefined {
   if (facts.force === undefined) return undefined;
   const objection = objectionToForce(facts, ({ cluster }) => cluster === undefined);
   if (objection === undefined) return undefined;
-  const reasons: Readonly<Record<string, string>> = {
+  const reasons: Partial<Record<Wait["cause"], string>> = {
     unreached: "the other members have a leader",
     "no-election": "a majority of the voters runs",
   };
@@ -298,7 +298,7 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
 function backupWait(
   facts: ReturnFacts,
   { url, end, failure, weights }: BackupFacts,
-  cause: string,
+  cause: Wait["cause"],
   clause: string,
 ): Wait {
   const { own, members, answers, waitedMs, timing } = facts;
@@ -340,7 +340,7 @@ function backupWait(
 function maybeDecided(
   { own, members, answers }: ReturnFacts,
   { clusterId, voters, memberIds = [] }: NonNullable<BackupFacts["end"]>,
-  cause: string,
+  cause: Wait["cause"],
 ): { readonly kind: OrderKind; readonly sentence: string } | undefined {
   if (cause === "behind-backup" && memberIds.includes(own.memberId)) return undefined; // there is only one history
   const gaveUp = (cluster: string, ids: readonly string[]): Answer[] =>

@@ -19,14 +19,15 @@ export const commandOf = (kind: OrderKind, dataDir: string): string => `walnut a
 /** The end of `Order.state`. */
 export const stateSuffix = (memberId: string, lastIndex: number): string => `-${memberId}-${lastIndex}`;
 
-/** @param effects the effect of each kind of order, beginning with the one that loses least */
+/** @param effects the effect of each kind of order, beginning with the one that loses least @param topic begins the `state` of each choice */
 export function offer(
   { dataDir, own }: Offerer,
-  cause: string,
+  cause: Wait["cause"],
   situation: string,
   effects: Partial<Record<OrderKind, string | undefined>>,
+  topic: string = cause,
 ): Wait {
-  const state = cause + stateSuffix(own.memberId, own.last.index);
+  const state = topic + stateSuffix(own.memberId, own.last.index);
   const choices = (Object.keys(effects) as OrderKind[]).flatMap((kind) => {
     const effect = effects[kind];
     return effect === undefined ? [] : [{ kind, state, effect, command: commandOf(kind, dataDir) }];

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { WaitCause } from "../../base/autopilot-codes.js";
 import { SimDisk } from "../../../sim/index.js";
 import { machineOf } from "../../server/member/testing/fixture.js";
 import { Journal } from "../journal.js";
@@ -8,12 +9,12 @@ import { byLoss, offer } from "./choices.js";
 import { giveOrder } from "./order-files.js";
 import { Orders } from "./orders.js";
 
-const waitAt = (index: number, cause = "no-quorum") =>
+const waitAt = (index: number, cause: WaitCause = "no-quorum") =>
   offer({ dataDir: "/m1", own: historyOf(1, index) }, cause, "no leader", { continue: "goes on" });
 
 const CASES: [
   title: string,
-  later: { index?: number; cause?: string; ms?: number; backupMs?: number },
+  later: { index?: number; cause?: WaitCause; ms?: number; backupMs?: number },
   isTaken: boolean,
 ][] = [
   ["nothing has changed", { ms: 60_000 }, true],

@@ -41,7 +41,7 @@ export function membersToAsk(members: readonly MemberAddress[]): readonly Member
 /** @param facts must include the answers from all addresses, also those from other clusters */
 export function decideRepair(facts: RepairFacts): Repair {
   const { sign, diagnosis, finding, doctor } = facts;
-  const exit = (cause: string, why: string): Repair & { readonly kind: "exit" } => ({
+  const exit = (cause: Wait["cause"], why: string): Repair & { readonly kind: "exit" } => ({
     kind: "exit",
     wait: askFor(cause, `${finding}. Nothing is changed, because ${why}; ${doctor} prints the ways out`),
   });

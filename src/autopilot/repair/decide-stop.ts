@@ -30,7 +30,7 @@ export function decideStop(facts: StopFacts): Stop {
   if (findings.unreadable !== undefined)
     return askFor("unreadable", `the files of this member cannot be read: ${findings.unreadable}`);
   if (facts.repeats !== undefined) return handOver(facts) ?? facts.repeats;
-  const byHand = (cause: string, why: string): Wait =>
+  const byHand = (cause: Wait["cause"], why: string): Wait =>
     askFor(
       cause,
       `${finding}. The member keeps running, because ${why}. Save a snapshot now; then stop it, and run ${doctor}`,

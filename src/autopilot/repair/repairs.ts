@@ -160,7 +160,7 @@ export class Repairs {
   }
 
   /** The folder is created first, so that the repair is counted even if the process dies during it. */
-  async #replaceFiles(action: string, reason: string, replace: (moveAside: MoveAside) => Promise<void>): Promise<void> {
+  async #replaceFiles(action: Replacement, reason: string, replace: (move: MoveAside) => Promise<void>): Promise<void> {
     const { platform, journal } = this.#context;
     const { disk, clock } = platform;
     const layout = this.#layout;

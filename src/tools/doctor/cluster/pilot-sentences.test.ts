@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { actionSentence, waitSentence } from "./pilot-sentences.js";
 
@@ -20,23 +18,4 @@ test("a row is a sentence about its member, also without a reason and with an un
       "m3 waits for another member to answer.",
     ],
   );
-});
-
-test("each code that autopilot's source passes to the journal has words of its own", () => {
-  const folder = join(import.meta.dirname, "../../../../src/autopilot");
-  const source = readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((name) => /(?<!\.test)\.ts$/.test(name))
-    .map((name) => readFileSync(join(folder, name), "utf8"))
-    .join("");
-  for (const [pattern, sentence] of [
-    [/(?:waitFor\(|askFor\(|offer\(facts,)\s*"([a-z-]+)"/g, waitSentence],
-    [/onAction\(\s*[\w"]+,\s*"([a-z-]+)"/g, actionSentence],
-  ] as const) {
-    const codes = [...source.matchAll(pattern)].map((match) => match[1]!);
-    assert.ok(codes.length > 10);
-    assert.deepEqual(
-      codes.filter((name) => sentence("m1", { name, reason: null }).lead.includes('"')),
-      [],
-    );
-  }
 });

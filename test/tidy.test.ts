@@ -149,6 +149,17 @@ test("there are no enums, no namespaces and no ts-ignore", () => {
   expectNone(ignored, "use @ts-expect-error with a reason: it fails when it is no longer needed");
 });
 
+test("no code searches the text of one of our own errors", () => {
+  // `message` and `text` are left out: they also hold the words of etcd, Node and libraries. base/errors.ts joins the parts.
+  const text = String.raw`(\b(detail|finding|advice)|\b(String|describeError)\(error\))`;
+  const searched = String.raw`${text}[?!]?\.(includes|startsWith|endsWith|indexOf|match|search)\(`;
+  const pattern = new RegExp(String.raw`${searched}|\b(detail|finding|advice)\.split\(|\.(test|exec)\([\w.]*${text}\)`);
+  expectNone(
+    violations((path) => path.startsWith("src/") && !isTest(path) && path !== "src/base/errors.ts", pattern),
+    "give the error a code, or the fields of DetailParts in base/errors.ts: its text may be reworded",
+  );
+});
+
 test("a TODO has an owner and a condition", () => {
   const found = sources
     .filter(({ path }) => path !== "test/tidy.test.ts")

@@ -10,6 +10,10 @@ export interface Wait {
   readonly cause: WaitCause;
   /** One or two sentences, with the way out. It must not contain anything that changes at each round, or a user's key. */
   readonly reason: string;
+  /** `reason` without its `choices`. */
+  readonly situation?: string | undefined;
+  /** For a member that gets no answer: the names of the others, and what `reason` says after them. */
+  readonly unreached?: { readonly names: string; readonly rest: string } | undefined;
   /** Whether it lasts until a person acts, as far as can be known. */
   readonly needsPerson: boolean;
   /** The commands that end the wait, ordered so that the one that loses least comes first. */
@@ -36,7 +40,7 @@ export interface JournalContent {
   /** The newest last. */
   readonly actions: readonly JournalRow[];
   /** At most one for each part; `at` is when it began. */
-  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson" | "choices">)[];
+  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached">)[];
 }
 
 export const AUTOPILOT_METRICS = {
@@ -99,7 +103,7 @@ export class Journal {
       this.#waits.delete(part);
       return;
     }
-    const { cause, reason, needsPerson, choices } = wait;
+    const { cause, reason, needsPerson, choices, situation, unreached } = wait;
     if (this.#waits.get(part)?.reason === reason) return;
     this.#waits.set(part, {
       at: this.#clock.wallNow(),
@@ -107,7 +111,8 @@ export class Journal {
       name: cause,
       reason,
       needsPerson,
-      ...(choices && { choices }),
+      ...(choices && { choices, situation }),
+      ...(unreached && { unreached }),
     });
     this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
     if (needsPerson) this.#log.warn("autopilot waits", { part, cause, reason });

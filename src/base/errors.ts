@@ -23,6 +23,18 @@ export function unreachable(value: never, where: string): never {
   throw new InvariantError(`${where}: unexpected ${String(value)}`);
 }
 
+/** The `detail` of an error in parts, for code that needs one of them. Code never searches or cuts the text. */
+export interface DetailParts {
+  /** What is wrong, as one clause. */
+  readonly finding: string;
+  /** Further clauses on the damage in a log. They mark an error whose advice `walnut doctor` replaces by its own. */
+  readonly evidence?: readonly string[];
+  /** What it means and what to do: a clause, or sentences if it begins with a capital. */
+  readonly advice?: string | undefined;
+  /** The flag that the error is about. */
+  readonly flag?: string;
+}
+
 /**
  * The environment failed, or the caller made an invalid request. `code` is stable and meant for programs; `detail` is one sentence with
  * the location (file, offset, expected and actual value) and, if the reader can do something, what to do.
@@ -31,18 +43,30 @@ export abstract class CodedError<Code extends string> extends Error {
   readonly code: Code;
   /** The message without the code. */
   readonly detail: string;
+  // The parts of `detail`, where it has several.
+  /** @internal */ declare readonly finding?: string;
+  /** @internal */ declare readonly evidence?: readonly string[];
+  /** @internal */ declare readonly advice?: string;
+  /** @internal */ declare readonly flag?: string;
 
-  constructor(code: Code, detail: string, options?: ErrorOptions) {
-    super(`${code}: ${detail}`, options);
+  constructor(code: Code, detail: string | DetailParts, options?: ErrorOptions) {
+    const text = typeof detail === "string" ? detail : joinParts(detail);
+    super(`${code}: ${text}`, options);
     this.code = code;
-    this.detail = detail;
+    this.detail = text;
+    if (typeof detail !== "string") Object.assign(this, detail);
   }
 
   /** Adds a sentence that says what to do, for a caller that knows more than the place of the error. */
   addAdvice(sentence: string): void {
     const detail = `${this.detail.replace(/\.$/, "")}. ${sentence}`;
-    Object.assign(this, { detail, message: `${this.code}: ${detail}` });
+    Object.assign(this, { finding: this.finding ?? this.detail, detail, message: `${this.code}: ${detail}` });
   }
+}
+
+function joinParts({ finding, evidence = [], advice }: DetailParts): string {
+  const found = [finding, ...evidence].join("; ");
+  return advice === undefined ? found : `${found}${/^[A-Z]/.test(advice) ? "." : ";"} ${advice}`;
 }
 
 /** The text of any thrown value, for a log line or a longer message. */

@@ -43,6 +43,12 @@ export class UnreachableError extends UnsentError {
   }
 }
 
+/** The error, or its cause: a login and some commands wrap it. */
+export function unreachableIn(error: unknown): UnreachableError | undefined {
+  if (error instanceof UnreachableError) return error;
+  return error instanceof Error ? unreachableIn(error.cause) : undefined;
+}
+
 function describeAttempt({ endpoint, failure, proxy }: Attempt): string {
   const remark = failure === undefined ? lookupRemark((proxy ?? endpoint).replaceAll(/^\w+:\/\/|:\d+\/?$/g, "")) : "";
   return `${endpoint}${proxy === undefined ? "" : ` through proxy ${proxy}`}: ${reasonOf(failure)}${remark}`;

@@ -76,6 +76,7 @@ export class JournalPage {
       actions: actions.map(shown),
       waits: waits.map((wait) => ({
         ...shown(wait),
+        ...(!mayRead && { situation: undefined, unreached: undefined }),
         choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
       })),
     };

@@ -151,10 +151,9 @@ async function clusterVersionOf(run: Run, answers: readonly Answer[]): Promise<I
     .sort((a, b) => (isOlderVersion(a, b) ? -1 : 1));
   const newest = emulate ?? NEWEST_VERSION;
   if (oldest !== undefined && isOlderVersion(newest, oldest)) {
-    throw new MemberError(
-      "CLUSTER_MISMATCH",
-      `the cluster has the version ${oldest}, and this server supports up to ${newest}; start a server of that version (--emulate)`,
-    );
+    const finding = `the cluster has the version ${oldest}, and this server supports up to ${newest}`;
+    const advice = "start a server of that version (--emulate)";
+    throw new MemberError("CLUSTER_MISMATCH", { finding, advice });
   }
   return serverVersionOf(emulate, oldest);
 }

@@ -20,6 +20,7 @@ import {
   hasLeader,
   listsWait,
   managesMembers,
+  noAnswerWait,
   quorumWait,
   tlsWait,
   twoClustersWait,
@@ -124,9 +125,9 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
       );
     return (
       tlsWait(silent) ??
-      waitFor(
-        "no-answer",
-        `no answer from ${namesOf(silent)}. A new cluster is bootstrapped only after all listed members have confirmed that they have no data`,
+      noAnswerWait(
+        silent,
+        ". A new cluster is bootstrapped only after all listed members have confirmed that they have no data",
       )
     );
   }
@@ -218,8 +219,7 @@ function admissionWait({ self, hasRootPassword }: ArrivalFacts, others: readonly
   const pilots = others.filter(managesMembers).flatMap((answer) => runningOf(answer) ?? []);
   const silent = others.filter((answer) => !hasAnswered(answer));
   if (pilots.length === 0) {
-    if (silent.length > 0)
-      return waitFor("no-answer", `no answer from ${namesOf(silent)}, and the members that run have no autopilot`);
+    if (silent.length > 0) return noAnswerWait(silent, ", and the members that run have no autopilot");
     return askFor(
       "no-autopilot",
       `no running member has autopilot, so none can add ${self.name}. Restart one with --autopilot, or use \`member remove\` and \`member add\``,

@@ -11,7 +11,7 @@ import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
 import { hasAnswered, namesOf, sharesUrl, type Answer, type MemberAddress } from "../survey.js";
 import { isListed, isSameMember, type WantedList } from "../wanted-list.js";
-import { listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
+import { listsWait, managesMembers, noAnswerWait, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
 export interface MemberFacts extends Member {
@@ -330,10 +330,7 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
   if (missing.length === 0) return undefined;
   return (
     tlsWait(missing) ??
-    waitFor(
-      "no-answer",
-      `no answer from ${namesOf(missing)}. Start each missing member: it rejoins the cluster with or without its data`,
-    )
+    noAnswerWait(missing, ". Start each missing member: it rejoins the cluster with or without its data")
   );
 }
 

@@ -16,7 +16,7 @@ import type { MemberHistory } from "../report.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
 import { isOfCluster, missingVoters, objectionToForce, type QuorumFacts } from "./decide-quorum.js";
-import { duplicateWait, hasLeader, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
+import { duplicateWait, hasLeader, noAnswerWait, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
 
 export interface ReturnFacts extends QuorumFacts {
   /** Whether this member is the only voter according to its own data. */
@@ -203,9 +203,9 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   return (
     tlsWait(silent) ??
     severalClustersWait(facts, silent) ??
-    waitFor(
-      "no-answer",
-      `no answer from ${namesOf(silent)}. This member has been the only voter so far, and its directory could be a copy from before the ` +
+    noAnswerWait(
+      silent,
+      ". This member has been the only voter so far, and its directory could be a copy from before the " +
         "cluster grew. Start the others. Take them off the list only if they do not exist",
     )
   );

@@ -1,7 +1,7 @@
 /** The reasons to wait that members with and without data have in common. */
 import { groupsOf } from "../../base/majority.js";
 import { ownSide, peerSide } from "../history/sides.js";
-import { askFor, type Wait } from "../journal.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
 import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
 import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
@@ -31,6 +31,12 @@ export function tlsWait(answers: readonly Answer[]): Wait | undefined {
     `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost. Check the clocks. With --cluster-dir, all machines ` +
       "need a current copy of the folder of one `walnut init`. Without it, renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides",
   );
+}
+
+/** @param rest follows the names of the silent members */
+export function noAnswerWait(silent: readonly Answer[], rest: string): Wait {
+  const names = namesOf(silent);
+  return { ...waitFor("no-answer", `no answer from ${names}${rest}`), unreached: { names, rest } };
 }
 
 /** Returns a wait if the URL of this member leads to another process. */

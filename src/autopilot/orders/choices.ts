@@ -32,7 +32,7 @@ export function offer(
     const effect = effects[kind];
     return effect === undefined ? [] : [{ kind, state, effect, command: commandOf(kind, dataDir) }];
   });
-  return { ...askFor(cause, [situation, ...choices.map(sentenceOf)].join(". ")), choices };
+  return { ...askFor(cause, [situation, ...choices.map(sentenceOf)].join(". ")), situation, choices };
 }
 
 /** A choice between two histories. `lostWrites`: the clients' writes since the fork in the history that it gives up; undefined if unknown. */
@@ -58,11 +58,6 @@ const writesText = (count: number): string =>
   count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
 
 const sentenceOf = ({ command, effect }: Choice): string => `\`${command}\` ${effect}`;
-
-/** The reason of a wait without its choices. */
-export function situationOf({ reason, choices = [] }: Pick<Wait, "reason" | "choices">): string {
-  return choices.reduce((rest, choice) => rest.replace(`. ${sentenceOf(choice)}`, ""), reason);
-}
 
 /** Describes the effect of `set-aside`. @param then what the member does once it is empty */
 export function setAsideEffect(then: string): string {

@@ -6,11 +6,11 @@
  */
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import type { Wait } from "../journal.js";
-import { list, object, text, type Reader } from "../../base/json.js";
+import { list, object, optional, text, type Reader } from "../../base/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import type { Choice, Order, OrderKind } from "./order.js";
 
-export type Offer = Pick<Wait, "reason" | "choices">;
+export type Offer = Pick<Wait, "reason" | "situation" | "choices">;
 
 const ORDER_NAME = /^autopilot-order\.(continue|set-aside)\.([a-z0-9-]+)(?:\.(0|[1-9]\d{0,14}))?$/;
 
@@ -22,7 +22,8 @@ const choice = object<Choice>({ kind: text as Reader<OrderKind>, state: text, ef
 
 /** @throws CodedError */
 export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer | undefined> {
-  const offer = await maybeReadJson(disk, offerPath(dataDir), object<Offer>({ reason: text, choices: list(choice) }));
+  const read = object<Offer>({ reason: text, situation: optional(text), choices: list(choice) });
+  const offer = await maybeReadJson(disk, offerPath(dataDir), read);
   // Root may run the command, and must not create a file wherever the member's user tells it to.
   return offer && { ...offer, choices: offer.choices?.filter((each) => ORDER_NAME.test(orderName(each))) };
 }
@@ -30,7 +31,8 @@ export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer
 /** @param offer undefined withdraws it @throws DiskError */
 export async function writeOffer(disk: Disk, dataDir: string, offer: Offer | undefined): Promise<void> {
   const path = offerPath(dataDir);
-  if (offer !== undefined) await writeJson(disk, path, { reason: offer.reason, choices: offer.choices ?? [] });
+  if (offer !== undefined)
+    await writeJson(disk, path, { reason: offer.reason, situation: offer.situation, choices: offer.choices ?? [] });
   else if ((await disk.stat(path)) !== undefined) await disk.removeFile(path);
 }
 

@@ -8,7 +8,7 @@ import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
 import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
-import { forceEffect, offer, setAsideEffect, situationOf } from "./choices.js";
+import { forceEffect, offer, setAsideEffect } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type OrderKind } from "./order.js";
 import { giveOrder, listOrders, maybeReadOffer, writeOffer } from "./order-files.js";
 
@@ -42,7 +42,7 @@ export async function planOrder(
   const offered = await maybeReadOffer(d.disk, dataDir);
   const choice = offered?.choices?.find((each) => each.kind === kind);
   if (choice !== undefined) {
-    const situation = `The member waits: ${situationOf(offered!)}`;
+    const situation = `The member waits: ${offered!.situation ?? offered!.reason}`;
     return { situation, effect: `This command ${choice.effect}`, carryOut: () => handIn(d, dataDir, choice) };
   }
   await mustBeStopped(d.disk, layout, kind, offered?.reason);

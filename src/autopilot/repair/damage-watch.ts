@@ -7,7 +7,6 @@ import { decideStop, type Stop } from "./decide-stop.js";
 import type { Findings } from "./file-pass.js";
 import { SupportSurvey } from "./support-survey.js";
 import type { Repairs } from "./repairs.js";
-import { withoutAdvice } from "./suspicion.js";
 
 export class DamageWatch {
   readonly #run: Run;
@@ -33,10 +32,7 @@ export class DamageWatch {
 
   async onDamaged(findings: Findings): Promise<void> {
     const { platform, options, journal } = this.#run.context;
-    const finding = [findings.db, findings.log]
-      .filter((each) => each !== undefined)
-      .map(withoutAdvice)
-      .join("; ");
+    const finding = [findings.db, findings.log].filter((each) => each !== undefined).join("; ");
     const decision = await this.#decide(findings, finding);
     switch (decision.kind) {
       case "wait":

@@ -20,6 +20,8 @@ import { SupportSurvey } from "./support-survey.js";
 import type { Suspicion } from "./suspicion.js";
 import { receiveDatabase } from "./transfer.js";
 
+type Replacement = "fix" | "rebuild" | "fetch";
+
 export class Repairs {
   readonly loadDoctor: LoadDoctor;
   readonly #context: PilotContext;

@@ -25,9 +25,6 @@ const SIGNS: Readonly<Record<string, Sign>> = {
   DATA_INCONSISTENT: "inconsistent",
 };
 
-/** The first clause of an error. The rest tells a person what to do. */
-export const withoutAdvice = (detail: string): string => detail.split(/; |\. (?=[A-Z])/)[0]!;
-
 export function suspicionOf(error: unknown, hasServed: boolean): Suspicion | undefined {
   if (!(error instanceof CodedError)) return undefined;
   const sign = SIGNS[String(error.code)];
@@ -37,7 +34,7 @@ export function suspicionOf(error: unknown, hasServed: boolean): Suspicion | und
   for (let cause: unknown = error; cause instanceof CodedError; cause = cause.cause) {
     const isGone = hasServed && cause instanceof DiskError && cause.code === "DISK_NOT_FOUND";
     if (isGone || isAboutData(cause))
-      return { sign: hasServed ? "damaged" : "refused", error, finding: withoutAdvice(cause.detail) };
+      return { sign: hasServed ? "damaged" : "refused", error, finding: cause.finding ?? cause.detail };
   }
   return undefined;
 }

@@ -112,7 +112,7 @@ async function restoreFile(
   await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot }).catch(
     (error: unknown) => {
       // etcd's text suggests to skip the check.
-      if (String(error).includes("missing hash"))
+      if (error instanceof RestoreError && error.flag === "skip-hash-check")
         note("the snapshot is incomplete or compressed, unless it is a copy of a member's db");
       throw error;
     },

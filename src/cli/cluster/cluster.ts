@@ -203,7 +203,8 @@ export const moveLeader: Run<object> = async ({ globals, client, printer }, args
     return;
   }
   const detail = `no leader endpoint given at [${globals.endpoints.join(" ")}]`;
-  throw new CommandFailure(ExitCode.badArguments, detail);
+  const advice = "add the leader to --endpoints: `walnut endpoint status --cluster` shows which member it is";
+  throw new CommandFailure(ExitCode.badArguments, detail, { advice });
 };
 
 /** `alarm list` */
@@ -251,7 +252,8 @@ export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDi
       io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${describeCallError(error)})\n`);
     }
   }
-  if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true });
+  const advice = "the lines above show which one, and why: run the command again for that endpoint";
+  if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true, advice });
 };
 
 /** `endpoint status` */
@@ -292,7 +294,8 @@ export const endpointHealth: Run<{ cluster?: boolean }> = async (context, _args,
   const endpoints = await endpointsOf(context, cluster);
   const list = await Promise.all(endpoints.map((endpoint) => checkHealth(context.globals, endpoint)));
   context.printer.endpointHealth(list);
-  if (list.some(({ error }) => error !== "")) throw new CommandFailure(ExitCode.error, "unhealthy cluster");
+  const advice = "the lines above show which endpoint is unhealthy, and why";
+  if (list.some(({ error }) => error !== "")) throw new CommandFailure(ExitCode.error, "unhealthy cluster", { advice });
 };
 
 /** An endpoint is healthy if it answers a linearizable read and there is no alarm. Each is checked with a separate client. */

@@ -1,7 +1,8 @@
 /** Errors of commands: etcdctl's message and exit code, and what to do next. */
 import { describeError } from "../../base/errors.js";
 import { urlAsPathFault } from "../../base/url-as-path.js";
-import { LoginError, SessionError, UnreachableError } from "../../client/index.js";
+import { LoginError, SessionError } from "../../client/index.js";
+import { unreachableIn } from "../../client/unreachable.js";
 
 /** etcdctl's exit codes. */
 export const ExitCode = {
@@ -19,11 +20,14 @@ export class CommandFailure extends Error {
   readonly exitCode: number;
   /** Whether the error has been printed already. */
   readonly isReported: boolean;
+  /** What to do next. */
+  readonly advice: string | undefined;
 
-  constructor(exitCode: number, sentence: string, options?: ErrorOptions & { isReported?: boolean }) {
+  constructor(exitCode: number, sentence: string, options?: ErrorOptions & { isReported?: boolean; advice?: string }) {
     super(sentence, options);
     this.exitCode = exitCode;
     this.isReported = options?.isReported ?? false;
+    this.advice = options?.advice;
   }
 }
 
@@ -44,16 +48,8 @@ export function localPath(where: string, text: string): string {
   return text;
 }
 
+/** By the texts of etcd's API and of gRPC. A failure of the command itself has its own `advice`. */
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
-  [
-    /^(.*\()?context deadline exceeded\)?$/,
-    "no response in time. Check with `walnut endpoint health` that a member is running at --endpoints, and whether it needs TLS (https://, --cacert) or rejects the certificate of --cert; --command-timeout allows more time",
-  ],
-  [/^unhealthy cluster$/, "the lines above show which endpoint is unhealthy, and why"],
-  [
-    /^a member was not defragmented$/,
-    "the lines above show which one, and why: run the command again for that endpoint",
-  ],
   [/has been compacted$/, "this part of the history was deleted: use a newer --rev, or omit it"],
   [/is a future revision$/, "`walnut endpoint status -w fields` shows the current revision"],
   [
@@ -76,31 +72,14 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   [/in sync with leader$/, "the learner is not started, or has not received all data yet: try again later"],
   [/too many learner members/, "promote or remove the existing learner first"],
   [/Peer URLs already exists$/, "another member has this URL: `walnut member list` shows which"],
-  [
-    /no leader endpoint given/,
-    "add the leader to --endpoints: `walnut endpoint status --cluster` shows which member it is",
-  ],
   [/bad leader transferee$/, "only a voting member can become leader: `walnut member list` shows the IDs"],
   [/user name is empty$/, "authentication is enabled: use --user NAME:PASSWORD"],
   [/invalid user ID or password$/, "as root, `walnut user list` shows the names"],
   [/permission denied$/, "as root, `walnut user get NAME --detail` shows the permissions of a user"],
   [/root user does not exist$/, "run `walnut user add root` first: only root can disable authentication again"],
-  [
-    /session expired$/,
-    "the lease could not be renewed in time, so another client may hold the lock or lead now. Check the members with `walnut endpoint health`",
-  ],
-  [
-    /^lock lost on init$/,
-    "another client deleted the key: `walnut get --prefix LOCKNAME/` shows the holder and those that wait",
-  ],
   [/requested lease not found$/, "the lease has expired, was revoked or never existed"],
   [/key not found$/, "--ignore-value and --ignore-lease need an existing key"],
-  [/recv limit .* send limit/, "--max-recv-bytes must be at least --max-request-bytes"],
   [/unknown method RangeStream/, "--stream needs a member of version 3.7"],
-  [
-    /custom content in v2store$/,
-    "etcd 3.6 does not start on it: copy the v2 keys to v3, then delete them with etcd 3.5",
-  ],
   [
     /trying to send message larger than max/,
     "split the value, or increase --max-request-bytes, of this command and of the member",
@@ -129,17 +108,22 @@ export function nextStep(sentence: string): string | undefined {
 
 /** The lines for stderr: etcdctl's message, and a hint. */
 export function failureLines(error: unknown): { readonly lines: readonly string[]; readonly exitCode: number } {
-  const sentence = sentenceOf(error);
-  const exitCode = exitCodeOf(error);
+  const next = adviceOf(error);
+  const isReported = error instanceof CommandFailure && error.isReported;
+  const first = isReported ? [] : [`Error: ${sentenceOf(error)}`];
+  return { lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])], exitCode: exitCodeOf(error) };
+}
+
+function adviceOf(error: unknown): string | undefined {
+  if (error instanceof CommandFailure && error.advice !== undefined) return error.advice;
+  if (error instanceof SessionError && error.code === "SESSION_OVER")
+    return "the lease could not be renewed in time, so another client may hold the lock or lead now. Check the members with `walnut endpoint health`";
   const unreachable = unreachableIn(error);
   const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
-  const ofCertificate = `the server's certificate was rejected${reason}. Check --cacert or --cluster-dir, the host in --endpoints, and the clock`;
-  const next = reason.includes("x509: ")
-    ? ofCertificate
-    : nextStep(sentence)?.replace(/^no response in time/, (start) => start + reason);
-  const isReported = error instanceof CommandFailure && error.isReported;
-  const first = isReported ? [] : [`Error: ${sentence}`];
-  return { lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])], exitCode };
+  if (reason.includes("x509: "))
+    return `the server's certificate was rejected${reason}. Check --cacert or --cluster-dir, the host in --endpoints, and the clock`;
+  if (!/^(.*\()?context deadline exceeded\)?$/.test(sentenceOf(error))) return nextStep(sentenceOf(error));
+  return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints, and whether it needs TLS (https://, --cacert) or rejects the certificate of --cert; --command-timeout allows more time`;
 }
 
 /** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect or a rejected certificate, and why. */
@@ -147,12 +131,6 @@ export function describeCallError(error: unknown): string {
   const unreachable = unreachableIn(error);
   const isTold = unreachable !== undefined && (unreachable.isProxied || unreachable.reason.includes("x509: "));
   return isTold ? `${describeError(error)}: ${unreachable.reason}` : describeError(error);
-}
-
-/** The error, or its cause: a login and some commands wrap it. */
-function unreachableIn(error: unknown): UnreachableError | undefined {
-  if (error instanceof UnreachableError) return error;
-  return error instanceof Error ? unreachableIn(error.cause) : undefined;
 }
 
 function exitCodeOf(error: unknown): number {

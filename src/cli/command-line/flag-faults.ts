@@ -27,13 +27,13 @@ export function flagFault(text: string, lastWord = ""): string {
     );
 }
 
-/** What to do about such an error. @param words of the command line, the command first */
-export function flagHint(fault: string, program: Command, words: readonly string[]): string {
+/** What to do about the parser's error. @param words of the command line, the command first */
+export function flagHint(text: string, program: Command, words: readonly string[]): string {
   const path = words.slice(0, (words[0] ?? "") in GROUPS ? 2 : 1);
   const command = commandAt(program, path);
-  const unknown = /^unknown flag: --(.*)$/s.exec(fault)?.[1];
+  const unknown = /^error: unknown option '--([^'=]*)/.exec(text)?.[1];
   const flags = (command?.options ?? []).filter(({ hidden }) => !hidden).map(({ long }) => (long ?? "").slice(2));
-  const meant = unknown === undefined ? undefined : closestWord(unknown, flags);
+  const meant = unknown === undefined || isKnownSwitch(`--${unknown}`) ? undefined : closestWord(unknown, flags);
   const guess = meant === undefined ? "" : `did you mean --${meant}? `;
   return `${guess}\`walnut ${path.join(" ")} --help\` lists the flags`;
 }

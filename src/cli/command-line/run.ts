@@ -96,8 +96,7 @@ function clientProgram(io: CommandIo, words: readonly string[] = [], lastWord?: 
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(text),
       outputError: (text, write) => {
-        const fault = flagFault(text, lastWord);
-        write(`Error: ${fault}\nwalnut: ${flagHint(fault, program, words)}\n`);
+        write(`Error: ${flagFault(text, lastWord)}\nwalnut: ${flagHint(text, program, words)}\n`);
       },
     });
 }

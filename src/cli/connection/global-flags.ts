@@ -173,7 +173,8 @@ function messageLimits(request: string, response: string): Pick<ClientOptions, "
   const responseBytesMax = parseCount("max-recv-bytes", response);
   if (responseBytesMax > 0 && requestBytesMax > responseBytesMax) {
     const sentence = `gRPC message recv limit (${responseBytesMax} bytes) must be greater than send limit (${requestBytesMax} bytes)`;
-    throw new CommandFailure(ExitCode.badConnection, sentence);
+    const advice = "--max-recv-bytes must be at least --max-request-bytes";
+    throw new CommandFailure(ExitCode.badConnection, sentence, { advice });
   }
   return { ...(requestBytesMax > 0 ? { requestBytesMax } : {}), ...(responseBytesMax > 0 ? { responseBytesMax } : {}) };
 }

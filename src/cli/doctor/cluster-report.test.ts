@@ -41,7 +41,15 @@ test("the name of a member cannot begin a line, or control the terminal", () => 
 test("autopilot's rows are sentences", () => {
   const row = { at: "2030-06-01T00:00:00.000Z", part: "members" };
   const actions = [{ ...row, name: "found", reason: null }];
-  const waits = [{ ...row, name: "no-answer", reason: "no answer from m3", needsPerson: false }];
+  const waits = [
+    {
+      ...row,
+      name: "no-answer",
+      reason: "no answer from m3",
+      unreached: { names: "m3", rest: "" },
+      needsPerson: false,
+    },
+  ];
   const facts = sampleFacts([{}, {}, "down"], { autopilot: [samplePilot(1, { actions, waits })] });
   assert.deepEqual(
     reportText(facts, judgeCluster(facts, CONNECTION), { width: Infinity }).filter((line) => line.includes("2030")),

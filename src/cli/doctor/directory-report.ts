@@ -184,7 +184,8 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   if (kind === "healthy")
     return [`${quorum.length === 0 ? "Healthy" : "The files are sound"}: no repair is needed.`, ...quorum];
   const lines: string[] = [];
-  if (refusal !== undefined) lines.push(`Does not start: ${refusal.code}: ${withoutAdvice(refusal.detail)}.`);
+  if (refusal !== undefined)
+    lines.push(`Does not start: ${refusal.code}: ${refusal.summary ?? refusal.detail.replace(/\.$/, "")}.`);
   else if (plan === undefined) lines.push("Starts as a new member.");
   else if (kind === "lossy") lines.push("Starts, but without everything that was written.");
   else if (kind === "repairable") lines.push(`Walnut starts, and repairs the directory: ${repairs(facts, verdict)}.`);
@@ -271,11 +272,6 @@ function etcdAdvice(facts: DirectoryFacts, { plan, fallsBack, recovery }: Verdic
     "etcd usually starts, too. If it does not, start the member once with Walnut and the same flags, and stop it when",
     "it serves clients.",
   ];
-}
-
-/** The ways out follow in the output, with commands. */
-function withoutAdvice(detail: string): string {
-  return detail.replace(/; nothing was changed: .*/s, "").replace(/\.$/, "");
 }
 
 /** What a start does before it serves, as clauses. */

@@ -1,7 +1,7 @@
 /** `lock` and `elect`: hold a lock or leadership while the command runs, or observe an election, as in etcdctl. */
 import type { Command } from "commander";
 import { textFromUtf8 } from "../../base/text.js";
-import { Election, Mutex, RpcError, Session, type SessionOptions } from "../../client/index.js";
+import { Election, Mutex, RpcError, Session, SessionError, type SessionOptions } from "../../client/index.js";
 import { RangeRequest } from "../../base/proto/index.js";
 import type { Run, CommandContext } from "../command-line/command-context.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
@@ -61,10 +61,11 @@ async function runLocked(
 
 async function holdUntil(signal: AbortSignal, { client, printer }: CommandContext, mutex: Mutex): Promise<void> {
   const pair = await client.range({ ...RangeRequest.create(), key: mutex.key }, { signal });
-  if (pair.kvs.length === 0) throw new CommandFailure(ExitCode.error, "lock lost on init");
+  const advice = "another client deleted the key: `walnut get --prefix LOCKNAME/` shows the holder and those that wait";
+  if (pair.kvs.length === 0) throw new CommandFailure(ExitCode.error, "lock lost on init", { advice });
   printer.get(pair, false);
   await Promise.race([mutex.session.ended, aborted(signal)]);
-  if (!signal.aborted) throw new CommandFailure(ExitCode.error, "session expired");
+  if (!signal.aborted) throw new SessionError("SESSION_OVER", "session expired");
   await mutex.unlock();
 }
 
@@ -112,7 +113,7 @@ async function lead(
   await election.campaign(proposal, { signal });
   printer.get(await client.range({ ...RangeRequest.create(), key: election.key }, { signal }), false);
   await Promise.race([election.session.ended, aborted(signal)]);
-  if (!signal.aborted) throw new CommandFailure(ExitCode.error, "elect: session expired");
+  if (!signal.aborted) throw new SessionError("SESSION_OVER", "elect: session expired");
   await election.resign();
 }
 

@@ -64,5 +64,6 @@ export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, 
       ? "walnut: the keys of the v2 API were deleted, but the newest snapshot still has them\n"
       : `walnut: keys of the v2 API: ${shown.join(", ")}${more}\n`,
   );
-  throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
+  const advice = "etcd 3.6 does not start on it: copy the v2 keys to v3, then delete them with etcd 3.5";
+  throw new CommandFailure(ExitCode.error, "detected custom content in v2store", { advice });
 };

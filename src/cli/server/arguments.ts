@@ -40,6 +40,8 @@ export type GivenFlags = ReadonlyMap<FlagName, string>;
 
 /** A warning, to be logged once the log is open. */
 export interface Warning {
+  /** The fields of an `ignored` setting are its `name`, the `reason` and perhaps its `value`. */
+  readonly kind?: "deprecated" | "ignored";
   readonly message: string;
   readonly fields: Readonly<Record<string, string>>;
 }

@@ -17,6 +17,7 @@ import { ArgumentError, checked, type GivenFlags, type Warning } from "./argumen
 import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import { parseDuration } from "../../base/go-values.js";
+import { noEffect } from "./ignored-settings.js";
 import { adviceFor, meantFlag } from "./meant-flag.js";
 
 /** The units of the numbers that are times, in milliseconds. */
@@ -40,7 +41,7 @@ export function parseConfigFile(
     // A template that has left the path out must not leave a cluster open without a word.
     if (meaning.kind === "flag" && meaning.name === "initial-root-password-file" && (value ?? "") === "") {
       const reason = "it is empty, so it does not enable authentication";
-      warnings.push({ message: "setting has no effect", fields: { name: key, reason } });
+      warnings.push(noEffect({ name: key, reason }));
     }
     if (value === null || value === undefined) return;
     const where = `${key} in ${path}`;
@@ -62,7 +63,7 @@ export function parseConfigFile(
         return;
       case "ignored":
         // Without the value, which may be a secret.
-        if (value) warnings.push({ message: "setting has no effect", fields: { name: key, reason: meaning.reason } });
+        if (value) warnings.push(noEffect({ name: key, reason: meaning.reason }));
         return;
       case "unknown":
         warnings.push(unknownKey(key, path, section));

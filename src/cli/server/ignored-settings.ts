@@ -17,10 +17,7 @@ export function warningsOfSettings(given: GivenFlags, source: "flags" | "file"):
   const deprecated = source === "file" ? [] : names.filter((name) => flagDescription(name).isDeprecated);
   const withoutEffect = names.filter((name) => !DEFAULTS_BY_VERSION.has(name));
   return [
-    ...deprecated.map((name) => ({
-      message: `--${name} is deprecated in 3.5 and will be decommissioned in 3.6.`,
-      fields: {},
-    })),
+    ...deprecated.map((name) => deprecation(`--${name} is deprecated in 3.5 and will be decommissioned in 3.6.`)),
     ...withoutEffect.flatMap((name) => warningOfIgnored(given, name)),
     ...warningsOfCompaction(given),
   ];
@@ -35,10 +32,12 @@ export function warningsOfVersion(given: GivenFlags, version: EtcdVersion): read
     return `--${name} is deprecated in v3.6 and will be decommissioned in v3.7. Use '--${successor}' instead.`;
   });
   return [
-    ...deprecations.map((message) => ({ message, fields: {} })),
+    ...deprecations.map(deprecation),
     ...[...DEFAULTS_BY_VERSION].flatMap(([name, field]) => warningOfIgnored(given, name, behaviour[field])),
   ];
 }
+
+const deprecation = (message: string): Warning => ({ kind: "deprecated", message, fields: {} });
 
 /** What replaces an `experimental-` flag; undefined for other flags. */
 function successorOf(name: FlagName, value: string): string | undefined {
@@ -51,16 +50,12 @@ function warningOfIgnored(given: GivenFlags, name: FlagName, usual?: string): Wa
   const value = given.get(name);
   if (value === undefined) return [];
   const reason = ignoredReason(name, value, usual);
-  return reason === undefined ? [] : [noEffect(name, value, reason)];
+  return reason === undefined ? [] : [noEffect({ name, value: shownValue(name, value), reason })];
 }
 
-/** Whether a warning says that a setting is ignored. Its fields are then `name` and `reason`. */
-export function isOfIgnoredSetting({ message }: Warning): boolean {
-  return message === "setting has no effect";
-}
-
-function noEffect(name: FlagName, value: string, reason: string): Warning {
-  return { message: "setting has no effect", fields: { name, value: shownValue(name, value), reason } };
+/** The warning of a setting that is ignored. */
+export function noEffect(fields: Warning["fields"]): Warning {
+  return { kind: "ignored", message: "setting has no effect", fields };
 }
 
 /**

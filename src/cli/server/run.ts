@@ -26,7 +26,7 @@ import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { maybeTerminalFormat } from "./terminal-log.js";
 import { tuneAfterStart, tuneBeforeStart } from "./tuning.js";
-import { isOfIgnoredSetting, warningsOfVersion } from "./ignored-settings.js";
+import { warningsOfVersion } from "./ignored-settings.js";
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
 export async function runServer(commandLine: CommandLine): Promise<void> {
@@ -107,7 +107,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   if (!existsSync(layoutOf(directories.dataDir).dbPath))
     await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
   const settingWarnings = (): SwitchWarning[] => [
-    ...(warnings.some(isOfIgnoredSetting) ? (["setting-ignored"] as const) : []),
+    ...(warnings.some(({ kind }) => kind === "ignored") ? (["setting-ignored"] as const) : []),
     ...(memory?.hasWarned === true ? (["memory-too-small"] as const) : []),
   ];
   const bar = new BootProgressBar(reporter.textStream("stderr"));

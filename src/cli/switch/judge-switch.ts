@@ -7,7 +7,7 @@ import { isKnown, type Unknown } from "../../tools/doctor/cluster/facts.js";
 import { type Outcome, type Problem, type Severity, step } from "../../tools/doctor/cluster/finding.js";
 import { type ClusterReport, reportOf } from "../../tools/doctor/cluster/judge-cluster.js";
 import type { Warning } from "../server/arguments.js";
-import { isOfIgnoredSetting } from "../server/ignored-settings.js";
+import { flagDescription, isFlagName } from "../server/flags.js";
 import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.js";
 import { POOL_THREADS } from "../start/role.js";
 import { poolThreads, threadAdvice } from "../thread-limit.js";
@@ -76,7 +76,7 @@ function checkSettings(member: SwitchFacts["member"]): Outcome {
     };
   }
   const { warnings, server } = member.settings;
-  const findings = warnings.filter(({ message }) => !message.includes("is deprecated")).map(settingProblem);
+  const findings = warnings.filter(({ kind }) => kind !== "deprecated").map(settingProblem);
   if (server.member.forceNewCluster && member.cluster.facts.members.length > 1) {
     const summary = "--force-new-cluster is still set, so any restart would split this member from its cluster.";
     findings.push(
@@ -87,11 +87,12 @@ function checkSettings(member: SwitchFacts["member"]): Outcome {
 }
 
 /** Only a setting that does something for a running etcd is worth a warning. The use of the v2 API has its own check. */
-function settingProblem({ message, fields }: Warning): Problem {
+function settingProblem({ kind, message, fields }: Warning): Problem {
   const { name = "", reason = "" } = fields;
-  if (!isOfIgnoredSetting({ message, fields }))
+  if (kind !== "ignored")
     return problem("note", "setting-doubtful", `Walnut will log "${message}": ${Object.values(fields).join("; ")}.`);
-  const isHarmless = /^(enable-v2|discovery|proxy)/.test(name) || reason.startsWith("etcd ");
+  const isIgnoredByEtcd = isFlagName(name) && flagDescription(name).kind === "ignored";
+  const isHarmless = /^(enable-v2|discovery|proxy)/.test(name) || isIgnoredByEtcd;
   return problem(isHarmless ? "note" : "warning", "setting-ignored", `Walnut ignores the setting ${name}: ${reason}.`);
 }
 

@@ -9,7 +9,7 @@
  */
 import { mebibytes } from "../../base/units.js";
 import { Backend } from "../../storage/mvcc/index.js";
-import { parentPath, silentLog, type DiskFile, type Log } from "../../base/platform/index.js";
+import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
 import { copyBase } from "./base.js";
 import { checkBaseKeys, maybeEndBefore } from "./check-base.js";
 import { maybeTermOf } from "./entry-term.js";
@@ -118,8 +118,7 @@ async function cutOut(
   } finally {
     await backend.close();
   }
-  const counting = new UnattachedKeys();
-  const machine = await StateMachine.open(d, database, counting.log);
+  const machine = await StateMachine.open(d, database);
   await machine.close();
   return {
     revision,
@@ -127,19 +126,7 @@ async function cutOut(
     index: undefined,
     term: undefined,
     base: name,
-    keysWithoutLease: counting.count,
-  };
-}
-
-/** Counts the keys that the store reports because their lease is missing. */
-class UnattachedKeys {
-  count = 0;
-  readonly log: Log = {
-    ...silentLog,
-    error: (message) => {
-      if (message === "failed to attach a lease") this.count++;
-    },
-    with: () => this.log,
+    keysWithoutLease: machine.tables.store.keysWithoutLease!,
   };
 }
 

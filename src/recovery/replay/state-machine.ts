@@ -13,7 +13,7 @@ import type { MemberAttributes } from "../../storage/membership/member.js";
 import { confStateOfMembers, readMembership } from "../../storage/membership/stored-members.js";
 import { Backend, makeBoltEngine, OperationCounts } from "../../storage/mvcc/index.js";
 import type { FileMemory } from "../../base/platform/file-memory.js";
-import { silentLog, type Clock, type Disk, type Log } from "../../base/platform/index.js";
+import { silentLog, type Clock, type Disk } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { type ConfChange, type ConfState, type Entry } from "../../base/proto/raft.js";
 import { noMetrics } from "../../server/member/metrics.js";
@@ -120,12 +120,8 @@ export class StateMachine {
    * @param log receives what the tables report while they are read
    * @throws MvccError, BoltError for a damaged file
    */
-  static async open(
-    { disk, clock, openFileMemory }: StateMachineDependencies,
-    path: string,
-    log: Log = silentLog,
-  ): Promise<StateMachine> {
-    const d = { disk, clock, log };
+  static async open({ disk, clock, openFileMemory }: StateMachineDependencies, path: string): Promise<StateMachine> {
+    const d = { disk, clock, log: silentLog };
     const backend = await Backend.open(d, path, {
       engine: SCRATCH_ENGINE,
       batchIntervalMs: BATCH_INTERVAL_MS,

@@ -6,6 +6,7 @@
  * | 0 to n - 1     | a bolt file; n is a multiple of its page size, so of 512      |
  * | n to n + 31    | SHA-256 of those bytes; missing in a copy of a member's `db`  |
  */
+import type { DetailParts } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import type { Disk, DiskFile } from "../../base/platform/index.js";
 import { RestoreError } from "./errors.js";
@@ -41,7 +42,8 @@ export async function copyDatabase(
   try {
     const size = await from.size();
     const hasDigest = size % SECTOR_BYTES === DIGEST_BYTES;
-    if (!hasDigest && !skipHashCheck) refuse("snapshot missing hash but --skip-hash-check=false");
+    if (!hasDigest && !skipHashCheck)
+      refuse({ finding: "snapshot missing hash but --skip-hash-check=false", flag: "skip-hash-check" });
     const databaseBytes = hasDigest ? size - DIGEST_BYTES : size;
     const into = await d.disk.open(target, "create");
     try {
@@ -93,6 +95,6 @@ function awaitedLater(work: Promise<void>): Promise<void> {
   return work;
 }
 
-function refuse(detail: string): never {
+function refuse(detail: string | DetailParts): never {
   throw new RestoreError("RESTORE_SNAPSHOT_INVALID", detail);
 }

@@ -25,6 +25,8 @@ export interface Refusal {
   readonly code: string;
   /** One sentence with the place. */
   readonly detail: string;
+  /** `detail` without an advice that the ways out replace. */
+  readonly summary?: string;
 }
 
 /** A readable database. */

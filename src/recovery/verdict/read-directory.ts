@@ -237,5 +237,6 @@ async function readSnapshots(
 /** The code and the sentence of an error. @throws the error, if it is none of the environment */
 export function refusalOf(error: unknown): Refusal {
   if (!(error instanceof CodedError)) throw error;
-  return { code: String(error.code), detail: error.detail };
+  const { code, detail, finding, evidence } = error;
+  return { code: String(code), detail, ...(evidence && { summary: [finding, ...evidence].join("; ") }) };
 }

@@ -32,7 +32,7 @@ import { BUCKETS, type Backend } from "./backend.js";
 import type { PairVisitor } from "./bolt-interface.js";
 import { CompactionPace } from "./compaction-pace.js";
 import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
-import { compactedError, futureError, MvccError } from "./errors.js";
+import { compactedError, damagedError, futureError, MvccError, RESTORE_ADVICE } from "./errors.js";
 import type { KeyIndex } from "./key-index.js";
 import { META_KEYS } from "./meta-keys.js";
 import {
@@ -95,8 +95,8 @@ export function readMarks(backend: Pick<Backend, "get" | "path">): CompactionMar
     const value = backend.get(BUCKETS.meta, key);
     if (value === undefined) return undefined;
     if (isRevisionKey(value)) return mainOf(value);
-    const detail = `${backend.path}: the mark ${latin1FromBytes(key)} in the bucket meta is not a revision; restore this member from a healthy one`;
-    throw new MvccError("MVCC_CORRUPT", detail);
+    const what = `the mark ${latin1FromBytes(key)} in the bucket meta is not a revision`;
+    throw damagedError(backend.path, what, RESTORE_ADVICE);
   };
   return { scheduled: read(META_KEYS.scheduledCompaction), finished: read(META_KEYS.finishedCompaction) };
 }

@@ -20,6 +20,8 @@ export type MvccErrorCode =
 
 export class MvccError extends CodedError<MvccErrorCode> {
   override readonly name = "MvccError";
+  /** @internal The database that is corrupt. */
+  declare readonly path?: string;
 }
 
 export function compactedError(asked: number, compacted: number): MvccError {
@@ -33,9 +35,15 @@ export function futureError(asked: number, current: number): MvccError {
   return new MvccError("MVCC_FUTURE_REVISION", `revision ${asked} was requested, but the newest one is ${current}`);
 }
 
+export const RESTORE_ADVICE = "restore this member from a healthy one";
+
 export function corruptError(path: string, main: number, sub: number, what: string, cause?: unknown): MvccError {
-  const detail = `${path}: revision ${describeRevision(main, sub)} ${what}; restore this member from a healthy one`;
-  return new MvccError("MVCC_CORRUPT", detail, { cause });
+  return damagedError(path, `revision ${describeRevision(main, sub)} ${what}`, RESTORE_ADVICE, cause);
+}
+
+/** `MVCC_CORRUPT`, with the `path` of the database. */
+export function damagedError(path: string, what: string, advice?: string, cause?: unknown): MvccError {
+  return Object.assign(new MvccError("MVCC_CORRUPT", { finding: `${path}: ${what}`, advice }, { cause }), { path });
 }
 
 /** `BACKEND_FAILED`: a commit failed, so all writes are rejected. `DEFRAGMENT_FAILED`: `db` is unchanged. */

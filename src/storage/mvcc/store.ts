@@ -205,8 +205,8 @@ export class Store implements ReadView {
   #observer: Observer | undefined;
   #revision = FIRST_REVISION;
   #transaction: WriteTxn | undefined;
-  /** False when a pair names a lease that does not exist: only the pair itself has that lease ID then. */
-  #areLeasesComplete = false;
+  /** @internal Keys whose lease did not exist at the start: only the pair itself has that lease ID. Undefined until they are counted. */
+  keysWithoutLease: number | undefined;
   #largestPairBytes = 0;
   readonly #defaultRoom: PairRoom | undefined;
   /** A write transaction may replace what it has read, so it needs the history from the revision before it. */
@@ -402,7 +402,7 @@ export class Store implements ReadView {
 
   #readFrom(query: RangeQuery): Steps<EncodedRange> {
     this.counts.ranges++;
-    const leases = this.#areLeasesComplete ? this.#leases : undefined;
+    const leases = this.keysWithoutLease === 0 ? this.#leases : undefined;
     return readRange(
       { index: this.#index, backend: this.#backend, clock: this.#d.clock, leases, lend: this.#lend },
       query,
@@ -644,7 +644,7 @@ export class Store implements ReadView {
     await runInSlices(this.#index.endRestore(), this.#d.clock);
     // The newest revisions may have been deleted by a compaction, but the marks still have its revision.
     this.#revision = Math.max(this.#revision, marks.finished ?? 0, marks.scheduled ?? 0);
-    this.#areLeasesComplete = restoring.unattached.size === 0;
+    this.keysWithoutLease = restoring.unattached.size;
     for (const lease of restoring.unattached.values()) {
       this.#d.log.error("failed to attach a lease", { "lease-id": lease });
     }

@@ -1,6 +1,6 @@
 /** Reads and checks one row of the bucket `key`: for a starting store, and for tools that report what it would find. */
 import type { StoredPair } from "../../base/proto/fast/stored-pair.js";
-import { corruptError, MvccError } from "./errors.js";
+import { corruptError, damagedError } from "./errors.js";
 import { isRevisionKey, isTombstoneKey, mainOf, subOf } from "./revision.js";
 
 /**
@@ -21,7 +21,7 @@ export function readStoredRevision(
   pair: StoredPair,
 ): void {
   if (!isRevisionKey(key, start, end)) {
-    throw new MvccError("MVCC_CORRUPT", `${path}: a key of ${end - start} bytes in the bucket key`);
+    throw damagedError(path, `a key of ${end - start} bytes in the bucket key`);
   }
   try {
     pair.read(value, valueStart, valueEnd);

@@ -1,5 +1,5 @@
 /** Errors of a log, with stable codes. Each message names the segment and the byte, what is missing and what to do. */
-import { CodedError } from "../../base/errors.js";
+import { CodedError, type DetailParts } from "../../base/errors.js";
 
 /**
  * - `WAL_NOT_FOUND` no segment holds the requested index; `WAL_EXISTS` there is already a log where one was to be created
@@ -48,13 +48,10 @@ export class WalError extends CodedError<WalErrorCode> {
   readonly offset: number | undefined;
   readonly missing: WalPlace["missing"];
 
-  constructor(code: WalErrorCode, detail: string, place: WalPlace = {}, options?: ErrorOptions) {
+  constructor(code: WalErrorCode, detail: string | DetailParts, place: WalPlace = {}, options?: ErrorOptions) {
     super(code, detail, options);
     this.segment = place.segment;
     this.offset = place.offset;
     this.missing = place.missing;
   }
 }
-
-/** What to do with a log that lost acknowledged entries. */
-export const DAMAGE_ADVICE = "db often has these entries, too; restore a snapshot only if it does not";

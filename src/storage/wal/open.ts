@@ -177,10 +177,9 @@ async function requireFree(disk: Disk, folder: string): Promise<void> {
   await removeStalePipelineFiles(disk, folder);
   const [occupant] = await disk.list(folder);
   if (occupant === undefined) return;
-  throw new WalError(
-    "WAL_EXISTS",
-    `cannot create a log in ${folder}: it contains ${occupant.name}; open that log, or move the folder away`,
-  );
+  const finding = `cannot create a log in ${folder}: it contains ${occupant.name}`;
+  const advice = "open that log, or move the folder away";
+  throw new WalError("WAL_EXISTS", { finding, advice });
 }
 
 /** A log whose creation failed after the rename may not be durable: the next start must not find it. */
@@ -249,24 +248,19 @@ class SnapshotMatch {
   see(snapshot: WalSnapshot, place: { readonly segment: string; readonly offset: number }): void {
     if (snapshot.index !== this.#at.index) return;
     if (snapshot.term !== this.#at.term) {
-      throw new WalError(
-        "WAL_SNAPSHOT_MISMATCH",
-        `${place.segment}, byte ${place.offset}: the snapshot of index ${snapshot.index} has term ${snapshot.term} in the log ` +
-          `and term ${this.#at.term} in the snapshot file; the file belongs to another log: move it away and start again`,
-        place,
-      );
+      const finding = `${place.segment}, byte ${place.offset}: the snapshot of index ${snapshot.index} has term ${snapshot.term} in the log and term ${this.#at.term} in the snapshot file`;
+      const advice = "the file belongs to another log: move it away and start again";
+      throw new WalError("WAL_SNAPSHOT_MISMATCH", { finding, advice }, place);
     }
     this.#found = true;
   }
 
   require(folder: string, segment: string): void {
     if (this.#found) return;
-    throw new WalError(
-      "WAL_SNAPSHOT_NOT_FOUND",
-      `${folder}: the log, read from ${segment} on, has no record of the snapshot of index ${this.#at.index} and term ${this.#at.term}; ` +
-        "the log and the snapshot belong to different histories: restore the matching files, or restore this member from a snapshot",
-      { segment, offset: 0 },
-    );
+    const finding = `${folder}: the log, read from ${segment} on, has no record of the snapshot of index ${this.#at.index} and term ${this.#at.term}`;
+    const advice =
+      "the log and the snapshot belong to different histories: restore the matching files, or restore this member from a snapshot";
+    throw new WalError("WAL_SNAPSHOT_NOT_FOUND", { finding, advice }, { segment, offset: 0 });
   }
 }
 

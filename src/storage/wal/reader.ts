@@ -17,7 +17,7 @@ import type { EntryType, HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { findRecordsAfterDamage, type RecordsAfterDamage } from "./records-after-damage.js";
 import { chainCrc, checksumText, RecordType } from "./encoder.js";
-import { WalError, DAMAGE_ADVICE, type WalErrorCode } from "./errors.js";
+import { WalError, type WalErrorCode } from "./errors.js";
 import { endWithoutZeros, firstNonZero, FrameParser, hasZeroSector, type Parsed } from "./frames.js";
 import { EntryFields, isViolation, LogRules, type Violation } from "./log-rules.js";
 import { SegmentStream } from "./segment-stream.js";
@@ -389,8 +389,8 @@ class LogRun {
     }
     const after = findRecordsAfterDamage(tail.bytes, tail.dirty, this.#rules);
     if (after.evidence !== undefined && stop !== "incomplete-save") {
-      const why = `${this.#describeStop(stop, offset, total)}; ${after.evidence}, so this part had been synced`;
-      throw this.#corrupt("WAL_MIDLOG_CORRUPT", offset, why, tail);
+      const evidence = `${after.evidence}, so this part had been synced`;
+      throw this.#corrupt("WAL_MIDLOG_CORRUPT", offset, this.#describeStop(stop, offset, total), tail, evidence);
     }
     return { offset, dirtyEnd, damage: this.#damage(stop, offset, dirtyEnd, total, after) };
   }
@@ -452,24 +452,26 @@ class LogRun {
     );
   }
 
-  #corrupt(code: WalErrorCode, offset: number, why: string, tail: Tail): WalError {
+  #corrupt(code: WalErrorCode, offset: number, why: string, tail: Tail, ...evidence: string[]): WalError {
     const after = findRecordsAfterDamage(tail.bytes, tail.dirty, this.#rules);
     const low = Math.max(1, (this.#rules.last ?? this.#segment.index - 1) + 1);
     const next = this.#segments[this.#position + 1];
     const high = after.firstIndex !== undefined && after.firstIndex > low ? after.firstIndex : next?.index;
-    return this.#corruption(code, `${this.#segment.name}, ${why}`, this.#segment.name, offset, { low, high });
+    return this.#corruption(code, `${this.#segment.name}, ${why}`, this.#segment.name, offset, { low, high }, evidence);
   }
 
   #corruption(
     code: WalErrorCode,
-    what: string,
+    finding: string,
     segment: string,
     offset: number,
     missing: { low: number; high: number | undefined } | undefined,
+    evidence: readonly string[] = [],
   ): WalError {
+    const advice = "nothing was changed: db often has these entries, too; restore a snapshot only if it does not";
     return new WalError(
       code,
-      `${what}; ${describeMissing(missing)}; nothing was changed: ${DAMAGE_ADVICE}`,
+      { finding, evidence: [...evidence, describeMissing(missing)], advice },
       missing === undefined ? { segment, offset } : { segment, offset, missing },
     );
   }

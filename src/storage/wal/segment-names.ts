@@ -59,12 +59,9 @@ export function segmentsFrom(folder: string, segments: readonly SegmentName[], i
   while (first >= 0 && segments[first]!.index > index) first--;
   if (first < 0) {
     const oldest = segments[0]!;
-    throw new WalError(
-      "WAL_NOT_FOUND",
-      `no segment in ${folder} holds entries from index ${index} on: the oldest one, ${oldest.name}, begins at ` +
-        `${oldest.index}; put the older segments back, or restore this member from a snapshot`,
-      { segment: oldest.name, offset: 0 },
-    );
+    const finding = `no segment in ${folder} holds entries from index ${index} on: the oldest one, ${oldest.name}, begins at ${oldest.index}`;
+    const advice = "put the older segments back, or restore this member from a snapshot";
+    throw new WalError("WAL_NOT_FOUND", { finding, advice }, { segment: oldest.name, offset: 0 });
   }
   const chosen = segments.slice(first);
   for (let i = 1; i < chosen.length; i++) requireNext(folder, chosen[i - 1]!, chosen[i]!);
@@ -74,16 +71,15 @@ export function segmentsFrom(folder: string, segments: readonly SegmentName[], i
 function requireNext(folder: string, before: SegmentName, after: SegmentName): void {
   if (after.sequence === before.sequence + 1) return;
   if (after.sequence === before.sequence) {
-    throw new WalError(
-      "WAL_GAP",
-      `${folder} holds two segments of sequence ${after.sequence}, ${before.name} and ${after.name}; one of them belongs to another log`,
-      { segment: after.name, offset: 0 },
-    );
+    const finding = `${folder} holds two segments of sequence ${after.sequence}, ${before.name} and ${after.name}`;
+    const advice = "one of them belongs to another log";
+    throw new WalError("WAL_GAP", { finding, advice }, { segment: after.name, offset: 0 });
   }
+  const finding = `segment ${before.sequence + 1} is missing in ${folder}: ${before.name} is followed by ${after.name}`;
+  const advice = "put the missing file back, or restore this member from a snapshot";
   throw new WalError(
     "WAL_GAP",
-    `segment ${before.sequence + 1} is missing in ${folder}: ${before.name} is followed by ${after.name}; put the missing ` +
-      `file back, or restore this member from a snapshot`,
+    { finding, advice },
     { segment: after.name, offset: 0, missing: { low: before.index, high: after.index } },
   );
 }

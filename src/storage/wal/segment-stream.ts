@@ -105,13 +105,9 @@ export class SegmentStream {
     if (ahead === undefined) return false;
     const { chunk, count, offset, error } = await ahead;
     if (error !== undefined) {
-      throw new WalError(
-        "WAL_READ_IO",
-        `${this.#name}: reading ${count} bytes at byte ${offset} failed (${describeError(error)}); ` +
-          "nothing was changed: check the disk and start again",
-        { segment: this.#name, offset },
-        { cause: error },
-      );
+      const finding = `${this.#name}: reading ${count} bytes at byte ${offset} failed (${describeError(error)})`;
+      const detail = { finding, evidence: [], advice: "nothing was changed: check the disk and start again" };
+      throw new WalError("WAL_READ_IO", detail, { segment: this.#name, offset }, { cause: error });
     }
     const rest = this.end - this.at;
     const base = offset - rest;

@@ -311,12 +311,9 @@ export class WalWriter {
 
   #poisoned(): WalError {
     const first = this.#failed!;
-    return new WalError(
-      "WAL_POISONED",
-      `${this.#folder} accepts no more writes, because an earlier write or sync failed (${first.message}); restart this member`,
-      first.segment === undefined ? {} : { segment: first.segment },
-      { cause: first },
-    );
+    const finding = `${this.#folder} accepts no more writes, because an earlier write or sync failed (${first.message})`;
+    const place = first.segment === undefined ? {} : { segment: first.segment };
+    return new WalError("WAL_POISONED", { finding, advice: "restart this member" }, place, { cause: first });
   }
 
   #enqueue(operation: Operation): Promise<void> {

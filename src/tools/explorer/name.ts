@@ -8,10 +8,11 @@ const ABOVE_MAX = 20;
 const SLASH = 0x2f;
 
 /** The empty prefix of all keys has an empty text. */
-export function nameOf({ key }: Pick<Wording, "key">, bytes: Uint8Array): Name {
+export function nameOf({ key }: Pick<Wording, "key">, bytes: Uint8Array, isCut = false): Name {
   if (bytes.length === 0) return { id: "", text: "" };
   const isLong = bytes.length > TEXT_MAX;
   const text = key(isLong ? bytes.subarray(0, TEXT_MAX) : bytes);
+  if (isCut) return { id: "", text: `${text}…` }; // only the beginning of the key is known
   return { id: Buffer.from(bytes).toString("base64url"), text: isLong ? `${text}… (${bytes.length} bytes)` : text };
 }
 

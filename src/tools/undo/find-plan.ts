@@ -2,7 +2,7 @@
  * Finds the old values for an undo. A replay is exact, so it is tried first: from each database, the newest first, and from entry 1. If none has
  * the requests, the values are deduced from what is left of the log, from `db` and from a backup.
  */
-import { CodedError, describeError } from "../../base/errors.js";
+import { describeError } from "../../base/errors.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { latin1FromBytes } from "../../base/text.js";
 import { BoltError } from "../../storage/bolt/index.js";
@@ -144,8 +144,8 @@ class Search {
         await this.#offer(timeline, located, { firstIndex: stretch.first, backup });
       });
     } catch (error) {
-      const damaged = databases.find(({ path }) => error instanceof CodedError && error.detail.includes(path));
-      if (this.#isFound || !isDamage(error) || damaged === undefined) throw error;
+      const damaged = databases.find(({ path }) => isDamage(error) && error.path === path);
+      if (this.#isFound || damaged === undefined) throw error;
       this.#drop(damaged, error);
       await this.#deduce(walFolder);
     }
@@ -218,7 +218,7 @@ function locatedAt(timeline: Timeline, steps: Located["steps"]): Located {
   return { steps, from, to, refusal: undefined, isIncomplete: false };
 }
 
-function isDamage(error: unknown): boolean {
+function isDamage(error: unknown): error is BoltError | MvccError {
   return error instanceof BoltError || error instanceof MvccError;
 }
 

@@ -228,7 +228,8 @@ async function restoreTwice(
     } catch (error) {
       if (!(error instanceof BackupError) || error.code !== "BACKUP_WRONG_KEY") throw error;
       // The older snapshot may be for an earlier key.
-      if (results.length === 0) throw new BackupError(error.code, `${error.detail.split(KEY_ADVICE)[0]!}${KEY_ADVICE}`);
+      const { code, detail, finding = detail } = error;
+      if (results.length === 0) throw new BackupError(code, { finding, advice: KEY_ADVICE });
     }
   }
   const { hash, revision } = results[0]!;

@@ -65,7 +65,7 @@ export class StoredFiles {
         return undefined;
       } catch (error) {
         if (!(error instanceof WalError)) throw error;
-        if (error.code !== "WAL_READ_IO") return error.detail;
+        if (error.code !== "WAL_READ_IO") return error.finding ?? error.detail;
         if (!isNotFound(error.cause)) throw error; // otherwise a segment was purged just then
       }
     }

@@ -509,12 +509,11 @@ function checkMadeFor(options: MemberOptions, layout: Layout, { metadata }: WalC
   const made = decodeWalMetadata(metadata);
   const { self, clusterId } = initialCluster(options);
   if (self.id === made.nodeId && clusterId === made.clusterId) return;
-  throw new MemberError(
-    "CLUSTER_MISMATCH",
+  const finding =
     `the log in ${layout.walDir} was made for member ${memberIdText(made.nodeId)} of cluster ${memberIdText(made.clusterId)} and ` +
-      `has no entries yet, but --initial-cluster and --initial-cluster-token give member ${memberIdText(self.id)} of cluster ` +
-      `${memberIdText(clusterId)}: start with the flags of the first start, or remove ${layout.dataDir}, which contains no data`,
-  );
+    `has no entries yet, but --initial-cluster and --initial-cluster-token give member ${memberIdText(self.id)} of cluster ` +
+    `${memberIdText(clusterId)}: start with the flags of the first start, or remove ${layout.dataDir}, which contains no data`;
+  throw new MemberError("CLUSTER_MISMATCH", { finding, flag: "initial-cluster" });
 }
 
 function bootstrap(node: RawNode, members: readonly Member[], version: EtcdVersion): void {

@@ -125,11 +125,10 @@ export function chooseCluster(
   const [one, another] = [first, other].map(
     ({ clusterId, memberId }) => `member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}`,
   );
-  throw new MemberError(
-    "CLUSTER_MISMATCH",
-    `the members report different IDs for "${options.name}": one reports ${one}, another ${another}. One of them is behind, or belongs to another ` +
-      "cluster. Wait until `member list` returns the same on all of them, then start again",
-  );
+  const finding = `the members report different IDs for "${options.name}": one reports ${one}, another ${another}`;
+  const advice =
+    "One of them is behind, or belongs to another cluster. Wait until `member list` returns the same on all of them, then start again";
+  throw new MemberError("CLUSTER_MISMATCH", { finding, advice });
 }
 
 /** A member publishes its client URLs when it starts to serve. */
@@ -153,11 +152,9 @@ export function matchMembers(
 ): bigint {
   const refuse = (why: string): never => {
     const known = members.map(({ id, peerUrls }) => `${memberIdText(id)}=${peerUrls.join(",")}`).join("; ");
-    throw new MemberError(
-      "CLUSTER_MISMATCH",
-      `error validating peerURLs of cluster ${memberIdText(clusterId)} (${known}): ${why}. ` +
-        "Set --initial-cluster to the value that `member add` printed",
-    );
+    const finding = `error validating peerURLs of cluster ${memberIdText(clusterId)} (${known}): ${why}`;
+    const advice = "Set --initial-cluster to the value that `member add` printed";
+    throw new MemberError("CLUSTER_MISMATCH", { finding, advice, flag: "initial-cluster" });
   };
   if (members.length !== options.initialCluster.size) {
     return refuse(
@@ -187,11 +184,9 @@ async function checkVersions(
     if (cluster === undefined || !/^\d+\.\d+/.test(cluster)) continue;
     if (oldest === undefined || isOlderVersion(cluster, oldest)) oldest = cluster;
     if (!isOlderVersion(cluster, VERSION_MIN) && !isOlderVersion(newest, cluster)) continue;
-    throw new MemberError(
-      "CLUSTER_MISMATCH",
-      `incompatible with current running cluster: member ${memberIdText(id)} reports version ${cluster}, and this server ` +
-        `supports ${VERSION_MIN} to ${newest}; start a server of that version (--emulate)`,
-    );
+    const finding = `incompatible with current running cluster: member ${memberIdText(id)} reports version ${cluster}, and this server supports ${VERSION_MIN} to ${newest}`;
+    const advice = "start a server of that version (--emulate)";
+    throw new MemberError("CLUSTER_MISMATCH", { finding, advice });
   }
   if (oldest !== undefined) return oldest;
   throw new MemberError(

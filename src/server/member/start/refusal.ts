@@ -8,11 +8,9 @@ const IS_ABOUT_DATA =
 /** Of these, the ones that another process or the disk causes. */
 const IS_ABOUT_OTHERS = /^(WAL_LOCKED|WAL_READ_IO|WAL_WRITE_FAILED|BOLT_LOCKED|BOLT_POISONED)$/;
 
-/** Whether the state of the data directory is the reason for an error. */
-export function isAboutData(error: CodedError<string>): boolean {
-  const { code } = error;
-  if (!IS_ABOUT_DATA.test(code) || IS_ABOUT_OTHERS.test(code)) return false;
-  return !error.detail.includes("--initial-cluster"); // then the flags are wrong, not the directory
+/** Whether the state of the data directory is the reason for an error, and not a flag. */
+export function isAboutData({ code, flag }: CodedError<string>): boolean {
+  return IS_ABOUT_DATA.test(code) && !IS_ABOUT_OTHERS.test(code) && flag === undefined;
 }
 
 /** Adds which command says more, if the data directory is the reason why a member does not start. */

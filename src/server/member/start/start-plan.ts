@@ -101,10 +101,8 @@ export function planStart(facts: StartFacts): StartPlan {
     if (snapshot !== newest) checkSameHistory(layout, log, db);
   }
   if ((db === undefined || db.isBlank) && isLogOfAnother(facts)) {
-    throw new MemberError(
-      "CLUSTER_MISMATCH",
-      `the log in ${layout.walDir} belongs to a member that is not in the snapshots in ${layout.snapDir}. Use the log and the snapshots of the same member`,
-    );
+    const finding = `the log in ${layout.walDir} belongs to a member that is not in the snapshots in ${layout.snapDir}`;
+    throw new MemberError("CLUSTER_MISMATCH", { finding, advice: "Use the log and the snapshots of the same member" });
   }
   checkClusterVersion(layout.dataDir, (record === undefined ? snapshot : db?.membership)?.clusterVersion);
   return {
@@ -242,22 +240,18 @@ function checkSameMember(layout: Layout, log: LogHistory, db: DatabaseFacts, sna
   if (!isDatabaseOfAnother(log, db, snapshot)) return;
   const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
   const known = [...db.members, ...db.removedMembers];
-  throw new MemberError(
-    "CLUSTER_MISMATCH",
+  const finding =
     `the log in ${layout.walDir} belongs to member ${memberIdText(nodeId)} of cluster ${memberIdText(clusterId)}, but ${layout.dbPath} ` +
-      `has only the members ${known.join(", ")}: they belong to different clusters. Use the log and the db of the same member`,
-  );
+    `has only the members ${known.join(", ")}: they belong to different clusters`;
+  throw new MemberError("CLUSTER_MISMATCH", { finding, advice: "Use the log and the db of the same member" });
 }
 
 /** Before entries are applied to an older `db`: the term of its last entry must be that in the log. */
 function checkSameHistory(layout: Layout, log: LogHistory, { consistentIndex, term }: DatabaseFacts): void {
   const expected = log.termAt(consistentIndex);
   if (term === 0 || expected === undefined || expected === term) return;
-  throw new MemberError(
-    "CLUSTER_MISMATCH",
-    `${layout.dbPath} ends with entry ${consistentIndex} of term ${term}, but in ${layout.walDir} that entry has term ${expected}: ` +
-      "they belong to different clusters. Use the log and the db of the same member",
-  );
+  const finding = `${layout.dbPath} ends with entry ${consistentIndex} of term ${term}, but in ${layout.walDir} that entry has term ${expected}: they belong to different clusters`;
+  throw new MemberError("CLUSTER_MISMATCH", { finding, advice: "Use the log and the db of the same member" });
 }
 
 /**

@@ -81,6 +81,10 @@ export interface JournalRow {
   readonly name: string;
   /** Null for a client that may not read the member list. */
   readonly reason: string | null;
+  /** The `reason` of a wait without its choices. Releases before 0.3 send neither this nor `unreached`. */
+  readonly situation?: string;
+  /** The members that do not answer, and what `reason` says after their names. */
+  readonly unreached?: { readonly names: string; readonly rest: string };
 }
 
 /** What autopilot tells about itself. */

@@ -8,7 +8,7 @@ export interface PilotSentence {
   readonly rest: string;
 }
 
-type Row = Pick<JournalRow, "name" | "reason">;
+type Row = Pick<JournalRow, "name" | "reason" | "unreached">;
 type Predicates = Readonly<Record<string, string>>;
 
 /** For example `m2 promoted a learner to a voter: m3 keeps up with the log.` A newer member may have a code that is unknown here. */
@@ -18,8 +18,7 @@ export function actionSentence(member: string, row: Row): PilotSentence {
 
 /** For example `m3 cannot reach m1.` */
 export function waitSentence(member: string, row: Row): PilotSentence {
-  const silent = /^no answer from (.+?)((?:\. |, and ).*)?$/.exec(row.reason ?? "");
-  if (silent !== null) return { lead: `${member} cannot reach ${silent[1]}`, rest: `${silent[2] ?? ""}.` };
+  if (row.unreached) return { lead: `${member} cannot reach ${row.unreached.names}`, rest: `${row.unreached.rest}.` };
   return sentenceOf(member, row, AUTOPILOT_WAITS, `waits because of "${row.name}"`);
 }
 

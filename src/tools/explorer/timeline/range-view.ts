@@ -137,8 +137,6 @@ function isOfSeveral(change: Change): boolean {
 
 function changeView(wording: Wording, { log }: Reading, change: Change): ChangeView {
   const { index, revision, creates, updates, deletes, key } = change;
-  const { id, text } = nameOf(wording, key);
-  const isCut = key.length === TEXT_BYTES_MAX;
   const user = escapeLine(textFromUtf8(change.user));
   return {
     index,
@@ -148,7 +146,7 @@ function changeView(wording: Wording, { log }: Reading, change: Change): ChangeV
     deletes,
     isLowerBound: change.isLowerBound,
     isLeaseEnd: change.kind === "revoke",
-    key: { id: isCut ? "" : id, text: isCut ? text.replace(/ \(\d+ bytes\)$/, "") : text },
+    key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
     isPrefix: isOfSeveral(change),
     time: log === undefined ? "" : describeTime(change, wording.time),
     by: log === undefined ? "" : [user, escapeLine(log.names.textOf(change.member))].filter(Boolean).join(", "),

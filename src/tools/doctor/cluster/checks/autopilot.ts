@@ -31,9 +31,10 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     byReason.set(key, [...(byReason.get(key) ?? []), wait]);
   }
   const findings = [...byReason.values()].map((same): Problem => {
-    const { name, choices = [] } = same[0]!;
+    const { name, situation, choices = [] } = same[0]!;
     // The commands are steps of their own. After a lost quorum, only the check of the quorum sees enough to advise one.
-    const reason = same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
+    // Releases before 0.3 send them only as a part of the reason.
+    const reason = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
     const steps =
       cluster.leader !== undefined && (name === "backup-unread" || name === "behind-backup")
         ? name === "backup-unread"

@@ -43,10 +43,13 @@ export function checkQuorum(cluster: ClusterView): Outcome {
 
 function noAnswer(cluster: ClusterView): Outcome {
   const { strayEndpoints, members } = cluster.facts;
-  const reasons = [...members.map(({ state }) => state), ...strayEndpoints.map(({ answer }) => answer)].flatMap(
-    (fact) => ("unknown" in fact ? [fact.unknown] : []),
-  );
   const waiting = cluster.facts.autopilot.filter(({ isServing }) => !isServing);
+  const silent = [
+    ...members.filter(({ id }) => !waiting.some(({ memberId }) => memberId === id)).map(({ state }) => state),
+    ...strayEndpoints
+      .filter((stray) => !waiting.some(({ endpoint }) => endpoint === stray.endpoint))
+      .map(({ answer }) => answer),
+  ].flatMap((fact) => ("unknown" in fact ? [fact.unknown] : []));
   const steps =
     waiting.length > 0
       ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
@@ -57,10 +60,9 @@ function noAnswer(cluster: ClusterView): Outcome {
           ),
           step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
         ];
-  const silent = reasons.filter((reason) => !waiting.some(({ endpoint }) => reason.startsWith(`${endpoint}:`)));
   const summary =
     waiting.length === 0
-      ? `No member answers: ${reasons.join("; ")}.`
+      ? `No member answers: ${silent.join("; ")}.`
       : `No member serves: ${[`autopilot waits on ${waiting.map(pilotName).join(", ")}`, ...silent].join("; ")}.`;
   return { seen: "", findings: [{ code: "no-answer", severity: "critical", members: [], summary, steps }] };
 }

@@ -6,14 +6,8 @@
 import { describeError } from "../../../../base/errors.js";
 import { SECURITY_PATH } from "../../../../base/security-page.js";
 import { fetchPage, usesTls } from "../../../../client/http-page.js";
-import {
-  Client,
-  type ClientOptions,
-  type Member,
-  RangeRequest,
-  RpcError,
-  UnreachableError,
-} from "../../../../client/index.js";
+import { Client, type ClientOptions, type Member, RangeRequest, RpcError } from "../../../../client/index.js";
+import { unreachableIn } from "../../../../client/unreachable.js";
 import { isTokenProblem } from "../../../../client/calls/login.js";
 import { isTransient } from "../../../../client/errors.js";
 import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
@@ -209,9 +203,4 @@ export function reasonOf(error: unknown): string {
   const text = error instanceof RpcError ? error.text : describeError(error);
   if (text.endsWith("user name is empty")) return "authentication is enabled, and no user is logged in";
   return text.endsWith("permission denied") ? "permission denied, the user needs the role root" : text;
-}
-
-function unreachableIn(error: unknown): UnreachableError | undefined {
-  if (error instanceof UnreachableError) return error;
-  return error instanceof Error ? unreachableIn(error.cause) : undefined;
 }

@@ -32,6 +32,14 @@ function choicesOf(wait: unknown): { readonly choices?: readonly PilotChoice[] }
 }
 
 function rowOf(row: unknown): JournalRow {
-  const { at, part, name, reason } = fieldsOf(row);
-  return { at: textOf(at) ?? "", part: textOf(part) ?? "", name: textOf(name) ?? "", reason: textOf(reason) };
+  const { at, part, name, reason, situation, unreached } = fieldsOf(row);
+  const { names, rest } = fieldsOf(unreached);
+  return {
+    at: textOf(at) ?? "",
+    part: textOf(part) ?? "",
+    name: textOf(name) ?? "",
+    reason: textOf(reason),
+    ...(typeof situation === "string" && { situation }),
+    ...(typeof names === "string" && typeof rest === "string" && { unreached: { names, rest } }),
+  };
 }

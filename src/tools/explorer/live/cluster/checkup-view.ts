@@ -98,7 +98,8 @@ function pilotRows({ autopilot }: ClusterFacts): PilotRowView[] {
       [...pilot.actions, ...pilot.waits].map((row, i) => {
         const [member, name, reason] = [escapeLine(pilotName(pilot)), escapeLine(row.name), escaped(row.reason)];
         const isWait = i >= pilot.actions.length;
-        const sentence = (isWait ? waitSentence : actionSentence)(member, { name, reason });
+        const { lead, rest } = (isWait ? waitSentence : actionSentence)(pilotName(pilot), row);
+        const sentence = { lead: escapeLine(lead), rest: escapeLine(rest) };
         return { time: Date.parse(row.at) || 0, member, name, reason, isWait, ...sentence };
       }),
     )

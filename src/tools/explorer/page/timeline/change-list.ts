@@ -86,8 +86,8 @@ function verbOf(change: ChangeView): string {
   const { creates, updates, deletes, isLowerBound, isLeaseEnd } = change;
   if (isLowerBound) return deletes === 0 ? "unknown number deleted" : `at least ${numberText(deletes)} deleted`;
   const text = countsText(change);
-  const short = creates + updates + deletes === 1 ? text.slice("1 ".length) : text;
-  return isLeaseEnd ? `lease ended, ${text}` : short;
+  if (isLeaseEnd) return `lease ended, ${text}`;
+  return creates + updates + deletes === 1 ? KINDS.find(([kind]) => change[kind] > 0)![1] : text;
 }
 
 function keyOf({ key: { id, text }, isPrefix }: ChangeView): HTMLElement | undefined {

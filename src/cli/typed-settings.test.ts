@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { arrangeArguments } from "./command-line/argument-order.js";
 import { finiteTime, parseRate } from "./archive/flags.js";
 import { parseArguments, parseEnvironment, type GivenFlags } from "./server/arguments.js";
-import { backupOf } from "./server/backup-settings.js";
+import { backupOf } from "./server/settings.js";
 import { parseConfigFile } from "./server/config-file.js";
 import { variableOf, type FlagName } from "./server/flags.js";
 import { memoryLimitOf } from "./server/memory/limit.js";

@@ -4,7 +4,7 @@ import type { Disk } from "../../base/platform/disk.js";
 import { releaseMemory } from "../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../tools/inspect/source-parts.js";
 import type { OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
-import { openBar, type Bar } from "../print/progress.js";
+import { withBars } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
 
 /** Adds `--from`, whose values are in `from`. */
@@ -34,26 +34,9 @@ const TITLES: Readonly<Record<SalvagePhase, string>> = {
 };
 
 /** Shows a progress bar for each phase while `work` runs. It calls `closeBar` before it shows another one. */
-export async function withSalvageBars<Value>(
+export function withSalvageBars<Value>(
   work: (onProgress: OnSalvageProgress, closeBar: () => void) => Promise<Value>,
 ): Promise<Value> {
-  let shown: { readonly phase: SalvagePhase; readonly bar: Bar | undefined } | undefined;
   // A large salvage is between two readings of the directory, and with --fix there are two. Node would keep the memory of all these steps.
-  const closeBar = (): void => {
-    if (shown === undefined) return;
-    shown.bar?.close();
-    shown = undefined;
-    releaseMemory();
-  };
-  const onProgress: OnSalvageProgress = (phase, done, total) => {
-    if (shown === undefined) releaseMemory();
-    else if (shown.phase !== phase) closeBar();
-    shown ??= { phase, bar: openBar(TITLES[phase]) };
-    shown.bar?.show(done, total);
-  };
-  try {
-    return await work(onProgress, closeBar);
-  } finally {
-    closeBar();
-  }
+  return withBars(TITLES, work, releaseMemory);
 }

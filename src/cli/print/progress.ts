@@ -55,3 +55,26 @@ export async function withBar<Value>(
     bar?.close();
   }
 }
+
+/** Shows such a bar for each phase of `work`. @param onChange called before the first phase, between two, and after the last */
+export async function withBars<Phase extends string, Value>(
+  titles: Readonly<Record<Phase, string>>,
+  work: (show: (phase: Phase, done: number, total: number) => void, close: () => void) => Promise<Value>,
+  onChange: () => void = () => undefined,
+): Promise<Value> {
+  let shown: { readonly phase: Phase; readonly bar: Bar | undefined } | undefined;
+  const change = (phase?: Phase): void => {
+    if (shown?.phase === phase) return;
+    shown?.bar?.close();
+    onChange();
+    shown = phase && { phase, bar: openBar(titles[phase]) };
+  };
+  try {
+    return await work((phase, done, total) => {
+      change(phase);
+      shown?.bar?.show(done, total);
+    }, change);
+  } finally {
+    change();
+  }
+}

@@ -7,6 +7,7 @@
  *
  * Invariant: values are returned in their canonical form (`0x10` is `16`, `T` is `true`), so that they can be compared as text.
  */
+import { resolve } from "node:path";
 import { parseOnOff } from "../../base/typed-values.js";
 import { CodedError } from "../../base/errors.js";
 import { urlAsPathFault } from "../../base/url-as-path.js";
@@ -33,6 +34,37 @@ export class ArgumentError extends CodedError<
     super(code, detail, options);
     this.exitCode = options.exitCode ?? 1;
   }
+}
+
+/** Rejects flags whose values are well-formed, but cannot be used. */
+export function rejectFlag(detail: string): never {
+  throw new ArgumentError("FLAG_INVALID", detail);
+}
+
+/** Reads the value of a flag, or else its default. */
+export interface FlagValues {
+  readonly text: (name: FlagName) => string;
+  /** Whether the flag was given with a value that is not empty. */
+  readonly isSet: (name: FlagName) => boolean;
+  /** Absolute; undefined for an empty text. */
+  readonly path: (name: FlagName) => string | undefined;
+  /** Larger limits are reduced to the largest exact whole number. */
+  readonly number: (name: FlagName) => number;
+  readonly toggle: (name: FlagName) => boolean;
+  /** Milliseconds; 0 for an empty text. */
+  readonly duration: (name: FlagName) => number;
+}
+
+export function valuesOf(given: GivenFlags): FlagValues {
+  const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
+  return {
+    text,
+    isSet: (name) => (given.get(name) ?? "") !== "",
+    path: (name) => (text(name) === "" ? undefined : resolve(text(name))),
+    number: (name) => Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(text(name)), Number.MAX_SAFE_INTEGER)),
+    toggle: (name) => text(name) === "true",
+    duration: (name) => parseDuration(text(name)) ?? 0,
+  };
 }
 
 /** The values of the flags that are set. */

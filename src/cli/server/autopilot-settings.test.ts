@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { parseArguments } from "./arguments.js";
-import { autopilotOf } from "./autopilot-settings.js";
+import { autopilotOf } from "./settings.js";
 import { parseConfigFile } from "./config-file.js";
 import { gatherFlags } from "./gather-flags.js";
 

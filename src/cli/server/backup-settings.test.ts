@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { parseArguments } from "./arguments.js";
-import { backupOf } from "./backup-settings.js";
+import { backupOf } from "./settings.js";
 import { parseConfigFile } from "./config-file.js";
 import { gatherFlags } from "./gather-flags.js";
 

@@ -1,8 +1,8 @@
 /** Interprets the flags of the automatic compaction. etcd accepts more values than make sense; the others cause a warning. */
 import { formatDuration, parseDuration } from "../../base/go-values.js";
 import type { AutoCompaction } from "../../server/member/options.js";
-import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
-import { flagDescription, type FlagName } from "./flags.js";
+import { type GivenFlags, type Warning, valuesOf, rejectFlag } from "./arguments.js";
+import { type FlagName } from "./flags.js";
 import { nameAsGiven } from "./former-names.js";
 
 const HOUR_MS = 3_600_000;
@@ -16,20 +16,17 @@ const INTEGER_MAX = 2n ** 63n - 1n;
  * @throws ArgumentError for values that etcd rejects
  */
 export function autoCompactionOf(mode: string, retention: string): AutoCompaction | undefined {
-  if (mode !== "" && mode !== "periodic" && mode !== "revision") {
-    throw new ArgumentError("FLAG_INVALID", `--auto-compaction-mode: "${mode}" is neither periodic nor revision`);
-  }
+  if (mode !== "" && mode !== "periodic" && mode !== "revision")
+    rejectFlag(`--auto-compaction-mode: "${mode}" is neither periodic nor revision`);
   const whole = wholeNumber(retention === "" ? "0" : retention);
   const duration = whole === undefined ? parseDuration(retention) : undefined;
   if (whole === undefined && duration === undefined) {
     const wanted = mode === "revision" ? "a number of revisions" : "a number of hours, or a duration such as 30m";
-    const detail = `--auto-compaction-retention: "${retention}" is not ${wanted}, or 0 to disable it`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(`--auto-compaction-retention: "${retention}" is not ${wanted}, or 0 to disable it`);
   }
   if (mode === "") {
     if (whole !== undefined || duration === 0) return undefined;
-    const detail = `--auto-compaction-mode is empty: --auto-compaction-retention=${retention} needs periodic or revision`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(`--auto-compaction-mode is empty: --auto-compaction-retention=${retention} needs periodic or revision`);
   }
   if (mode === "revision") {
     const retentionRevisions = whole ?? Math.round(duration! * NANOSECONDS_PER_MS);
@@ -46,7 +43,7 @@ function wholeNumber(text: string): number | undefined {
 
 /** Warns of values that etcd accepts although they hardly do what was intended. */
 export function warningsOfCompaction(given: GivenFlags): readonly Warning[] {
-  const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
+  const { text } = valuesOf(given);
   const warnings: Warning[] = [];
   const warn = (name: FlagName, reason: string): void => {
     warnings.push({ message: "setting may not do what was intended", fields: { name, value: text(name), reason } });

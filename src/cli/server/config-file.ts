@@ -13,7 +13,7 @@ import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptio
 import { isObject } from "../../base/json.js";
 import { closestWord } from "../../base/closest-word.js";
 import { describeError } from "../../base/errors.js";
-import { ArgumentError, checked, type GivenFlags, type Warning } from "./arguments.js";
+import { ArgumentError, checked, type GivenFlags, type Warning, rejectFlag } from "./arguments.js";
 import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import { parseDuration } from "../../base/go-values.js";
@@ -56,7 +56,7 @@ export function parseConfigFile(
         if (!isObject(value)) {
           const keys = Object.keys(meaning.section).join(", ");
           const found = /^discovery/i.test(key) ? "of another type" : shown(value); // it may have a password
-          throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be a mapping with ${keys}`);
+          rejectFlag(`${where} is ${found}: it must be a mapping with ${keys}`);
         }
         for (const [inner, field] of entriesInOrder(value))
           read(`${key}.${inner}`, meaningOfKey(inner, meaning.section), field, meaning.section);
@@ -166,7 +166,7 @@ function textOf(name: FlagName, value: unknown, where: string): string {
   const { kind, unit = "", isRepeatable, isOwn } = flagDescription(name);
   const reject = (what: string): never => {
     const found = /password|^discovery-user$|^backup-/.test(name) ? "of another type" : shown(value);
-    throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be ${what}`);
+    rejectFlag(`${where} is ${found}: it must be ${what}`);
   };
   // etcd does not read Walnut's own keys, so their type need not be exact: to YAML, `off` is a boolean and `3.5` a number.
   const isScalar = typeof value !== "object";

@@ -8,13 +8,16 @@ import { formerNamesOf, type Flags, type ServerFlags } from "./flag-description.
 import { WITHOUT_EFFECT } from "./flags-without-effect.js";
 
 const OWN = { isOwn: true, hasOwnVariable: true } as const;
-/** Flags without a default, whose values code interprets. */
+/** The kinds of flags whose values code interprets. */
 const TEXT = { kind: "text", default: "", option: "converted" } as const;
 const LIST = { ...TEXT, kind: "list" } as const;
+const URLS = { ...TEXT, kind: "urls" } as const;
+const DURATION = { ...TEXT, kind: "duration" } as const;
+const OFF = { ...TEXT, kind: "boolean", default: "false" } as const;
 
 const MEMBER = {
   name: { kind: "text", default: "default", option: "member.name", help: "Name of this member." },
-  "data-dir": { kind: "text", default: "${name}.etcd", option: "converted", help: "Path of the data directory." },
+  "data-dir": { ...TEXT, default: "${name}.etcd", help: "Path of the data directory." },
   emulate: {
     isOwn: true,
     ...TEXT,
@@ -34,21 +37,17 @@ const MEMBER = {
     help: "Path of a configuration file in etcd's YAML format. If set, the other flags of etcd and their ETCD_* variables are ignored. Flags that only Walnut has, such as --emulate, apply unless the file sets them.",
   },
   "listen-peer-urls": {
-    kind: "urls",
+    ...URLS,
     default: "http://localhost:2380",
-    option: "converted",
     help: "URLs to listen on for other members (http, https, unix or unixs).",
   },
   "listen-client-urls": {
-    kind: "urls",
+    ...URLS,
     default: "http://localhost:2379",
-    option: "converted",
     help: "URLs to listen on for clients (http, https, unix or unixs).",
   },
   "listen-client-http-urls": {
-    kind: "urls",
-    default: "",
-    option: "converted",
+    ...URLS,
     help: "URLs to listen on for HTTP requests only. --listen-client-urls then serves gRPC only.",
   },
   "snapshot-count": {
@@ -105,9 +104,7 @@ const MEMBER = {
     help: "Size limit of the database file, in bytes. 0 selects 2 GiB; a negative value disables the limit.",
   },
   "backend-batch-interval": {
-    kind: "duration",
-    default: "",
-    option: "converted",
+    ...DURATION,
     help: "Maximum time between two commits to the database file. The default is 100ms, which grows to 1s under steady writes.",
   },
   "backend-batch-limit": {
@@ -170,24 +167,21 @@ const MEMBER = {
     help: "No effect: Walnut always allows address reuse.",
   },
   "raft-read-timeout": {
-    kind: "duration",
+    ...DURATION,
     default: "5s",
-    option: "converted",
     help: "Idle time after which a connection to another member is closed; at least 5s.",
   },
   "raft-write-timeout": {
-    kind: "duration",
+    ...DURATION,
     default: "5s",
-    option: "converted",
     help: "No effect: --raft-read-timeout applies to both directions of a connection to another member.",
   },
 } as const satisfies ServerFlags;
 
 const CLUSTERING = {
   "initial-advertise-peer-urls": {
-    kind: "urls",
+    ...URLS,
     default: "http://localhost:2380",
-    option: "converted",
     help: "Peer URLs of this member to advertise to the other members.",
   },
   "initial-cluster": {
@@ -202,15 +196,13 @@ const CLUSTERING = {
     help: "Whether to create a new cluster or to join an existing one: new or existing.",
   },
   "initial-cluster-token": {
-    kind: "text",
+    ...TEXT,
     default: "etcd-cluster",
-    option: "converted",
     help: "Token of a new cluster. Different tokens keep clusters with the same member URLs apart.",
   },
   "advertise-client-urls": {
-    kind: "urls",
+    ...URLS,
     default: "http://localhost:2379",
-    option: "converted",
     help: "Client URLs of this member to advertise to clients and members.",
   },
   "discovery-srv": {
@@ -241,15 +233,13 @@ const CLUSTERING = {
     help: "Run a pre-vote before an election.",
   },
   "auto-compaction-mode": {
-    kind: "text",
+    ...TEXT,
     default: "periodic",
-    option: "converted",
     help: "Meaning of --auto-compaction-retention: periodic (a time) or revision (a number of revisions).",
   },
   "auto-compaction-retention": {
-    kind: "text",
+    ...TEXT,
     default: "0",
-    option: "converted",
     help: "History that automatic compaction keeps. In periodic mode, a duration such as 30m; a number without a unit means hours. In revision mode, a number of revisions. 0 disables automatic compaction.",
   },
 } as const satisfies ServerFlags;
@@ -264,27 +254,19 @@ const DISCOVERY = {
     help: "Name of the new cluster in the discovery service. It replaces --initial-cluster-token.",
   },
   "discovery-dial-timeout": {
-    kind: "duration",
+    ...DURATION,
     default: "2s",
-    option: "converted",
     help: "Time to wait for an endpoint of the discovery service before the others are tried.",
   },
-  "discovery-request-timeout": {
-    kind: "duration",
-    default: "5s",
-    option: "converted",
-    help: "Timeout of a request to the discovery service.",
-  },
+  "discovery-request-timeout": { ...DURATION, default: "5s", help: "Timeout of a request to the discovery service." },
   "discovery-keepalive-time": {
-    kind: "duration",
+    ...DURATION,
     default: "2s",
-    option: "converted",
     help: "Idle time before a keepalive ping is sent to the discovery service; 0s disables the pings.",
   },
   "discovery-keepalive-timeout": {
-    kind: "duration",
+    ...DURATION,
     default: "6s",
-    option: "converted",
     help: "Time to wait for the answer to such a ping before the connection is closed.",
   },
   "discovery-insecure-transport": {
@@ -293,12 +275,7 @@ const DISCOVERY = {
     option: "converted",
     help: "Connect without TLS to endpoints that are written as HOST:PORT. If a TLS flag such as --discovery-cacert is set, TLS is used anyway.",
   },
-  "discovery-insecure-skip-tls-verify": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
-    help: "Accept any certificate of the discovery service. For tests.",
-  },
+  "discovery-insecure-skip-tls-verify": { ...OFF, help: "Accept any certificate of the discovery service. For tests." },
   "discovery-cert": { ...TEXT, help: "Path of the client certificate for the discovery service (PEM)." },
   "discovery-key": { ...TEXT, help: "Path of the private key of --discovery-cert." },
   "discovery-cacert": {
@@ -320,12 +297,7 @@ const SECURITY = {
     help: "Path of the certificate (PEM) that this member presents to clients on https and unixs URLs.",
   },
   "key-file": { ...TEXT, help: "Path of the private key of --cert-file." },
-  "client-cert-auth": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
-    help: "Require a certificate from every client; its common name is the user name.",
-  },
+  "client-cert-auth": { ...OFF, help: "Require a certificate from every client; its common name is the user name." },
   "trusted-ca-file": { ...TEXT, help: "Path of the CA certificates that client certificates are verified against." },
   "client-cert-file": {
     ...TEXT,
@@ -339,20 +311,10 @@ const SECURITY = {
     help: "Common names allowed in client certificates; any if empty. In etcd, this can be set only in the configuration file.",
   },
   "client-cert-allowed-hostname": { ...LIST, help: "Host names allowed in client certificates; any if empty." },
-  "auto-tls": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
-    help: "Serve clients with a self-signed certificate, generated at startup.",
-  },
+  "auto-tls": { ...OFF, help: "Serve clients with a self-signed certificate, generated at startup." },
   "peer-cert-file": { ...TEXT, help: "Path of the certificate (PEM) that this member presents to other members." },
   "peer-key-file": { ...TEXT, help: "Path of the private key of --peer-cert-file." },
-  "peer-client-cert-auth": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
-    help: "Require a certificate from every other member.",
-  },
+  "peer-client-cert-auth": { ...OFF, help: "Require a certificate from every other member." },
   "peer-trusted-ca-file": {
     ...TEXT,
     help: "Path of the CA certificates that the certificates of members are verified against.",
@@ -365,12 +327,7 @@ const SECURITY = {
   "peer-crl-file": { ...TEXT, help: "Path of the revocation list for the certificates of members." },
   "peer-cert-allowed-cn": { ...LIST, help: "Common names allowed in the certificates of members; any if empty." },
   "peer-cert-allowed-hostname": { ...LIST, help: "Host names allowed in the certificates of members; any if empty." },
-  "peer-auto-tls": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
-    help: "Serve other members with a self-signed certificate, generated at startup.",
-  },
+  "peer-auto-tls": { ...OFF, help: "Serve other members with a self-signed certificate, generated at startup." },
   "ca-key-file": {
     ...OWN,
     ...TEXT,
@@ -408,12 +365,7 @@ const SECURITY = {
     ...LIST,
     help: "Allowed cipher suites for TLS 1.2, named as in Go. If empty, Go's default set is used.",
   },
-  "tls-min-version": {
-    kind: "text",
-    default: "TLS1.2",
-    option: "converted",
-    help: "Minimum TLS version: TLS1.2 or TLS1.3.",
-  },
+  "tls-min-version": { ...TEXT, default: "TLS1.2", help: "Minimum TLS version: TLS1.2 or TLS1.3." },
   "tls-max-version": { ...TEXT, help: "Maximum TLS version: TLS1.2 or TLS1.3; the newest supported version if empty." },
   cors: {
     kind: "origins",
@@ -421,12 +373,7 @@ const SECURITY = {
     option: "converted",
     help: "Origins allowed in cross-origin HTTP requests, as https://HOST:PORT; * allows all.",
   },
-  "host-whitelist": {
-    kind: "text",
-    default: "*",
-    option: "converted",
-    help: "Host names accepted in HTTP requests without TLS; * accepts all.",
-  },
+  "host-whitelist": { ...TEXT, default: "*", help: "Host names accepted in HTTP requests without TLS; * accepts all." },
 } as const satisfies ServerFlags;
 
 const AUTHENTICATION = {
@@ -458,9 +405,8 @@ const AUTHENTICATION = {
 
 const LOGGING = {
   "log-level": {
-    kind: "text",
+    ...TEXT,
     default: "info",
-    option: "converted",
     help: "Minimum level of logged messages: debug, info, warn, error, panic or fatal.",
   },
   "log-outputs": {
@@ -470,27 +416,22 @@ const LOGGING = {
     help: 'Where the log is written: stderr, stdout, systemd/journal, or paths of files. The value "default" means stderr.',
   },
   "log-format": {
-    kind: "text",
+    ...TEXT,
     default: "json",
-    option: "converted",
     help: "Format of log lines: json or console. If you start `walnut` at a terminal without this flag and --log-outputs, it logs short lines of text instead, and omits routine steps unless --log-level is set.",
   },
   logger: {
-    kind: "text",
+    ...TEXT,
     default: "zap",
-    option: "converted",
     help: "Logger, which determines the field names in the log. Only zap is supported.",
   },
   "enable-log-rotation": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
+    ...OFF,
     help: "Start a new log file when the current one is full. Needs exactly one file in --log-outputs.",
   },
   "log-rotation-config-json": {
-    kind: "text",
+    ...TEXT,
     default: '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
-    option: "converted",
     help: "Log rotation, as JSON. maxsize: size of a file in MiB; maxage: days to keep old files (0: forever); maxbackups: number of old files to keep (0: all); localtime: local time in file names; compress: gzip old files.",
   },
 } as const satisfies ServerFlags;
@@ -510,17 +451,11 @@ const MONITORING = {
     help: "Serve CPU and heap profiles of this process under /debug/pprof/ on the client URLs. The profiles are for Chrome DevTools, not for Go's pprof.",
   },
   metrics: {
-    kind: "text",
+    ...TEXT,
     default: "basic",
-    option: "converted",
     help: "Level of detail of the metrics: basic, or extensive to include the duration of every call.",
   },
-  "listen-metrics-urls": {
-    kind: "urls",
-    default: "",
-    option: "converted",
-    help: "Additional URLs to listen on for /metrics and the health endpoints.",
-  },
+  "listen-metrics-urls": { ...URLS, help: "Additional URLs to listen on for /metrics and the health endpoints." },
   "lease-revoke-rate": {
     isOwn: true,
     kind: "number",
@@ -541,15 +476,13 @@ const RENAMED = {
     help: "Number of log entries kept in memory after a snapshot, for slow followers. By default, large ones are dropped earlier.",
   },
   "corrupt-check-time": {
-    kind: "duration",
+    ...DURATION,
     default: "0s",
-    option: "converted",
     help: "Interval between cluster corruption checks; 0s disables them.",
   },
   "compact-hash-check-time": {
-    kind: "duration",
+    ...DURATION,
     default: "1m",
-    option: "converted",
     help: "Interval between comparisons of the compaction hashes.",
   },
   "compaction-batch-limit": {
@@ -560,27 +493,22 @@ const RENAMED = {
     help: "Number of revisions that a compaction processes in one batch.",
   },
   "compaction-sleep-interval": {
-    kind: "duration",
+    ...DURATION,
     default: "10ms",
-    option: "converted",
     help: "Pause between compaction batches. The pause grows under a heavy write load, unless it is set below the default.",
   },
   "peer-skip-client-san-verification": {
-    kind: "boolean",
-    default: "false",
-    option: "converted",
+    ...OFF,
     help: "Accept a member's certificate even if it does not contain the address that the member connects from.",
   },
   "watch-progress-notify-interval": {
-    kind: "duration",
+    ...DURATION,
     default: "10m",
-    option: "converted",
     help: "Interval between progress notifications; at least 100ms.",
   },
   "downgrade-check-time": {
-    kind: "duration",
+    ...DURATION,
     default: "5s",
-    option: "converted",
     help: "Interval at which the leader checks whether a downgrade has finished; 0s disables the checks.",
   },
   "warning-apply-duration": {
@@ -615,9 +543,7 @@ const FEATURES = {
 } as const satisfies ServerFlags;
 
 const flagOfGate = (gate: GateName): ServerFlags[string] => ({
-  kind: "boolean",
-  default: "false",
-  option: "converted",
+  ...OFF,
   help: `Same as --feature-gates=${gate}=true.`,
   gate,
 });
@@ -682,16 +608,14 @@ const BACKUP = {
   },
   "backup-retention": {
     ...OWN,
-    kind: "text",
+    ...TEXT,
     default: "7d",
-    option: "converted",
     help: "How long the backup keeps history: a duration such as 12h or 30d, or forever. Any moment in that period can be restored.",
   },
   "backup-rehearsal-interval": {
     ...OWN,
-    kind: "text",
+    ...TEXT,
     default: "24h",
-    option: "converted",
     help: "Interval between rehearsals, such as 6h or 7d; 0 disables them. A rehearsal is a test restore of the backup.",
   },
   "backup-scratch-dir": {

@@ -3,7 +3,7 @@
  * used, but not both.
  */
 import { invariant } from "../../base/errors.js";
-import { ArgumentError, type GivenFlags } from "./arguments.js";
+import { type GivenFlags, rejectFlag } from "./arguments.js";
 import { parseGates, resolveGates, type GateName, type GivenGates } from "./feature-gates.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import { parseDuration } from "../../base/go-values.js";
@@ -17,7 +17,7 @@ export function withCurrentNames(given: GivenFlags): GivenFlags {
   for (const [name, value] of given) {
     const current = currentName(name);
     if (current === SLOW_CALLS && parseDuration(value) === 0) continue;
-    if (renamed.has(current)) throw new ArgumentError("FLAG_INVALID", describeConflict(current));
+    if (renamed.has(current)) rejectFlag(describeConflict(current));
     renamed.set(current, value);
   }
   return renamed;
@@ -44,17 +44,16 @@ export function featureGatesOf(given: GivenFlags): Readonly<Record<GateName, boo
     if (gate === undefined) continue;
     if (named.has(gate)) {
       const successor = `--feature-gates=${gate}=${named.get(gate)!}`;
-      const detail = `cannot specify both flags: --${name}=${value} and ${successor} at the same time, please just use ${successor}`;
-      throw new ArgumentError("FLAG_INVALID", detail);
+      rejectFlag(
+        `cannot specify both flags: --${name}=${value} and ${successor} at the same time, please just use ${successor}`,
+      );
     }
     all.set(gate, value === "true");
   }
   const gates = resolveGates(all);
   // Without `--feature-gates` the member reports this, with the names of the former flags.
-  if (named.size > 0 && gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint) {
-    const detail = "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint";
-    throw new ArgumentError("FLAG_INVALID", detail);
-  }
+  if (named.size > 0 && gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint)
+    rejectFlag("enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint");
   return gates;
 }
 

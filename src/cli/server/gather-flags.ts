@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import { cleanEnvironment, type Environment } from "../environment.js";
-import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
+import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warning, rejectFlag } from "./arguments.js";
 import { decodeConfigText } from "./config-text.js";
 import { defaultClientUrl } from "./default-client-url.js";
 import { flagDescription, SERVER_FLAGS, variableOf, variablesOf, type FlagName } from "./flags.js";
@@ -49,8 +49,7 @@ function rejectJoinedLines(environment: Environment): void {
   for (const [variable, value = ""] of Object.entries(environment)) {
     const next = /\r(ETCD_\w+)=/.exec(value)?.[1];
     if (next === undefined || !variable.includes("ETCD_")) continue;
-    const detail = `${variable} contains the line of ${next}: save the file of variables with LF at the end of each line`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(`${variable} contains the line of ${next}: save the file of variables with LF at the end of each line`);
   }
 }
 

@@ -6,7 +6,7 @@ import { passwordFault, passwordOfFile } from "../../base/password-file.js";
 import { kibibytes } from "../../base/units.js";
 import { describeError } from "../../base/errors.js";
 import { PASSWORD_BYTES_MAX } from "../../base/limits.js";
-import { ArgumentError, type GivenFlags } from "./arguments.js";
+import { ArgumentError, type GivenFlags, rejectFlag } from "./arguments.js";
 
 const FLAG = "initial-root-password-file";
 
@@ -37,8 +37,7 @@ function rejectPasswordsAsPaths(given: GivenFlags): void {
   for (const flag of [FLAG, "autopilot-root-password-file"] as const) {
     const path = given.get(flag) ?? "";
     if (path === "" || isAbsolute(path) || path.startsWith(".") || existsSync(path)) continue;
-    const detail = `--${flag} names no file in ${process.cwd()}: give the path of a file, and not the password itself`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(`--${flag} names no file in ${process.cwd()}: give the path of a file, and not the password itself`);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Interprets the flags of the log: its outputs and the rotation of its file. Invalid values are rejected as in etcd. */
 import { isObject, maybeJson } from "../../base/json.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
-import { ArgumentError } from "./arguments.js";
+import { ArgumentError, rejectFlag } from "./arguments.js";
 
 const MEBIBYTE = 1024 * 1024;
 const DAY_MS = 86_400_000;
@@ -14,13 +14,10 @@ const STREAMS: readonly string[] = ["default", "stderr", "stdout"];
 /** @throws ArgumentError for outputs that exclude each other */
 export function logOutputsOf(text: string): readonly string[] {
   const outputs = [...new Set(text.split(","))];
-  if (outputs.length > 1 && outputs.includes("default")) {
-    const detail = `--log-outputs: "default" cannot be combined with other outputs; use stderr instead`;
-    throw new ArgumentError("FLAG_INVALID", detail);
-  }
-  if (outputs.length > 1 && outputs.includes(JOURNAL)) {
-    throw new ArgumentError("FLAG_INVALID", `--log-outputs: "${JOURNAL}" cannot be combined with other outputs`);
-  }
+  if (outputs.length > 1 && outputs.includes("default"))
+    rejectFlag(`--log-outputs: "default" cannot be combined with other outputs; use stderr instead`);
+  if (outputs.length > 1 && outputs.includes(JOURNAL))
+    rejectFlag(`--log-outputs: "${JOURNAL}" cannot be combined with other outputs`);
   return outputs;
 }
 
@@ -33,8 +30,9 @@ export function isLogOnStream(outputs: readonly string[]): boolean {
 export function logRotationOf(outputs: readonly string[], json: string): LogRotation {
   const files = outputs.filter((output) => !STREAMS.includes(output));
   if (files.length !== 1) {
-    const detail = `--log-outputs requires a single file path when --enable-log-rotation is set, and has ${files.length === 0 ? "none" : files.join(" and ")}`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(
+      `--log-outputs requires a single file path when --enable-log-rotation is set, and has ${files.length === 0 ? "none" : files.join(" and ")}`,
+    );
   }
   const fields = fieldsOf(json);
   const number = (name: string): number => {

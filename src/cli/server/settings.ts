@@ -1,17 +1,17 @@
 /** Converts the server's flags to the options of the member, of its ports and of its log. */
 import { resolve } from "node:path";
-import { formatDuration, parseDuration } from "../../base/go-values.js";
+import { parseInterval } from "../../base/typed-values.js";
+import { formatDuration } from "../../base/go-values.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
-import type { ServerOptions } from "../../host/options.js";
+import type { AutopilotOptions, ServerOptions } from "../../host/options.js";
+import type { BackupOptions } from "../../backup/service/index.js";
 import type { ClientLimits } from "../../host/client-ports.js";
-import type { ClientTls, PeerTls, PortTlsOptions } from "../../host/tls.js";
+import type { ClientTls, PeerTls } from "../../host/tls.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { defaultOptions, type MemberOptions } from "../../server/member/options.js";
 import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
-import { ArgumentError, localPath, type GivenFlags } from "./arguments.js";
-import { autopilotOf } from "./autopilot-settings.js";
-import { backupOf } from "./backup-settings.js";
+import { localPath, type GivenFlags, valuesOf, rejectFlag } from "./arguments.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
@@ -47,12 +47,7 @@ export interface ServerSettings extends Omit<ServerOptions, "dataDir" | "adverti
 export function settingsOf(asGiven: GivenFlags): ServerSettings {
   const given = withCurrentNames(asGiven);
   const gates = featureGatesOf(given);
-  const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
-  // Larger limits are reduced to the largest exact whole number.
-  const number = (name: FlagName): number =>
-    Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(text(name)), Number.MAX_SAFE_INTEGER));
-  const toggle = (name: FlagName): boolean => text(name) === "true";
-  const duration = (name: FlagName): number => parseDuration(text(name)) ?? 0;
+  const { text, path, number, toggle, duration } = valuesOf(given);
   // An empty list selects the default, as in etcd.
   const urls = (name: FlagName, use: UrlUse): string[] =>
     text(name) === "" && flagDescription(name).default === ""
@@ -64,24 +59,23 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
   );
   const peerUrls = urls("initial-advertise-peer-urls", "advertise");
   if (given.has("listen-client-urls") && !given.has("advertise-client-urls")) {
-    throw new ArgumentError(
-      "FLAG_INVALID",
+    rejectFlag(
       "--advertise-client-urls is required when --listen-client-urls is set explicitly: set it to the URLs at which clients reach this member",
     );
   }
-  if (text("logger") !== "zap")
-    throw new ArgumentError("FLAG_INVALID", `--logger: "${text("logger")}" is not supported, only "zap" is`);
+  if (text("logger") !== "zap") rejectFlag(`--logger: "${text("logger")}" is not supported, only "zap" is`);
   const samples = number("distributed-tracing-sampling-rate");
   if (toggle("enable-distributed-tracing") && (samples < 0 || samples > SAMPLES_MAX)) {
-    const detail = `--${nameAsGiven(asGiven, "distributed-tracing-sampling-rate")}: ${samples} is not between 0 and ${SAMPLES_MAX}`;
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(
+      `--${nameAsGiven(asGiven, "distributed-tracing-sampling-rate")}: ${samples} is not between 0 and ${SAMPLES_MAX}`,
+    );
   }
   if (given.has("allow-http") && !given.has("cluster-dir"))
-    throw new ArgumentError("FLAG_INVALID", "--allow-http needs --cluster-dir: add it, or remove this flag");
+    rejectFlag("--allow-http needs --cluster-dir: add it, or remove this flag");
   if (text("certificate-hosts") !== "" && text("ca-key-file") + text("peer-ca-key-file") === "") {
-    const detail =
-      "--certificate-hosts needs --cluster-dir, --ca-key-file or --peer-ca-key-file: add one, or remove this flag";
-    throw new ArgumentError("FLAG_INVALID", detail);
+    rejectFlag(
+      "--certificate-hosts needs --cluster-dir, --ca-key-file or --peer-ca-key-file: add one, or remove this flag",
+    );
   }
   const autopilot = autopilotOf(given);
   const discoveryService = discoveryServiceOf(given);
@@ -90,7 +84,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     member: {
       ...defaults,
       emulate: emulatedVersion(text("emulate")),
-      walDir: text("wal-dir") === "" ? undefined : resolve(text("wal-dir")),
+      walDir: path("wal-dir"),
       initialAdvertisePeerUrls: peerUrls,
       advertiseClientUrls: urls("advertise-client-urls", "advertise"),
       initialCluster:
@@ -99,7 +93,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       initialClusterToken: discoveryService?.token ?? text("initial-cluster-token"),
       snapshotCount: number("snapshot-count") === 0 ? defaults.snapshotCount : number("snapshot-count"),
       catchUpEntries: positive(number("snapshot-catchup-entries")) ?? defaults.catchUpEntries,
-      batchIntervalMs: positive(parseDuration(text("backend-batch-interval"))) ?? defaults.batchIntervalMs,
+      batchIntervalMs: positive(duration("backend-batch-interval")) ?? defaults.batchIntervalMs,
       batchWritesMax: positive(number("backend-batch-limit")) ?? defaults.batchWritesMax,
       autoCompaction: autoCompactionOf(text("auto-compaction-mode"), text("auto-compaction-retention")),
       compactionBatchMax: positive(number("compaction-batch-limit")) ?? defaults.compactionBatchMax,
@@ -121,10 +115,10 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     listenClientUrls: urls("listen-client-urls", "listen"),
     listenClientHttpUrls: urls("listen-client-http-urls", "listen"),
     listenMetricsUrls: urls("listen-metrics-urls", "listen"),
-    clientTls: clientTlsOf(text, given),
+    clientTls: tlsOf(given, ""),
     clientLimits: { maxConcurrentStreams: streamsOf(text("max-concurrent-streams")) },
     listenPeerUrls: urls("listen-peer-urls", "listen"),
-    peerTls: peerTlsOf(text, given),
+    peerTls: tlsOf(given, "peer-"),
     peerTimeouts: {
       readMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-read-timeout")),
       writeMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-write-timeout")),
@@ -168,10 +162,7 @@ function setOption(options: object, option: string, value: unknown): void {
 
 /** etcd rejects an interval of 0 even where the check is disabled. */
 function compactHashCheckOf(enabled: boolean, intervalMs: number, flag: FlagName): number {
-  if (intervalMs <= 0) {
-    const detail = `--${flag} must be >0 (set to ${formatDuration(intervalMs)})`;
-    throw new ArgumentError("FLAG_INVALID", detail);
-  }
+  if (intervalMs <= 0) rejectFlag(`--${flag} must be >0 (set to ${formatDuration(intervalMs)})`);
   return enabled ? intervalMs : 0;
 }
 
@@ -186,11 +177,6 @@ function streamsOf(limit: string): number | undefined {
   if (limit === flagDescription("max-concurrent-streams").default) return undefined;
   return Number(limit) || 0xffff_ffff;
 }
-
-type Text = (name: FlagName) => string;
-
-const fileOf = (text: Text, name: FlagName): string | undefined =>
-  text(name) === "" ? undefined : resolve(text(name));
 
 /** An empty value is a list with one empty element, as in etcd: no certificate with a name matches it, and it is no cipher suite. */
 const listOf = (given: GivenFlags, name: FlagName): string[] => given.get(name)?.split(",") ?? [];
@@ -209,67 +195,34 @@ function configuresTls(tls: PeerTls): boolean {
   );
 }
 
-/** The settings that both ports share. @throws ArgumentError for a version that etcd does not accept */
-function commonTlsOf(text: Text, given: GivenFlags): PortTlsOptions {
+/** TLS for clients or between members; undefined where no flag configures it. @throws ArgumentError for a version that etcd does not accept */
+function tlsOf(given: GivenFlags, prefix: "" | "peer-"): PeerTls | undefined {
+  const { text, path, toggle } = valuesOf(given);
   const minVersion = text("tls-min-version");
   const maxVersion = text("tls-max-version");
   const cipherSuites = listOf(given, "cipher-suites");
   const why = versionsProblem({ minVersion, maxVersion, cipherSuites });
-  if (why !== undefined) {
-    throw new ArgumentError("FLAG_INVALID", `${why}: check --tls-min-version, --tls-max-version and --cipher-suites`);
-  }
-  const version = (name: string): TlsVersion | undefined => (name === "" ? undefined : (name as TlsVersion));
-  return {
+  if (why !== undefined) rejectFlag(`${why}: check --tls-min-version, --tls-max-version and --cipher-suites`);
+  const port = prefix || "client-";
+  const caKeyFile = path(`${prefix}ca-key-file`);
+  const certificateHosts = listOf(given, "certificate-hosts").flatMap((host) => host.trim() || []);
+  const tls: PeerTls = {
+    certFile: path(`${prefix}cert-file`),
+    keyFile: path(`${prefix}key-file`),
+    clientCertFile: path(`${prefix}client-cert-file`),
+    clientKeyFile: path(`${prefix}client-key-file`),
+    trustedCaFile: path(`${prefix}trusted-ca-file`),
+    ...(caKeyFile === undefined ? {} : { caKeyFile, certificateHosts }),
+    clientCertAuth: toggle(`${prefix}client-cert-auth`),
+    crlFile: path(`${port}crl-file`),
+    allowedCommonNames: listOf(given, `${port}cert-allowed-cn`),
+    allowedHostnames: listOf(given, `${port}cert-allowed-hostname`),
+    ...(prefix === "" ? {} : { anyClientAddress: toggle("peer-skip-client-san-verification") }),
+    auto: toggle(`${prefix}auto-tls`),
     selfSignedValidityYears: Number(text("self-signed-cert-validity")),
     cipherSuites,
-    minVersion: version(minVersion),
-    maxVersion: version(maxVersion),
-  };
-}
-
-function issuingOf(text: Text, flag: FlagName): PortTlsOptions {
-  const caKeyFile = fileOf(text, flag);
-  const certificateHosts = text("certificate-hosts")
-    .split(",")
-    .flatMap((host) => host.trim() || []);
-  return caKeyFile === undefined ? {} : { caKeyFile, certificateHosts };
-}
-
-/** TLS for clients; undefined where no flag configures it. */
-function clientTlsOf(text: Text, given: GivenFlags): ClientTls | undefined {
-  const tls: ClientTls = {
-    certFile: fileOf(text, "cert-file"),
-    keyFile: fileOf(text, "key-file"),
-    clientCertFile: fileOf(text, "client-cert-file"),
-    clientKeyFile: fileOf(text, "client-key-file"),
-    trustedCaFile: fileOf(text, "trusted-ca-file"),
-    ...issuingOf(text, "ca-key-file"),
-    clientCertAuth: text("client-cert-auth") === "true",
-    crlFile: fileOf(text, "client-crl-file"),
-    allowedCommonNames: listOf(given, "client-cert-allowed-cn"),
-    allowedHostnames: listOf(given, "client-cert-allowed-hostname"),
-    auto: text("auto-tls") === "true",
-    ...commonTlsOf(text, given),
-  };
-  return configuresTls(tls) ? tls : undefined;
-}
-
-/** TLS between members; undefined where no flag configures it. */
-function peerTlsOf(text: Text, given: GivenFlags): PeerTls | undefined {
-  const tls: PeerTls = {
-    certFile: fileOf(text, "peer-cert-file"),
-    keyFile: fileOf(text, "peer-key-file"),
-    clientCertFile: fileOf(text, "peer-client-cert-file"),
-    clientKeyFile: fileOf(text, "peer-client-key-file"),
-    trustedCaFile: fileOf(text, "peer-trusted-ca-file"),
-    ...issuingOf(text, "peer-ca-key-file"),
-    clientCertAuth: text("peer-client-cert-auth") === "true",
-    crlFile: fileOf(text, "peer-crl-file"),
-    allowedCommonNames: listOf(given, "peer-cert-allowed-cn"),
-    allowedHostnames: listOf(given, "peer-cert-allowed-hostname"),
-    anyClientAddress: text("peer-skip-client-san-verification") === "true",
-    auto: text("peer-auto-tls") === "true",
-    ...commonTlsOf(text, given),
+    minVersion: (minVersion || undefined) as TlsVersion | undefined,
+    maxVersion: (maxVersion || undefined) as TlsVersion | undefined,
   };
   return configuresTls(tls) ? tls : undefined;
 }
@@ -295,22 +248,19 @@ function levelOf(given: string): ServerSettings["log"]["level"] {
     case "dpanic":
       return "error"; // the highest level here
     default:
-      throw new ArgumentError(
-        "FLAG_INVALID",
-        `--log-level: "${given}" is none of debug, info, warn, error, panic, fatal`,
-      );
+      return rejectFlag(`--log-level: "${given}" is none of debug, info, warn, error, panic, fatal`);
   }
 }
 
 function formatOf(format: string): ServerSettings["log"]["format"] {
   if (format === "") return "json";
   if (format === "json" || format === "console") return format;
-  throw new ArgumentError("FLAG_INVALID", `--log-format: "${format}" is neither json nor console`);
+  return rejectFlag(`--log-format: "${format}" is neither json nor console`);
 }
 
 /** Undefined for 0 and negative values, for which etcd uses its default. */
-function positive(value: number | undefined): number | undefined {
-  return value !== undefined && value > 0 ? value : undefined;
+function positive(value: number): number | undefined {
+  return value > 0 ? value : undefined;
 }
 
 /** Whether this process listens on the URL, or advertises it. */
@@ -321,7 +271,7 @@ function parseUrls(text: string, flag: FlagName, use: UrlUse): string[] {
   const urls = splitUrls(text);
   for (const url of urls) {
     const fault = faultInUrl(url) ?? (use === "listen" ? faultInBinding(url) : faultInAdvertising(url));
-    if (fault !== undefined) throw new ArgumentError("FLAG_INVALID", `--${flag}: "${url}" ${fault}`);
+    if (fault !== undefined) rejectFlag(`--${flag}: "${url}" ${fault}`);
   }
   return [...new Set(urls)];
 }
@@ -339,6 +289,73 @@ const PEER_URL_DEFAULT = flagDescription("initial-advertise-peer-urls").default;
 /** A pair of `--initial-cluster` without surrounding spaces; undefined for a blank one. */
 function checkedPair({ name, url }: ClusterPair, text: string): ClusterPair | undefined {
   if (text.trim() === "") return undefined;
-  if (text.indexOf("=") <= 0) throw new ArgumentError("FLAG_INVALID", `--initial-cluster: "${text}" is not name=URL`);
+  if (text.indexOf("=") <= 0) rejectFlag(`--initial-cluster: "${text}" is not name=URL`);
   return { name: name.trim(), url: parseUrls(url, "initial-cluster", "advertise")[0]! };
+}
+
+const OF_MEMBERS: readonly FlagName[] = [
+  "autopilot-leader-priority",
+  "autopilot-members-file",
+  "autopilot-root-password-file",
+];
+const OF_DISCOVERY: readonly FlagName[] = ["discovery", "discovery-srv", "discovery-endpoints"];
+
+/** Undefined without autopilot. @throws ArgumentError for flags that contradict each other */
+export function autopilotOf(given: GivenFlags): AutopilotOptions | undefined {
+  const { isSet, path } = valuesOf(given);
+  const value = given.get("autopilot") ?? "false";
+  // The parser has checked the words.
+  const parts = value === "true" ? undefined : (value.split(",") as AutopilotOptions["parts"]);
+  if (parts?.includes("members") === false) {
+    const needless = OF_MEMBERS.find(isSet);
+    if (needless !== undefined)
+      rejectFlag(`--${needless} needs --autopilot with the part members: add it, or remove this flag`);
+    return value === "false" ? undefined : { parts };
+  }
+  const discovery = OF_DISCOVERY.find(isSet);
+  if (discovery !== undefined) {
+    rejectFlag(
+      `--${discovery} cannot be used with the part members of --autopilot, which must know all members at each start: ` +
+        "list them in --initial-cluster or --autopilot-members-file, or use --autopilot=space,repair",
+    );
+  }
+  if (isSet("autopilot-members-file") && isSet("initial-cluster"))
+    rejectFlag("--autopilot-members-file and --initial-cluster both list the members: remove one of them");
+  return {
+    parts,
+    leaderPriority: isSet("autopilot-leader-priority") ? Number(given.get("autopilot-leader-priority")) : undefined,
+    membersFile: path("autopilot-members-file"),
+    rootPasswordFile: path("autopilot-root-password-file"),
+  };
+}
+
+/** The backup checks the URL, the keys and the folder itself. Undefined without a URL. @throws ArgumentError */
+export function backupOf(given: GivenFlags): BackupOptions | undefined {
+  const { isSet, path } = valuesOf(given);
+  if (!isSet("backup-url")) {
+    const needless = [...given.keys()].find((name) => name.startsWith("backup-") && isSet(name));
+    return needless && rejectFlag(`--${needless} needs --backup-url: add it, or remove this flag`);
+  }
+  const time = (name: FlagName, special: string, valueOfSpecial: number): number => {
+    const text = given.get(name) || flagDescription(name).default;
+    const ms = parseInterval(text);
+    if (ms === undefined || ((ms === 0 || ms === Infinity) && ms !== valueOfSpecial))
+      rejectFlag(`--${name}: "${text}" is neither a time such as 12h or 7d, nor ${special}`);
+    return ms;
+  };
+  const recipients = given
+    .get("backup-recipient")
+    ?.split(",")
+    .map((text) => text.trim());
+  // A variable of the shell that is not set must not turn encryption off.
+  if (recipients?.includes("") === true)
+    rejectFlag("--backup-recipient is empty: give a public key, age1…, or remove the flag");
+  return {
+    url: given.get("backup-url")!,
+    recipients,
+    identityFile: path("backup-identity-file"),
+    retentionMs: time("backup-retention", "forever", Infinity),
+    rehearsalIntervalMs: time("backup-rehearsal-interval", "0", 0),
+    scratchDir: path("backup-scratch-dir"),
+  };
 }

@@ -1,10 +1,9 @@
 /** Interprets the flags by which the members of a new cluster find each other: a discovery service, or DNS. The errors are etcd's. */
 import { maskEndpoint } from "../../../base/mask.js";
 import type { TlsFlags } from "../../connection/tls-files.js";
-import { ArgumentError, type GivenFlags } from "../arguments.js";
+import { type GivenFlags, valuesOf, rejectFlag } from "../arguments.js";
 import type { SrvDiscovery } from "../discover-srv.js";
-import { flagDescription, type FlagName } from "../flags.js";
-import { parseDuration } from "../../../base/go-values.js";
+import { type FlagName } from "../flags.js";
 
 /** A v3 discovery service, and how to connect to it. Times are in milliseconds. */
 export interface DiscoveryService {
@@ -33,22 +32,19 @@ const OF_V3: readonly FlagName[] = [
 
 /** Undefined where no service is set. @throws ArgumentError for flags that are incomplete or exclude each other */
 export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefined {
-  const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
-  const isSet = (name: FlagName): boolean => text(name) !== "";
-  const duration = (name: FlagName): number => parseDuration(text(name)) ?? 0;
+  const { text, isSet, duration } = valuesOf(given);
   const endpoints = [...new Set(given.get("discovery-endpoints")?.split(",").map(maskEndpoint))];
-  if (endpoints.length > 0 && (["initial-cluster", "discovery", "discovery-srv"] as const).some(isSet)) {
-    throw conflict('"initial-cluster", "discovery", "discovery-endpoints" or "discovery-srv"');
-  }
+  if (endpoints.length > 0 && (["initial-cluster", "discovery", "discovery-srv"] as const).some(isSet))
+    rejectConflict('"initial-cluster", "discovery", "discovery-endpoints" or "discovery-srv"');
   if (isSet("discovery-proxy") && OF_V3.some(isSet)) {
-    throw invalid(
+    rejectFlag(
       `both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (${OF_V3.join(", ")}) are set`,
     );
   }
   if (isSet("discovery-token") !== endpoints.length > 0)
-    throw invalid("both --discovery-token and --discovery-endpoints must be set");
+    rejectFlag("both --discovery-token and --discovery-endpoints must be set");
   if (endpoints.some((endpoint) => endpoint.trim() === ""))
-    throw invalid("--discovery-endpoints must not contain empty endpoints");
+    rejectFlag("--discovery-endpoints must not contain empty endpoints");
   if (endpoints.length === 0) return undefined;
   const anyServer = text("discovery-insecure-skip-tls-verify") === "true";
   return {
@@ -72,7 +68,7 @@ export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefi
 export function srvDiscoveryOf(given: GivenFlags): SrvDiscovery | undefined {
   const domain = given.get("discovery-srv") ?? "";
   if (domain === "") return undefined;
-  if ((given.get("initial-cluster") ?? "") !== "") throw conflict('"initial-cluster", "discovery" or "discovery-srv"');
+  if ((given.get("initial-cluster") ?? "") !== "") rejectConflict('"initial-cluster", "discovery" or "discovery-srv"');
   return { domain, serviceName: given.get("discovery-srv-name") ?? "" };
 }
 
@@ -83,10 +79,6 @@ function userOf(user: string, password: string): DiscoveryService["user"] {
   return cut < 0 ? { name: user, password } : { name: user.slice(0, cut), password: user.slice(cut + 1) };
 }
 
-function conflict(flags: string): ArgumentError {
-  return invalid(`multiple discovery or bootstrap flags are set. Choose one of ${flags}`);
-}
-
-function invalid(detail: string): ArgumentError {
-  return new ArgumentError("FLAG_INVALID", detail);
+function rejectConflict(flags: string): never {
+  rejectFlag(`multiple discovery or bootstrap flags are set. Choose one of ${flags}`);
 }

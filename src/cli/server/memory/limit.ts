@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { parseOnOff, parseSize } from "../../../base/typed-values.js";
 import { mebibytes } from "../../../base/units.js";
-import { ArgumentError, type GivenFlags } from "../arguments.js";
+import { type GivenFlags, rejectFlag } from "../arguments.js";
 import { groupLimit, type ReadText } from "./cgroup.js";
 
 export interface MemoryLimit {
@@ -33,8 +33,7 @@ function parseLimit(text: string): number {
   const bytes = parseSize(text);
   if (bytes !== undefined && bytes >= GIVEN_BYTES_MIN) return bytes;
   const fault = bytes === undefined ? "is not a size" : "is less than 64MiB";
-  const detail = `--memory-limit: "${text}" ${fault}: give one such as 512MiB or 2GiB, a number of bytes, or off`;
-  throw new ArgumentError("FLAG_INVALID", detail);
+  return rejectFlag(`--memory-limit: "${text}" ${fault}: give one such as 512MiB or 2GiB, a number of bytes, or off`);
 }
 
 /** Undefined if the file cannot be read: other systems have no such files, and the top group has no limit. */

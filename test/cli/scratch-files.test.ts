@@ -1,3 +1,4 @@
+/** What a signal leaves of the files that a command has not finished. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,8 +9,8 @@ import { test } from "node:test";
 
 const HOLDS_FILES = `
   import { writeFileSync } from "node:fs";
-  import { withScratch } from "${new URL("sources/scratch.js", import.meta.url).href}";
-  import { withUnfinished } from "${new URL("temporary-folders.js", import.meta.url).href}";
+  import { withScratch } from "${new URL("../../src/cli/sources/scratch.js", import.meta.url).href}";
+  import { withUnfinished } from "${new URL("../../src/cli/temporary-folders.js", import.meta.url).href}";
   await withUnfinished("out.part", () => withScratch("Reading", async ({ scratch }) => {
     for (const path of [scratch, "out.part"]) writeFileSync(path, "values");
     console.log("written");

@@ -4,7 +4,7 @@
  *
  *   node examples/job-queue.js
  *
- * prints, with about two seconds before the last line
+ * prints, with about ten seconds before the last line
  *
  *   worker-1 has done job 1
  *   worker-1 fails at job 2
@@ -39,7 +39,7 @@ async function takeJob(worker, lease) {
 async function work(worker, run) {
   const changes = await jobs.watch({ prefix: "" }); // before the first look, so that no change is missed
   while ((await jobs.count({ prefix: "todo/" })) > 0) {
-    const lease = await etcd.lease({ ttlSeconds: 2 });
+    const lease = await etcd.lease({ ttlSeconds: 10 });
     const job = await takeJob(worker, lease);
     if (job === undefined) {
       await lease.release();

@@ -3,7 +3,7 @@
  *
  *   node examples/leader-election.js
  *
- * prints, with about two seconds before the last line
+ * prints, with about ten seconds before the last line
  *
  *   worker-1 leads
  *   worker-1 fails
@@ -20,7 +20,7 @@ const etcd = await Etcd.connect(server.url);
  * must stop when the leadership is lost: another worker may lead by then.
  */
 async function lead(name) {
-  const leadership = await etcd.campaign("scheduler", name, { ttlSeconds: 2 });
+  const leadership = await etcd.campaign("scheduler", name, { ttlSeconds: 10 });
   console.log(`${name} leads`);
   return leadership;
 }

@@ -35,7 +35,7 @@ const walnut = await Walnut.start({
 walnut.on("elected", () => console.log(`${name} leads`));
 walnut.on("deposed", () => console.log(`${name} no longer leads`));
 
-const lease = await walnut.client.lease({ ttlSeconds: 3 });
+const lease = await walnut.client.lease({ ttlSeconds: 30 });
 await walnut.client.put(`alive/${name}`, String(process.pid), { lease, idempotent: true });
 void lease.lost.then(() => console.log(`${name} has lost its lease`));
 

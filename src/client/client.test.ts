@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { HANG_MS } from "../base/testing/until.js";
 import { GrpcError, GrpcServer, GrpcStatus, type Handler, HttpServer, SharedPort } from "../net/grpc/index.js";
 import { testClock } from "../net/grpc/testing/fixture.js";
 import {
@@ -61,7 +62,7 @@ async function serve(
 }
 
 function connect(t: TestContext, endpoints: string[], options: Partial<ClientOptions> = {}): Client {
-  const client = new Client({ endpoints, dialTimeoutMs: 200, callTimeoutMs: 5000, ...options });
+  const client = new Client({ endpoints, dialTimeoutMs: 200, callTimeoutMs: HANG_MS, ...options });
   t.after(() => client.close());
   return client;
 }

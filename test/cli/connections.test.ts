@@ -6,6 +6,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { proxyFor } from "../../src/net/channel/proxy.js";
 import { resolveGlobals } from "../../src/cli/connection/global-flags.js";
 import { processIo } from "../../src/cli/command-line/run.js";
@@ -28,7 +29,7 @@ test("commands choose the proxy by HTTPS_PROXY and NO_PROXY alone, as etcdctl do
   }
 });
 
-test("errors name the proxy, without its password", { timeout: 60_000 }, async (t) => {
+test("errors name the proxy, without its password", { timeout: HANG_MS }, async (t) => {
   const proxy = createServer((socket) => socket.on("error", () => undefined).resume()); // it never answers
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   t.after(() => proxy.close());
@@ -42,7 +43,7 @@ test("errors name the proxy, without its password", { timeout: 60_000 }, async (
   }
 });
 
-test("--max-recv-bytes and --max-request-bytes apply to streams", { timeout: 60_000 }, async (t) => {
+test("--max-recv-bytes and --max-request-bytes apply to streams", { timeout: HANG_MS }, async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), "walnut-limits-"));
   const server = await Walnut.start({ dataDir, unsafeNoFsync: true });
   t.after(async () => {

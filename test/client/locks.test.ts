@@ -1,7 +1,7 @@
 /** The holder of a lock or a leadership learns that it has lost it. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { until } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { Election, type Etcd, type Leadership, type Lock } from "../../src/client/index.js";
 import { startEtcd } from "../../src/testing/index.js";
 
@@ -17,7 +17,7 @@ const WAYS: Readonly<Record<string, (etcd: Etcd) => Promise<Lock | Leadership<st
 const queueOf = (etcd: Etcd) => etcd.entries({ prefix: "name/" }).toArray();
 
 for (const [way, take] of Object.entries(WAYS)) {
-  test(`${way}: the holder is told when its key is deleted or its lease revoked`, { timeout: 60_000 }, async (t) => {
+  test(`${way}: the holder is told when its key is deleted or its lease revoked`, { timeout: HANG_MS }, async (t) => {
     const server = await startEtcd();
     t.after(() => server.stop());
     const etcd = server.client;
@@ -39,25 +39,29 @@ for (const [way, take] of Object.entries(WAYS)) {
   });
 }
 
-test("a leadership outlasts a new value, and a deletion that was compacted ends it", { timeout: 60_000 }, async (t) => {
-  const server = await startEtcd();
-  t.after(() => server.stop());
-  const etcd = server.client;
-  const leadership = await etcd.campaign("name", "first", LONG);
-  await leadership.proclaim("second");
-  await server.compactUnderWatches();
+test(
+  "a leadership outlasts a new value, and a deletion that was compacted ends it",
+  { timeout: HANG_MS },
+  async (t) => {
+    const server = await startEtcd();
+    t.after(() => server.stop());
+    const etcd = server.client;
+    const leadership = await etcd.campaign("name", "first", LONG);
+    await leadership.proclaim("second");
+    await server.compactUnderWatches();
 
-  const refusal = server.refuseCalls("Watch");
-  server.cutWatches();
-  await until(() => refusal.count > 0);
-  assert.equal(leadership.signal.aborted, false);
-  await etcd.delete({ prefix: "name/" });
-  await server.compactUnderWatches();
-  refusal.end();
-  assert.equal((await leadership.lost).code, "LEASE_LOST");
-});
+    const refusal = server.refuseCalls("Watch");
+    server.cutWatches();
+    await until(() => refusal.count > 0);
+    assert.equal(leadership.signal.aborted, false);
+    await etcd.delete({ prefix: "name/" });
+    await server.compactUnderWatches();
+    refusal.end();
+    assert.equal((await leadership.lost).code, "LEASE_LOST");
+  },
+);
 
-test("a candidate whose key was deleted while it waited is not elected", { timeout: 60_000 }, async (t) => {
+test("a candidate whose key was deleted while it waited is not elected", { timeout: HANG_MS }, async (t) => {
   const server = await startEtcd();
   t.after(() => server.stop());
   const etcd = server.client;

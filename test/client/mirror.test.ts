@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import test, { type TestContext } from "node:test";
-import { until } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { Etcd, type Mirror } from "../../src/client/index.js";
 import { startEtcd, type TestEtcd } from "../../src/testing/index.js";
 import { chooseSeed } from "../support/random.js";
 import { FAULTS, runMirror } from "./mirror-run.js";
 
 const ALL = { prefix: "" };
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: HANG_MS };
 
 async function start(t: TestContext): Promise<{ server: TestEtcd; etcd: Etcd }> {
   const server = await startEtcd();

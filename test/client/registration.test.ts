@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import test, { after, beforeEach } from "node:test";
-import { until } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { Etcd, type Registration } from "../../src/client/index.js";
 import { startEtcd } from "../../src/testing/index.js";
 
@@ -13,7 +13,7 @@ after(() => server.stop());
 
 /** So long that no renewal finds out. */
 const LONG = { ttlSeconds: 3_600 };
-const WITHIN = { timeout: 60_000 };
+const WITHIN = { timeout: HANG_MS };
 
 /** @returns why it was lost */
 async function restoredAfter(registration: Registration<never>, cause: () => Promise<unknown>): Promise<string> {

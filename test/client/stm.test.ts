@@ -1,6 +1,7 @@
 /** Functions of `stm` that want the same keys. */
 import assert from "node:assert/strict";
 import test, { after, beforeEach } from "node:test";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { startEtcd } from "../../src/testing/index.js";
 
 const server = await startEtcd();
@@ -8,7 +9,7 @@ const numbers = server.client.json<number>();
 beforeEach(() => server.reset());
 after(() => server.stop());
 
-const PATIENT = { timeoutMs: 60_000 };
+const PATIENT = { timeoutMs: HANG_MS };
 
 test("100 increments at once need a few attempts each", async (t) => {
   let attempts = 0;

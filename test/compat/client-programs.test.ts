@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import test from "node:test";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { reference, skipReason, underTest } from "../support/binaries.js";
 import { EXAMPLES, expectedOutput } from "../support/examples.js";
 import { type Server, TestServers } from "../support/servers.js";
@@ -32,7 +33,7 @@ for (const binary of skip === false ? [reference(), underTest()] : []) {
     const memberConfig = await testServers.memberConfig();
     let server: Server = await testServers.start(binary, memberConfig);
     for (const program of PROGRAMS) {
-      await t.test(program, { timeout: 60_000 }, async () => {
+      await t.test(program, { timeout: HANG_MS }, async () => {
         const output = await runProgram(program, `http://${server.address}`, async () => {
           await server.kill();
           server = await testServers.start(binary, memberConfig);

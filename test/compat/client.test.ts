@@ -1,7 +1,7 @@
 /** What `Etcd` of `walnut/client` promises, against Walnut and against real etcd. */
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
-import { until } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import {
   type Change,
   CompactionRequest,
@@ -316,8 +316,8 @@ async function checkClient(t: TestContext, binary: ReturnType<typeof underTest>)
     server = await testServers.start(binary, memberConfig, { flags });
   };
   const scene = { etcd: await connect(), connect, unconnected, restart };
-  for (const [title, part] of Object.entries(PARTS)) await t.test(title, { timeout: 60_000 }, () => part(scene));
-  await t.test("a test may replace the timers", { timeout: 60_000 }, async (part) => {
+  for (const [title, part] of Object.entries(PARTS)) await t.test(title, { timeout: HANG_MS }, () => part(scene));
+  await t.test("a test may replace the timers", { timeout: HANG_MS }, async (part) => {
     const etcd = await connect();
     part.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"] });
     await withReplacedTimers(etcd);

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import * as npm from "etcd3";
-import { until } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import * as adapter from "../../src/client/etcd3/index.js";
 import { startEtcd, type TestEtcd } from "../../src/testing/index.js";
 import { event, type Library } from "./etcd3-programs.js";
@@ -329,7 +329,7 @@ async function outcomeOf(lib: Library, etcd: TestEtcd, run: Case[1], auth?: obje
   }
 }
 
-test("the adapter tolerates what etcd3 tolerates", { timeout: 120_000 }, async (t) => {
+test("the adapter tolerates what etcd3 tolerates", { timeout: HANG_MS }, async (t) => {
   const etcd = await startEtcd();
   t.after(() => etcd.stop());
   const warnings: string[] = [];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import test from "node:test";
+import { describe, test } from "node:test";
 import { Walnut } from "../../src/embedding/index.js";
 import { EXAMPLES, expectedOutput } from "../support/examples.js";
 import { run } from "../support/tools.js";
@@ -11,17 +11,20 @@ import { run } from "../support/tools.js";
 const programs = readdirSync(EXAMPLES).filter((name) => name.endsWith(".js"));
 const NEEDS_DIRECTORY = "inspect-data-directory.js";
 
-for (const program of programs) {
-  test(`examples/${program} prints what its header says`, async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "walnut-example-"));
-    t.after(() => rmSync(directory, { recursive: true, force: true }));
-    if (program === NEEDS_DIRECTORY) await makeMember(directory);
-    const expected = expectedOutput(program);
-    assert.notEqual(expected, "", "the header must contain the expected output");
-    const { code, stdout, stderr } = await run(process.execPath, [join(EXAMPLES, program), directory]);
-    assert.deepEqual([code, stdout, stderr], [0, expected, ""]);
-  });
-}
+// Some wait for a lease to expire.
+describe("examples", { concurrency: 3 }, () => {
+  for (const program of programs) {
+    test(`examples/${program} prints what its header says`, async (t) => {
+      const directory = mkdtempSync(join(tmpdir(), "walnut-example-"));
+      t.after(() => rmSync(directory, { recursive: true, force: true }));
+      if (program === NEEDS_DIRECTORY) await makeMember(directory);
+      const expected = expectedOutput(program);
+      assert.notEqual(expected, "", "the header must contain the expected output");
+      const { code, stdout, stderr } = await run(process.execPath, [join(EXAMPLES, program), directory]);
+      assert.deepEqual([code, stdout, stderr], [0, expected, ""]);
+    });
+  }
+});
 
 /** Starts a new member with one key, and replaces the default URLs in the output. */
 async function makeMember(dataDir: string): Promise<void> {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
 import test, { type TestContext } from "node:test";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { type ClientTls, Walnut, type WalnutOptions } from "../../src/embedding/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { silentLog } from "../../src/base/platform/log.js";
@@ -73,7 +74,7 @@ test("the package as it is published has every export, its types and its command
     const settings = ["--strict", "--module", "nodenext", "--types", "node"];
     const tsc = [join(PROJECT, "node_modules/typescript/bin/tsc"), ...settings, "first.mts"];
     for (const args of [tsc, ["first.mjs"]]) {
-      const run = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8", timeout: 60_000 });
+      const run = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8", timeout: HANG_MS });
       assert.deepEqual([run.status, run.stderr], [0, ""], run.stdout);
       assert.equal(run.stdout, args === tsc ? "" : output);
     }
@@ -96,7 +97,7 @@ test("the package as it is published has every export, its types and its command
       const file = join(folder, `example-${i}.mjs`);
       writeFileSync(file, example.code);
       // A process that does not exit has left a handle open.
-      const run = spawnSync(process.execPath, [file], { cwd, encoding: "utf8", timeout: 60_000 });
+      const run = spawnSync(process.execPath, [file], { cwd, encoding: "utf8", timeout: HANG_MS });
       assert.deepEqual([run.status, run.stdout, run.stderr], [0, example.output, ""], example.title);
     });
   }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import test, { after } from "node:test";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { PROJECT } from "../support/binaries.js";
 import { BUNDLERS } from "./bundlers.js";
 import { installPacked } from "../support/packed.js";
@@ -18,7 +19,7 @@ const entries = Object.keys(packed.exports).map((entry) => entry.replace(/^\./, 
 
 /** Runs Node in the program's folder, or below it, and returns what it printed. */
 function node(args: readonly string[], cwd = folder): string {
-  const run = spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: 60_000 });
+  const run = spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: HANG_MS });
   assert.deepEqual([run.status, run.stderr], [0, ""], run.stdout);
   return run.stdout;
 }

@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import test, { after } from "node:test";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { startEtcd } from "../../src/testing/index.js";
@@ -45,7 +46,7 @@ async function nodeOn(
 ): Promise<{ code: unknown; stdout: string; stderr: string }> {
   const NODE_OPTIONS = `--import=${new URL("other-system.js", import.meta.url).href}`;
   const env = { ...options.env, NODE_OPTIONS, WALNUT_SYSTEM: system, ...variables };
-  const child = spawn(process.execPath, args, { ...options, env, timeout: 60_000 });
+  const child = spawn(process.execPath, args, { ...options, env, timeout: HANG_MS });
   child.stdin.end(input);
   if (!hasReader) child.stdout.destroy();
   const [stdout, stderr, [code]] = await Promise.all([

@@ -1,8 +1,6 @@
 /** Collects the responses to one call, in their order, and its end. */
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
-
-/** How long a test waits for a response before it fails. */
-const ANSWER_WITHIN_MS = 30_000;
+import { HANG_MS } from "../../src/base/testing/until.js";
 
 export class AnswerStream<Answer> {
   /** Answers so far. */
@@ -41,7 +39,7 @@ export class AnswerStream<Answer> {
 
   /** Waits until the responses fulfil a condition. @throws when the stream ends before, or after a timeout */
   async until(holds: (answers: readonly Answer[]) => boolean, what: string): Promise<void> {
-    const deadline = Date.now() + ANSWER_WITHIN_MS;
+    const deadline = Date.now() + HANG_MS;
     while (!holds(this.answers)) {
       if (this.#ended !== undefined) throw new Error(`the stream ended (${this.#ended}) before ${what}`);
       await this.#change(deadline, what);
@@ -55,7 +53,7 @@ export class AnswerStream<Answer> {
 
   /** Waits for the end. */
   async end(): Promise<string> {
-    const deadline = Date.now() + ANSWER_WITHIN_MS;
+    const deadline = Date.now() + HANG_MS;
     while (this.#ended === undefined) await this.#change(deadline, "the end");
     return this.#ended;
   }

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join, relative, sep } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { HANG_MS } from "../../src/base/testing/until.js";
 import type { ServerBinary } from "./binaries.js";
 import { EtcdClient } from "./client.js";
 import { getAsPeer, makePeerTls, peerTlsFlags, type PeerTls } from "./peer-tls.js";
@@ -17,8 +18,6 @@ import { freePort } from "./ports.js";
 
 /** Log message of etcd and Walnut when a server is ready for clients. */
 const READY = "ready to serve client requests";
-const READY_WITHIN_MS = 60_000;
-const STOP_WITHIN_MS = 60_000;
 const POLL_MS = 20;
 const LOG_LINES_KEPT = 5_000;
 
@@ -145,7 +144,7 @@ export class Server {
   static async start(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions = {}): Promise<Server> {
     const begin = performance.now();
     const running = launch(binary, memberConfig, options);
-    const within = options.readyWithinMs ?? READY_WITHIN_MS;
+    const within = options.readyWithinMs ?? HANG_MS;
     const outcome = await Promise.race([running.ready, running.exited, deadline(within)]);
     if (outcome === "ready") return new Server(binary, memberConfig, running, performance.now() - begin);
     if (outcome !== "timeout") throw new StartError(binary, running.child.pid!, outcome, running.log);
@@ -180,10 +179,10 @@ export class Server {
   async stop(): Promise<Exit> {
     this.client.close();
     this.#child.kill("SIGTERM");
-    const exit = await Promise.race([this.#exited, deadline(STOP_WITHIN_MS)]);
+    const exit = await Promise.race([this.#exited, deadline(HANG_MS)]);
     if (exit === "timeout") {
       await this.kill();
-      throw new Error(`${this.binary.name} did not stop within ${STOP_WITHIN_MS} ms of SIGTERM`);
+      throw new Error(`${this.binary.name} did not stop within ${HANG_MS} ms of SIGTERM`);
     }
     // etcd raises the signal again after its own clean-up, so a clean exit has either code 0 or this signal.
     if (exit.code !== 0 && exit.signal !== "SIGTERM") {
@@ -262,7 +261,7 @@ export async function runToEnd(
   options: StartOptions = {},
 ): Promise<{ exit: Exit | "still running"; log: readonly string[] }> {
   const running = launch(binary, memberConfig, options);
-  const timeout = deadline(options.readyWithinMs ?? READY_WITHIN_MS);
+  const timeout = deadline(options.readyWithinMs ?? HANG_MS);
   const outcome = await Promise.race([running.exited, running.ready, timeout]);
   if (outcome !== "timeout" && outcome !== "ready") return { exit: outcome, log: running.log };
   running.child.kill("SIGKILL");
@@ -276,12 +275,12 @@ async function deadline(afterMs: number): Promise<"timeout"> {
 
 /** A new member serves clients shortly before its cluster version is set; until then `/version` and downgrades get other answers. */
 async function clusterVersionSet({ address, binary }: Server): Promise<void> {
-  for (const end = performance.now() + READY_WITHIN_MS; performance.now() < end; await pause(POLL_MS)) {
+  for (const end = performance.now() + HANG_MS; performance.now() < end; await pause(POLL_MS)) {
     const response = await fetch(`http://${address}/version`);
     const { etcdcluster } = (await response.json()) as { readonly etcdcluster: string };
     if (etcdcluster !== "not_decided") return;
   }
-  throw new Error(`${binary.name} has not set its cluster version within ${READY_WITHIN_MS} ms`);
+  throw new Error(`${binary.name} has not set its cluster version within ${HANG_MS} ms`);
 }
 
 /** The part of `node:test`'s context that is used here. */

@@ -4,8 +4,11 @@
 const realSetTimeout = setTimeout;
 const realNow = performance.now.bind(performance);
 
+/** The time limit of whatever a test waits for. Only a hang reaches it, also on a loaded host. */
+export const HANG_MS = 180_000;
+
 export interface UntilOptions {
-  /** Default: 60,000, so that only a hang reaches it, also on a loaded host. */
+  /** Default: `HANG_MS`. */
   readonly withinMs?: number;
   /** Pause between two checks. Default: 5. */
   readonly everyMs?: number;
@@ -20,7 +23,7 @@ export interface UntilOptions {
 export async function until<Found>(
   check: () => Found | false | undefined | Promise<Found | false | undefined>,
   what: string | (() => string | Promise<string>) = check.toString(),
-  { withinMs = 60_000, everyMs = 5 }: UntilOptions = {},
+  { withinMs = HANG_MS, everyMs = 5 }: UntilOptions = {},
 ): Promise<Found> {
   const deadline = realNow() + withinMs;
   for (;;) {

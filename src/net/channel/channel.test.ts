@@ -5,6 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { createSecureContext } from "node:tls";
 import { gzipSync } from "node:zlib";
+import { HANG_MS } from "../../base/testing/until.js";
 import { GrpcError, GrpcStatus, type Handler } from "../grpc/index.js";
 import { messagePrefix } from "../grpc/framing.js";
 import { echo, type Fixture, grpcFixture } from "../grpc/testing/fixture.js";
@@ -37,7 +38,7 @@ function ask(
   channel: Channel,
   path: string,
   message: Uint8Array = NONE,
-  { deadline = monotonicNow() + 10_000, metadata = [] as readonly (readonly [string, string])[] } = {},
+  { deadline = monotonicNow() + HANG_MS, metadata = [] as readonly (readonly [string, string])[] } = {},
 ): Promise<Uint8Array> {
   return channel.call({ path, message, metadata, deadline, decode: (bytes) => bytes }).answer;
 }

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import fc from "fast-check";
+import { HANG_MS } from "../../base/testing/until.js";
 import { Deframer, encodeStatusText, frameMessage, parseTimeout } from "./framing.js";
 import {
   BoundPort,
@@ -293,7 +294,7 @@ test("HTTP/1.1 on the same port: known and unknown paths, body limits, no stack 
 
 test(
   "a body that is read in parts may arrive late, also in later requests of the connection",
-  { timeout: 30_000 },
+  { timeout: HANG_MS },
   async (t) => {
     const { port } = await grpcFixture(
       t,

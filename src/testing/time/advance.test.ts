@@ -65,7 +65,7 @@ test("leases that end within one advance end in their order", async () => {
   for (const key of ["10", "20", "30"]) assert.equal((await watch.next()).value?.key, key);
 });
 
-test("a lease still expires in real time after advance", { timeout: 60_000 }, async () => {
+test("a lease still expires in real time after advance", async () => {
   await using etcd = await startEtcd({ member: { heartbeatMs: 50, electionMs: 500 } });
   const { client } = etcd.client;
   const { ID } = await client.leaseGrant({ ID: 0n, TTL: 1 });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { HANG_MS } from "../../base/testing/until.js";
 import { openBolt } from "../../storage/bolt/index.js";
 import { Client, RangeRequest } from "../../client/index.js";
 import { MemberServer } from "../../host/index.js";
@@ -111,7 +112,7 @@ test("a file that is emptied or zeroed while its pairs are read is reported as c
 test("a running member is read from a clone, a copy, a snapshot or its API, and no file is left", async (t) => {
   const dataDir = join(folder, "member");
   const walnut = await MemberServer.start({ dataDir });
-  const client = new Client({ endpoints: walnut.clientUrls, dialTimeoutMs: 2_000, callTimeoutMs: 10_000 });
+  const client = new Client({ endpoints: walnut.clientUrls, dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS });
   t.after(async () => {
     client.close();
     await walnut.stop();

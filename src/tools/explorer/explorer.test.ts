@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { until } from "../../base/testing/until.js";
+import { HANG_MS, until } from "../../base/testing/until.js";
 import { Client } from "../../client/index.js";
 import { type Explorer, type ExplorerServer, serveExplorer } from "./index.js";
 import { Fixture } from "./testing/fixture.js";
@@ -20,7 +20,7 @@ test("the views of a running server, of its directory and of the stopped one", a
   const member = await startMember(path);
   await writeSampleKeys(member);
   const [endpoint] = member.clientUrls;
-  const client = new Client({ endpoints: [endpoint!], dialTimeoutMs: 2_000, callTimeoutMs: 10_000 });
+  const client = new Client({ endpoints: [endpoint!], dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS });
 
   const live = await Fixture.open({ client, endpoint: endpoint! }, join(folder, "live"));
   assert.deepEqual(await live.get<SourceView>("source"), { name: endpoint, kind: "server" });

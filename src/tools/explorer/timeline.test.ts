@@ -3,6 +3,7 @@ import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, writeSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { HANG_MS } from "../../base/testing/until.js";
 import { RangeRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { utf8FromText } from "../../base/text.js";
@@ -110,7 +111,7 @@ class Scene {
   static async start(t: TestContext): Promise<Scene> {
     const scene = new Scene();
     scene.#member = await startMemberAt(scene.path, scene.clock);
-    scene.client = new Client({ endpoints: [scene.endpoint], dialTimeoutMs: 2_000, callTimeoutMs: 10_000 });
+    scene.client = new Client({ endpoints: [scene.endpoint], dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS });
     t.after(async () => {
       for (const fixture of scene.#fixtures) await fixture.close();
       await scene.stop();

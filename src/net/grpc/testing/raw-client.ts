@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
+import { HANG_MS } from "../../../base/testing/until.js";
 import { Flag, FrameType, PREFACE } from "../../http2/frames.js";
 import { type Answer, AnswerReader, frame, settings, settingsAck } from "../../http2/testing/peer.js";
-
-/** Timeout of a test that waits for an answer. */
-const TIMEOUT_MS = 20_000;
 
 export class RawClient {
   readonly #socket: net.Socket;
@@ -81,7 +79,7 @@ export class RawClient {
     const timer = setTimeout(() => {
       late = true;
       this.#wake();
-    }, TIMEOUT_MS);
+    }, HANG_MS);
     while (!holds()) {
       const seen = (): string => JSON.stringify(this.answers.map(({ kind }) => kind));
       assert.equal(late, false, `no answer in time; received: ${seen()}`);

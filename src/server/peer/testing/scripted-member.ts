@@ -3,6 +3,7 @@
  * records all notifications.
  */
 import { EventEmitter, once } from "node:events";
+import { HANG_MS } from "../../../base/testing/until.js";
 import type { Member } from "../../../storage/membership/index.js";
 import type { LocalIdentity, PeerReceiver, Peers } from "../../../storage/membership/peer-transport.js";
 import type { HashKVResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../../../base/proto/index.js";
@@ -48,7 +49,7 @@ export class ScriptedMember implements PeerReceiver {
   }
 
   /** Waits until the received messages fulfil a condition. */
-  async until(condition: () => boolean, what: string, withinMs = 30_000): Promise<void> {
+  async until(condition: () => boolean, what: string, withinMs = HANG_MS): Promise<void> {
     const signal = AbortSignal.timeout(withinMs);
     while (!condition()) {
       await once(this.#events, "change", { signal }).catch((cause: unknown) => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { until } from "../../../base/testing/until.js";
+import { HANG_MS, until } from "../../../base/testing/until.js";
 import { Client, type ClientOptions, AuthDefinition } from "../../../client/index.js";
 import { startCluster, startEtcd } from "../../../testing/index.js";
 import { LiveCluster } from "../index.js";
@@ -13,7 +13,7 @@ import type { SearchView } from "../views.js";
 import { ClusterAccess } from "./access.js";
 import type { BrowseView, ClusterView, LeasesView, LiveKeyView } from "./views.js";
 
-const PATIENT = { dialTimeoutMs: 20_000, callTimeoutMs: 20_000, proxyVariables: {} };
+const PATIENT = { dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS, proxyVariables: {} };
 const ROOT = { name: "root", password: "secret" };
 
 const idOf = (key: string): string => Buffer.from(key).toString("base64url");

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import test, { type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
+import { HANG_MS } from "../../../../base/testing/until.js";
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
@@ -19,7 +20,7 @@ import { gatherFacts } from "./index.js";
 import { isDowngrade } from "./log-in.js";
 
 /** For servers that answer: a busy machine must not look like a fault. */
-const PATIENT = { dialTimeoutMs: 20_000, callTimeoutMs: 20_000, proxyVariables: {} };
+const PATIENT = { dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS, proxyVariables: {} };
 /** For tests that wait for a timeout. */
 const BRIEF = { dialTimeoutMs: 300, callTimeoutMs: 300 };
 

@@ -3,11 +3,9 @@
 //   node scripts/generate-reference.mjs --check   fails when a page is out of date
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Command } from "commander";
-import { registerClientCommands } from "../dist/src/cli/command-line/run.js";
-import { describeCommand } from "../dist/src/cli/command-line/descriptions.js";
+import { documentedFlags, usageOf } from "../dist/src/cli/command-line/command.js";
+import { allCommands } from "../dist/src/cli/command-line/command-names.js";
 import { GLOBAL_FLAGS } from "../dist/src/cli/connection/global-flag-table.js";
-import { offlineProgram } from "../dist/src/cli/command-line/program.js";
 import {
   FLAG_GROUPS,
   IGNORED_FLAGS,
@@ -80,7 +78,7 @@ function flagsPage() {
     UNSUPPORTED_FLAGS_TEXT,
     withReasons(UNSUPPORTED_FLAGS),
     "## Commands",
-    "How they differ from those of `etcdctl` is in [The command as a client](command.md). All commands but `wal` and `db` have these flags:",
+    "How they differ from those of `etcdctl` is in [The command as a client](command.md). The commands of `etcdctl` and `etcdutl` have these flags. Walnut's own commands have those for certificates, users, timeouts and the cluster directory if they connect to a server.",
     table(
       ["flag", "variable", "default", "meaning"],
       GLOBAL_FLAGS.map(({ name, short, initial, help, variable }) => [
@@ -95,29 +93,19 @@ function flagsPage() {
 }
 
 function commandSections() {
-  const client = new Command("walnut");
-  registerClientCommands(client, { env: {} });
-  const offline = offlineProgram(() => undefined);
-  const all = [...client.commands, ...offline.commands].flatMap((group) =>
-    group.commands.length === 0
-      ? [{ path: group.name(), command: group }]
-      : group.commands.map((command) => ({ path: `${group.name()} ${command.name()}`, command })),
-  );
-  const isGlobal = ({ long }) => GLOBAL_FLAGS.some(({ name }) => long === `--${name}`);
-  return all
-    .sort((a, b) => (a.path < b.path ? -1 : 1))
-    .flatMap(({ path, command }) => {
-      const { summary, examples } = describeCommand(path);
-      const flags = command.options.filter((option) => !option.hidden && !isGlobal(option));
-      const rows = flags.map((option) => [
-        code(option.flags),
-        code([undefined, false].includes(option.defaultValue) ? "" : String(option.defaultValue)),
-        option.description,
+  return allCommands()
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([path, command]) => {
+      const { summary, examples } = command;
+      const rows = documentedFlags(command).map(({ form, default: usual = "", help }) => [
+        code(form),
+        code(String(usual)),
+        help,
       ]);
       return [
         `### \`walnut ${path}\``,
         `${summary}.`,
-        `\`\`\`sh\n${[`walnut ${path} ${command.usage()}`.trim(), "", ...examples].join("\n")}\n\`\`\``,
+        `\`\`\`sh\n${[`walnut ${path} ${usageOf(command)}`.trim(), "", ...examples].join("\n")}\n\`\`\``,
         ...(rows.length === 0 ? [] : [table(["flag", "default", "meaning"], rows)]),
       ];
     });

@@ -1,9 +1,5 @@
 /** The manual pages, in roff: `walnut(8)` from the table of the server's flags, `walnut(1)` from the commands. */
-import { Command } from "commander";
-import { describeCommand } from "../../src/cli/command-line/descriptions.js";
 import { GLOBAL_FLAGS } from "../../src/cli/connection/global-flag-table.js";
-import { registerClientCommands } from "../../src/cli/command-line/run.js";
-import { offlineProgram } from "../../src/cli/command-line/program.js";
 import { defaultText, flagNames, type Flags } from "../../src/cli/server/flag-description.js";
 import {
   FLAG_GROUPS,
@@ -13,6 +9,8 @@ import {
 } from "../../src/cli/server/flag-table.js";
 import { type FlagName, variableOf } from "../../src/cli/server/flags.js";
 import { VERSION } from "../release.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { type Command, documentedFlags, usageOf } from "../../src/cli/command-line/command.js";
 
 /** The page of the server. */
 export function serverPage(date: Date): string {
@@ -53,37 +51,21 @@ export function commandsPage(date: Date): string {
       item(short === undefined ? `--${name}` : `-${short}, --${name}`, withDefault(help, initial)),
     ),
     ".SH COMMANDS",
-    ...allCommands().flatMap(([path, command]) => commandSection(path, command)),
+    ...allCommands()
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .flatMap(([path, command]) => commandSection(path, command)),
     ".SH SEE ALSO",
     ".BR walnut (8)",
   ]);
 }
 
-function allCommands(): (readonly [path: string, command: Command])[] {
-  const client = new Command("walnut");
-  registerClientCommands(client);
-  return [...client.commands, ...offlineProgram(() => undefined).commands]
-    .flatMap((first) =>
-      first.commands.length === 0
-        ? [[first.name(), first] as const]
-        : first.commands.map((second) => [`${first.name()} ${second.name()}`, second] as const),
-    )
-    .sort(([a], [b]) => (a < b ? -1 : 1));
-}
-
 function commandSection(path: string, command: Command): string[] {
-  const { summary, examples } = describeCommand(path);
-  const own = command.options.filter(
-    ({ hidden, long }) => !hidden && !GLOBAL_FLAGS.some(({ name }) => long === `--${name}`),
-  );
+  const { summary, examples } = command;
   return [
-    `.SS ${text(`walnut ${path} ${command.usage()}`)}`,
+    `.SS ${text(`walnut ${path} ${usageOf(command)}`)}`,
     text(`${summary}.`),
-    ...own.map(({ flags, description, defaultValue }) =>
-      item(
-        flags,
-        withDefault(description, defaultValue === undefined || defaultValue === false ? "" : String(defaultValue)),
-      ),
+    ...documentedFlags(command).map(({ form, help, default: usual = "" }) =>
+      item(form, withDefault(help, String(usual))),
     ),
     ...examples.map((example) => `.PP\n${text(`$ ${example}`)}`),
   ];

@@ -1,5 +1,13 @@
-/** The setting `--emulate`, for the server and for the commands. */
-import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../base/versions/index.js";
+/** The setting `--emulate`, for the server and for the commands, and the versions that they print. */
+import {
+  ETCD_VERSIONS,
+  isEtcdVersion,
+  type EtcdVersion,
+  DEFAULT_COMMAND_VERSION,
+  NEW_CLUSTER_VERSION,
+  SERVERS,
+} from "../base/versions/index.js";
+import { VERSION } from "../host/version.js";
 import { cleanEnvironment, type Environment } from "./environment.js";
 import { ArgumentError } from "./server/arguments.js";
 
@@ -19,4 +27,36 @@ export function emulatedVersion(
   if (!text) return undefined;
   if (isEtcdVersion(text)) return text;
   throw new ArgumentError("FLAG_INVALID", `${place}: "${text}" is not one of ${ETCD_VERSIONS.join(", ")}`);
+}
+
+const EMULATE_FLAG = "--emulate";
+
+/** Which version of `etcdctl` and `etcdutl` a command acts as. @throws ArgumentError for an unknown version */
+export function commandVersion(
+  flag: string | undefined,
+  env: Readonly<Record<string, string | undefined>>,
+): EtcdVersion {
+  return emulatedVersion(flag, env) ?? DEFAULT_COMMAND_VERSION;
+}
+
+/** The value of `--emulate`, in a command line that is not parsed. */
+export function emulateFlagIn(args: readonly string[]): string | undefined {
+  const at = args.findLastIndex(isEmulateFlag);
+  if (at < 0) return undefined;
+  return args[at] === EMULATE_FLAG ? args[at + 1] : args[at]!.slice(EMULATE_FLAG.length + 1);
+}
+
+function isEmulateFlag(word: string): boolean {
+  return word === EMULATE_FLAG || word.startsWith(`${EMULATE_FLAG}=`);
+}
+
+/** For `version`: etcdctl's two lines, then this command's own. */
+export function clientVersions(version: EtcdVersion): string {
+  return `etcdctl version: ${SERVERS[version].release}\nAPI version: ${version}\nwalnut version: ${VERSION}\n`;
+}
+
+/** For `--version`. Without a setting it is the version of a new cluster. @param flag the value of `--emulate` */
+export function serverVersions(flag: string | undefined): string {
+  const { release } = SERVERS[emulatedVersion(flag ?? cleanEnvironment()["ETCD_EMULATE"]) ?? NEW_CLUSTER_VERSION];
+  return `etcd Version: ${release}\nWalnut Version: ${VERSION}\nNode Version: ${process.version}\n`;
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { arrangeArguments } from "./command-line/argument-order.js";
-import { finiteTime, parseRate } from "./archive/flags.js";
+import { finiteTime } from "./archive/flags.js";
+import { parseRate } from "./command-line/flag-values.js";
 import { parseArguments, parseEnvironment, type GivenFlags } from "./server/arguments.js";
 import { backupOf } from "./server/settings.js";
 import { parseConfigFile } from "./server/config-file.js";

@@ -9,7 +9,7 @@ import test from "node:test";
 import { HANG_MS } from "../../src/base/testing/until.js";
 import { proxyFor } from "../../src/net/channel/proxy.js";
 import { resolveGlobals } from "../../src/cli/connection/global-flags.js";
-import { processIo } from "../../src/cli/command-line/run.js";
+import { processIo } from "../../src/cli/command-line/command-io.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { runInProcess } from "../compat/command-lines.js";
 

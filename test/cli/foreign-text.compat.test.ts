@@ -17,7 +17,6 @@ import { join } from "node:path";
 import test, { after, before } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { shellWord } from "../../src/base/shell-word.js";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { nodeLog } from "../../src/base/platform/node/log.js";
@@ -26,6 +25,8 @@ import { walnut } from "../support/binaries.js";
 import { type Output, run, skipWithout } from "../support/tools.js";
 import { damagePageWith } from "./damage-page.js";
 import { END_OF_COMMAND } from "./end-of-command.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { isOwn } from "../../src/cli/command-line/command.js";
 
 /** C0, DEL, C1, bidirectional controls and a line separator. */
 const CONTROLS = "\u001b]0;x\u0007\r\b\u007f\u009b2J\u0085\u202e\u2066\u2028";
@@ -152,8 +153,8 @@ test("no offline command prints a control character, and JSON and YAML keep thei
   ];
   const all = [...succeeding, ...failing];
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
-  const inGroups = Object.entries(OFFLINE_GROUPS).flatMap(([group, each]) => each.map((name) => `${group} ${name}`));
-  const untested = [...OFFLINE_SINGLE, ...inGroups].filter((name) => !names.has(name));
+  const commands = allCommands().flatMap(([path, command]) => (isOwn(command) ? [path] : []));
+  const untested = commands.filter((name) => !names.has(name));
   assert.deepEqual(untested, [], "a new command belongs into this test");
 
   const outputs = await offline(all);

@@ -4,13 +4,14 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { storedCbor, storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { run } from "../support/tools.js";
 import { damagePageWith } from "./damage-page.js";
 import { END_OF_COMMAND } from "./end-of-command.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { isOwn } from "../../src/cli/command-line/command.js";
 
 const PASSWORD = "correct-horse";
 const SECRET_VALUES = ["battery-staple-1", "battery-staple-2", "battery-staple-3"] as const;
@@ -140,23 +141,23 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ...commands.filter((args) => !withoutJson.test(args.join(" "))).map((args) => [...args, "--json"]),
   ];
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
-  const inGroups = Object.entries(OFFLINE_GROUPS).flatMap(([group, each]) => each.map((name) => `${group} ${name}`));
+  const own = allCommands().flatMap(([path, command]) => (isOwn(command) ? [path] : []));
   // `open` prints only its address; src/tools/explorer tests what the page shows. `top` needs a server: see top.test.ts.
   // The others read no data directory, or print only names of files and IDs.
-  const missing = [...OFFLINE_SINGLE, ...inGroups].filter((name) => !names.has(name));
+  const missing = own.filter((name) => !names.has(name));
   assert.deepEqual(
-    missing,
+    missing.sort(),
     [
+      "archive fetch",
+      "archive hand-over",
+      "archive run",
+      "authority add",
+      "authority remove",
+      "authority switch",
       "certificate",
       "init",
       "open",
       "top",
-      "archive run",
-      "archive hand-over",
-      "archive fetch",
-      "authority add",
-      "authority switch",
-      "authority remove",
     ],
     "a new command belongs into this test",
   );

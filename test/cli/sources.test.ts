@@ -8,14 +8,13 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { Command } from "commander";
 import { utf8FromText } from "../../src/base/text.js";
-import { processIo, registerClientCommands } from "../../src/cli/command-line/run.js";
-import { offlineProgram } from "../../src/cli/command-line/program.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { until } from "../../src/base/testing/until.js";
 import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/tools/explorer/views.js";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.js";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";
 
@@ -384,21 +383,15 @@ for (const [name, row] of Object.entries(TABLE)) {
   });
 }
 
-/** The commands below `parent`, with their full names. */
-function commandsOf(parent: Command, prefix = ""): (readonly [string, Command])[] {
-  return parent.commands.flatMap((command) => {
-    const name = `${prefix}${command.name()}`;
-    return command.commands.length === 0 ? [[name, command] as const] : commandsOf(command, `${name} `);
-  });
-}
-
 test("the table has every command that reads a source", () => {
-  const client = new Command();
-  registerClientCommands(client, processIo(), undefined);
-  const withPath = commandsOf(client).filter(
-    ([, command]) =>
-      /<(file|path|dir)/.test(command.usage()) || command.options.some(({ long }) => long === "--data-dir"),
-  );
+  const names = allCommands()
+    .filter(
+      ([, command]) =>
+        isOwn(command) ||
+        /<(file|path|dir)/.test(usageOf(command)) ||
+        flagsOf(command).some(({ long }) => long === "--data-dir"),
+    )
+    .map(([name]) => name);
   const withoutSource = [
     "archive fetch",
     "archive hand-over",
@@ -410,6 +403,5 @@ test("the table has every command that reads a source", () => {
     "authority switch",
     "authority remove",
   ];
-  const names = [...commandsOf(offlineProgram(() => undefined)), ...withPath].map(([name]) => name);
   assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !withoutSource.includes(name)).sort());
 });

@@ -4,10 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Command } from "commander";
 import { urlAsPathFault } from "../../src/base/url-as-path.js";
-import { processIo, registerClientCommands } from "../../src/cli/command-line/run.js";
-import { offlineProgram } from "../../src/cli/command-line/program.js";
 import { parseArguments } from "../../src/cli/server/arguments.js";
 import { parseConfigFile } from "../../src/cli/server/config-file.js";
 import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "../../src/cli/server/flags.js";
@@ -15,6 +12,8 @@ import { gatherFlags } from "../../src/cli/server/gather-flags.js";
 import { settingsOf } from "../../src/cli/server/settings.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { CommandRunner } from "../support/command-runner.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { type Command, flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.js";
 
 const URL = "s3://bucket/etcd";
 /** A socket in the working directory, which is empty. */
@@ -58,21 +57,14 @@ const WORDS: Readonly<Record<string, string>> = {
   "make-mirror": `${NO_SERVER} --endpoints ${NO_SERVER} --dest-cacert PATH`,
 };
 
-function* commandsOf(parent: Command, path = ""): Generator<[name: string, command: Command]> {
-  for (const command of parent.commands) {
-    if (command.commands.length === 0) yield [path + command.name(), command];
-    else yield* commandsOf(command, `${path}${command.name()} `);
-  }
-}
-
 /** A command line for each path of a command, with the URL in its place. */
 function linesOf(name: string, command: Command): string[][] {
   const words = `${name} ${WORDS[name] ?? "PATH"}`.split(" ");
   const withUrlAt = (at: number): string[] =>
     words.with(at, words[at - 1]!.startsWith("--") && words[at - 1] !== "--data-dir" ? URL : OTHER_URL);
-  const flags = command.options
-    .filter(({ flags: usage, long }) => /<(dir|file|folder|path)/.test(usage) && !words.includes(long!))
-    .map(({ long }) => long!);
+  const flags = flagsOf(command)
+    .filter(({ form, long }) => /<(dir|file|folder|path)/.test(form) && !words.includes(long))
+    .map(({ long }) => long);
   // A certificate is read only with its key, which is read after it.
   const others = flags.filter((flag) => flag !== "--dest-key");
   return [
@@ -82,14 +74,13 @@ function linesOf(name: string, command: Command): string[][] {
 }
 
 test("each path of each command refuses a URL in one line, and nothing is created", async () => {
-  const client = new Command("walnut");
-  registerClientCommands(client, processIo());
-  const withPaths = [...commandsOf(client)].filter(
+  const withPaths = allCommands().filter(
     ([name, command]) =>
-      [command.usage(), ...command.options.map(({ flags }) => flags)].some((text) => /<(dir|file)/.test(text)) ||
-      name in WORDS,
+      isOwn(command) ||
+      name in WORDS ||
+      [usageOf(command), ...Object.keys(command.flags ?? {})].some((text) => /<(dir|file)/.test(text)),
   );
-  const lines = [...commandsOf(offlineProgram(() => undefined)), ...withPaths].flatMap((each) => linesOf(...each));
+  const lines = withPaths.flatMap((each) => linesOf(...each));
   lines.push(["get", "key", "--endpoints", NO_SERVER, "--cacert", URL]);
   assert.ok(lines.length > 35, `${lines.length} command lines`);
   for (const line of lines) {

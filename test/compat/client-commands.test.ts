@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { isClientCommand } from "../../src/cli/command-line/run.js";
 import { etcd, reference, skipReason } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { CLIENT_LINES, grantLeases } from "./client-command-lines.js";
 import { line, runInProcess, normalized, type CommandLine } from "./command-lines.js";
+import { commandsIn, isOwn } from "../../src/cli/command-line/command.js";
+import { entryOf } from "../../src/cli/command-line/command-names.js";
+import { commandWords } from "../../src/cli/command-line/argument-order.js";
 
 test("the client commands print the same as etcdctl's, with the same exit codes", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
@@ -61,6 +63,8 @@ test("a command for an unreachable member fails after its timeout, with a hint",
 });
 
 test("arguments are a client command if the first one after the global flags is the name of a command", () => {
+  const isClientCommand = (args: string[]): boolean =>
+    commandsIn(entryOf(commandWords(args)[0])).some((command) => !isOwn(command));
   assert.equal(isClientCommand(["--endpoints", "get", "put", "a"]), true);
   assert.equal(isClientCommand(["-w", "json", "status"]), true);
   for (const args of [[], ["--name", "put"], ["--data-dir=x"], ["wal", "verify"]]) {

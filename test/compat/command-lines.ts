@@ -1,5 +1,6 @@
 /** Command lines that are run with both `etcdctl` and `walnut`, and how their output is compared. */
-import { runClientCommand, type CommandIo } from "../../src/cli/command-line/run.js";
+import { runClientCommand } from "../../src/cli/command-line/run-client.js";
+import type { CommandIo } from "../../src/cli/command-line/command-io.js";
 
 export interface CommandLine {
   readonly args: readonly string[];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test, { after, before } from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { runClientCommand } from "../../src/cli/command-line/run.js";
+import { runClientCommand } from "../../src/cli/command-line/run-client.js";
 import { reference, skipReason, underTest, walnut } from "../support/binaries.js";
 import { AuthAdmin } from "../support/auth.js";
 import { TestServers, type Server } from "../support/servers.js";

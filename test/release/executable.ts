@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import test from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
-import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/command-line/command-names.js";
 import { reference } from "../support/binaries.js";
 import { host, type Program, Root, type Start } from "./root.js";
+import { allCommands } from "../../src/cli/command-line/command-names.js";
+import { isOwn } from "../../src/cli/command-line/command.js";
 
 const WALNUT = "/alone/walnut";
 const AS_USER: Start = { user: [1234, 1234], cwd: "/data" };
@@ -76,11 +77,9 @@ test("the packed executable is below 60 MB, and has the licenses", () => {
 });
 
 test("every command for files has a case here", () => {
-  const groups = Object.entries(OFFLINE_GROUPS).flatMap(([group, names]) => names.map((name) => `${group} ${name}`));
+  const commands = allCommands().flatMap(([path, command]) => (isOwn(command) ? [path] : []));
   const tested = [...ON_FILES.map(([command]) => command), ...OTHERS];
-  const missing = [...groups, ...OFFLINE_SINGLE].filter(
-    (name) => !tested.some((each) => `${each} `.startsWith(`${name} `)),
-  );
+  const missing = commands.filter((name) => !tested.some((each) => `${each} `.startsWith(`${name} `)));
   assert.deepEqual(missing, []);
 });
 

@@ -1,7 +1,5 @@
 /** The child process of `CommandRunner`: runs one command line after the other, and reports their output as messages. */
-import { runClientCommand } from "../../src/cli/command-line/run.js";
-import { isOfflineCommand } from "../../src/cli/command-line/is-offline-command.js";
-import { runOfflineCommand } from "../../src/cli/command-line/program.js";
+import { runCommand } from "../../src/cli/command-line/dispatch.js";
 
 /** Output of the running command, or its end. */
 export type CommandMessage =
@@ -17,10 +15,10 @@ for (const stream of ["stdout", "stderr"] as const) {
   };
 }
 
-async function runCommand(args: readonly string[]): Promise<void> {
-  const code = await (isOfflineCommand(args[0]) ? runOfflineCommand(args) : runClientCommand(args));
+async function runAndReport(args: readonly string[]): Promise<void> {
+  const code = await runCommand(args);
   for (const signal of ["SIGINT", "SIGTERM"]) process.removeAllListeners(signal);
   send({ code });
 }
 
-process.on("message", (args: readonly string[]) => void runCommand(args));
+process.on("message", (args: readonly string[]) => void runAndReport(args));

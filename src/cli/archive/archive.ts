@@ -1,107 +1,82 @@
-/** `walnut archive run|hand-over|verify|fetch`: the arguments. The modules that do the work are loaded when a command runs. */
-import { type Command, InvalidArgumentError } from "commander";
+/** `walnut archive run`, `hand-over` and `fetch`. A backup at a URL and the older archive in a folder have different code. */
+import { resolve } from "node:path";
 import { isBackupUrl } from "../../backup/continuous/node/url.js";
-import { type ArchiveFlags, type FetchFlags, parseInterval, parseRate, parseTime, type VerifyFlags } from "./flags.js";
-import { addIdentityFlag } from "../sources/backup-flags.js";
-import { addRecipients, parseClusterId, rejectOtherKind } from "./writer-flags.js";
-import { addClientFlags } from "../connection/client-flags.js";
-import { addCommand, type OfflineContext, parseIndex } from "../command-line/offline-command.js";
-import { rejectUrl } from "../command-line/path-flags.js";
+import { handOver } from "../../backup/continuous/index.js";
+import { openBackupDependencies } from "../../backup/continuous/node/index.js";
+import { fetchArchive } from "../../backup/archive/index.js";
+import { shellPath } from "../../base/shell-word.js";
+import { NodeDisk } from "../../base/platform/node/index.js";
+import type { ArchiveFlags } from "./flags.js";
+import type { OwnContext } from "../command-line/command.js";
+import { print } from "../print/print.js";
+import { withBar } from "../print/progress.js";
+import { ShellCommand } from "./shell-command.js";
 
-/** Adds `archive run`, which is also `archive` without a second word, and the other commands of the group. */
-export function registerArchive(program: Command, { platform, exit }: OfflineContext): void {
-  const archive = addCommand(program, "archive");
-  const run = addCommand(archive, "run", true)
-    .argument("<data-dir>", "the data directory of a running etcd or Walnut, a part of it, or the folder of its log")
-    .requiredOption(
-      "--to <url>",
-      "the backup's URL: s3://bucket/prefix or file:///path. A path without file:// selects the older archive format, which is not encrypted and which autopilot cannot restore",
-    )
-    .option("--endpoints <urls>", "comma-separated endpoints of the server (default 127.0.0.1:2379)")
-    .option("--snapshot-interval <time>", "time between two snapshots (default 24h; 1h in the older format)", checkTime)
-    .option("--copy-interval <time>", "interval between checks for new log entries", checkInterval, "1s")
-    .option("--keep <time>", "how long the backup keeps history, such as 30d, or forever", checkTime, "7d")
-    .option("--max-read-rate <MB/s>", "maximum rate at which the log and snapshots are read", checkRate, "50")
-    .option(
-      "--archive-command <command>",
-      "older format only: shell command that uploads each finished file; %p is its path, %f its name",
-    )
-    .option(
-      "--archive-timeout <time>",
-      "older format only: interval between uploads of the unfinished log file; 0 disables them",
-      checkTimeout,
-      "1m",
-    )
-    .option("--listen-metrics-url <url>", "serve metrics on this address, such as http://127.0.0.1:9109")
-    .option("--backup-recipient <key>", "encrypt the backup for this age public key; can be repeated", addRecipients)
-    .option(
-      "--backup-rehearsal-interval <time>",
-      "interval between rehearsals, which are test restores; 0 disables them",
-      checkTimeout,
-      "24h",
-    )
-    .option(
-      "--scratch <folder>",
-      "a folder with space for one database; by default the system's folder for temporary files",
-    )
-    .action(async (dataDir: string, given: ArchiveFlags, command: Command) => {
-      const isUrl = isBackupUrl(given.to);
-      if (!isUrl) rejectUrl(command, "--to", given.to);
-      rejectOtherKind(command, isUrl);
-      const flags = Object.assign({ snapshotInterval: isUrl ? "24h" : "1h" }, given);
-      if (isUrl) await (await import("./run-backup.js")).backUpServer(dataDir, flags);
-      else await (await import("./run.js")).runArchiver(dataDir, flags);
-    });
-  addClientFlags(addIdentityFlag(run));
-  addCommand(archive, "hand-over")
-    .argument("<url>", "the URL of the backup")
-    .requiredOption("--cluster-id <id>", "ID of the cluster that writes to this backup from now on", parseClusterId)
-    .action(async (url: string, { clusterId }: { readonly clusterId: string }) => {
-      const { printHandOver } = await import("./hand-over.js");
-      await printHandOver(platform, url, clusterId);
-    });
-  addIdentityFlag(addCommand(archive, "verify"))
-    .argument("<url>", "the URL of a backup, or the folder of an archive in the older format")
-    .option(
-      "--scratch <folder>",
-      "a folder with space for two databases; by default the system's folder for temporary files",
-    )
-    .option("--json", "print one JSON object per line")
-    .action(async (path: string, flags: VerifyFlags) => {
-      const { printVerification } = await import("./verify.js");
-      exit(await printVerification(path, flags));
-    });
-  addCommand(archive, "fetch")
-    .argument("<folder>", "the archive's folder; created if it does not exist")
-    .requiredOption(
-      "--restore-command <command>",
-      "shell command that downloads a file: %f is its name, %p the path to write it to",
-    )
-    .option("--all", "also fetch the files that are needed to recover states before the newest snapshot")
-    .option("--index <index>", "fetch what is needed to recover the state after this entry, and later ones", parseIndex)
-    .action(async (path: string, flags: FetchFlags, command: Command) => {
-      rejectUrl(command, "<folder>", path);
-      const { fetchFiles } = await import("./fetch.js");
-      await fetchFiles(path, flags);
-    });
+const OF_URL = ["--backup-recipient", "--backup-identity-file", "--backup-rehearsal-interval", "--scratch"];
+const OF_FOLDER = ["--archive-command", "--archive-timeout"];
+
+/** Runs until a signal arrives. */
+export async function archiveRun(
+  { givenFlags, reject, rejectUrl }: OwnContext,
+  [dataDir]: [string],
+  given: ArchiveFlags,
+): Promise<void> {
+  const isUrl = isBackupUrl(given.to);
+  const wayOut =
+    "give s3://bucket/prefix or file:///path; or a local folder, and an --archive-command that copies each file (%p, named %f) to that place";
+  if (!isUrl) rejectUrl("--to", given.to, wayOut);
+  const ignored = givenFlags.find((flag) => (isUrl ? OF_FOLDER : OF_URL).includes(flag));
+  if (ignored !== undefined) {
+    reject(
+      isUrl
+        ? `${ignored} is for a folder, and --to is a URL, to which Walnut uploads the files itself: remove the flag, or give a folder`
+        : `${ignored} is for a URL, and --to is a folder: give s3://bucket/prefix or file:///path, or remove the flag`,
+    );
+  }
+  const flags = Object.assign({ snapshotInterval: isUrl ? "24h" : "1h" }, given);
+  if (isUrl) await (await import("./run-backup.js")).backUpServer(dataDir, flags);
+  else await (await import("./run.js")).runArchiver(dataDir, flags);
 }
 
-function checkTime(text: string): string {
-  if (parseTime(text) === undefined) throw new InvalidArgumentError("It must be a time such as 30s, 1h or 7d.");
-  return text;
+/** Gives a backup to another cluster, whose ID is in hexadecimal. @throws BackupError */
+export async function archiveHandOver(
+  { platform }: OwnContext,
+  [url]: [string],
+  { clusterId }: { readonly clusterId: string },
+): Promise<void> {
+  const d = await openBackupDependencies({ url }, platform);
+  try {
+    const ended = await handOver(d, clusterId);
+    print(
+      `Timeline ${ended.timeline} of ${d.store.url}, from cluster ${ended.clusterId}, has ended. It can be restored until retention removes it.`,
+      `Cluster ${clusterId} begins the next timeline within a minute, if it runs with this URL. If you use \`walnut archive run\`, restart it.`,
+    );
+  } finally {
+    d.store.close();
+  }
 }
 
-function checkInterval(text: string): string {
-  if (parseTime(text) === Infinity) throw new InvalidArgumentError("It must be a time such as 100ms or 1s.");
-  return checkTime(text);
+/** @throws ArchiveError */
+export async function archiveFetch(
+  { rejectUrl }: OwnContext,
+  [path]: [string],
+  { restoreCommand, all, index }: FetchFlags,
+): Promise<void> {
+  rejectUrl("<folder>", path, "give a local folder; --restore-command says where the files come from");
+  const archive = resolve(path);
+  const command = new ShellCommand(restoreCommand, archive);
+  const { fetched, present } = await withBar("Fetching", (show) =>
+    fetchArchive(new NodeDisk(), archive, (to, name) => command.run(to, name), all === true ? 0 : index, show),
+  );
+  print(
+    `${archive}: ${fetched.length} files fetched, ${present.length} were there already`,
+    `Check the archive with: walnut archive verify ${shellPath(path)}`,
+  );
 }
 
-function checkTimeout(text: string): string {
-  return parseInterval(text) === 0 ? text : checkTime(text);
-}
-
-function checkRate(text: string): string {
-  if (parseRate(text) === undefined)
-    throw new InvalidArgumentError("It must be a number of MB per second, or a rate such as 20MiB/s.");
-  return text;
+/** The values of the flags of `archive fetch`. */
+export interface FetchFlags {
+  readonly restoreCommand: string;
+  readonly all?: boolean;
+  readonly index?: number;
 }

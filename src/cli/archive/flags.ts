@@ -1,5 +1,5 @@
-/** The flags of `walnut archive`, for the module that parses them and those that use them. */
-import { parseSize, parseTime } from "../../base/typed-values.js";
+/** The values of the flags of `archive run` and `archive verify`, for both formats. */
+import { parseTime } from "../../base/typed-values.js";
 
 export { parseInterval, parseTime } from "../../base/typed-values.js";
 
@@ -27,23 +27,8 @@ export interface VerifyFlags {
   readonly json?: boolean;
 }
 
-/** The values of the flags of `archive fetch`. */
-export interface FetchFlags {
-  readonly restoreCommand: string;
-  readonly all?: boolean;
-  readonly index?: number;
-}
-
 /** Milliseconds of a valid flag; undefined if it says `forever`, or disables something. */
 export function finiteTime(text: string): number | undefined {
   const ms = parseTime(text);
   return ms === Infinity ? undefined : ms;
-}
-
-const MEGABYTE = 1e6;
-
-/** Bytes per second of a number of MB, or of a size such as `20MiB/s`; undefined for other texts and for 0. */
-export function parseRate(text: string): number | undefined {
-  const size = text.trim().replace(/\/s$/i, "");
-  return Number(size) > 0 ? Number(size) * MEGABYTE : parseSize(size) || undefined;
 }

@@ -1,8 +1,7 @@
-/** `walnut archive run --to URL`: backs up a running etcd or Walnut until SIGTERM or SIGINT. Loaded only for this command. */
+/** `walnut archive run --to URL`: backs up a running etcd or Walnut until SIGTERM or SIGINT. */
 import type { Server } from "node:http";
 import { constants, setPriority } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
-import { withTemporaryFolder } from "../temporary-folders.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { samplesText } from "../../server/api/metrics/text-format.js";
 import {
@@ -15,11 +14,12 @@ import {
 import { Backup, DEFAULT_TIMING, type BackupDependencies, type BackupTiming } from "../../backup/continuous/index.js";
 import { openBackupDependencies, scratchFolder } from "../../backup/continuous/node/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
-import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "./flags.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { type ArchiveFlags, finiteTime, parseTime } from "./flags.js";
+import { parseRate } from "../command-line/flag-values.js";
 import { clientsOf } from "../connection/client-flags.js";
 import { serveMetrics } from "./run.js";
-import { sourceAt } from "../sources/source.js";
-import { identityFileOf } from "../sources/backup-flags.js";
+import { sourceAt, identityFileOf } from "../sources/source.js";
 import { ownerOfLog, ServerSource } from "./server-source.js";
 
 const CHECK_MS = 100;

@@ -1,4 +1,4 @@
-/** `walnut archive run`: runs the archiver until SIGTERM or SIGINT. Loaded only for this command. */
+/** `walnut archive run`: runs the archiver until SIGTERM or SIGINT. */
 import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import { constants, setPriority } from "node:os";
@@ -12,10 +12,11 @@ import {
   type SnapshotSource,
 } from "../../backup/archive/index.js";
 import { hexText } from "../../base/text.js";
-import type { Client } from "../../client/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "./flags.js";
+import type { Client } from "../../client/index.js";
+import { type ArchiveFlags, finiteTime, parseTime } from "./flags.js";
+import { parseRate } from "../command-line/flag-values.js";
 import { clientsOf, type Clients } from "../connection/client-flags.js";
 import { ShellCommand } from "./shell-command.js";
 import { sourceAt } from "../sources/source.js";

@@ -10,7 +10,7 @@ import {
 import { FILES } from "../cluster-dir/layout.js";
 import { humanBytes } from "../command-line/go-text.js";
 import type { VerifyFlags } from "./flags.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { print } from "../print/print.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 

@@ -1,4 +1,4 @@
-/** `walnut archive verify`. Loaded only for this command. Exit codes: 0 everything can be recovered, 4 something is lost, 1 the command failed. */
+/** `walnut archive verify`. Exit codes: 0 everything can be recovered, 4 something is lost, 1 the command failed. */
 import { createHash } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,17 +10,16 @@ import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import type { VerifyFlags } from "./flags.js";
-import { offlinePlatform } from "../command-line/offline-command.js";
 import { counted, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_LOST = 4;
 
 /** Prints the report and returns the exit code. */
-export async function printVerification(path: string, flags: VerifyFlags): Promise<number> {
+export async function archiveVerify({ platform }: OwnContext, [path]: [string], flags: VerifyFlags): Promise<number> {
   const { scratch, json } = flags;
-  const platform = offlinePlatform();
   const source = await sourceAt(platform.disk, path, "never");
   const archive = source.kind === "backup" ? source.given : archiveFolderOf(source);
   const verify = async (folder: string): Promise<boolean> => {

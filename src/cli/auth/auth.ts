@@ -1,10 +1,7 @@
 /** The commands `auth`, `user` and `role`, with etcdctl's messages. */
-import { type Command, Option } from "commander";
-import { shownValue } from "../given-passwords.js";
 import { concatBytes, equalBytes } from "../../base/bytes.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
-import { prefixEnd, RpcError } from "../../client/index.js";
 import type { BinaryWriter } from "../../base/proto/binary.js";
 import {
   AuthDefinition,
@@ -13,78 +10,22 @@ import {
   authpb,
   type ResponseHeader,
 } from "../../base/proto/index.js";
-import type { Run, CommandContext } from "../command-line/command-context.js";
-import type { CommandIo } from "../command-line/command-io.js";
+import { shownValue } from "../given-passwords.js";
+import { prefixEnd, RpcError } from "../../client/index.js";
+import type { Run, CommandContext } from "../command-line/command.js";
+import { type CommandIo, rawLines } from "../command-line/command-io.js";
 import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.js";
-import { type Globals, noOption } from "../connection/global-flags.js";
 import type { GoJson } from "../command-line/go-text.js";
 import { headerJson } from "../print/messages-json.js";
 import type { ShownMessage } from "../print/printer.js";
-import { rawLines } from "../keys/txn-text.js";
+import { askSecret } from "../connection/global-flags.js";
 
 const { methods } = AuthDefinition;
 const { Permission_Type: PermissionType } = authpb;
 
-/** How `registerClientCommands` adds a command to a group. */
-export type AddCommand = <Options>(
-  parent: Command,
-  name: string,
-  run: Run<Options>,
-  setUp?: (command: Command) => Command,
-) => Command;
-
-/** Adds the three groups. */
-export function registerAuthCommands(add: AddCommand, group: (name: string) => Command): void {
-  const words = (usage: string) => (command: Command) => command.argument("[arguments...]").usage(usage);
-  const auth = group("auth");
-  add(auth, "enable", authEnable);
-  add(auth, "disable", authDisable);
-  add(auth, "status", authStatus);
-
-  const user = group("user");
-  add(user, "add", userAdd, (command) =>
-    interactive(words("<user name or user:password> [options]")(command))
-      .option("--new-user-password <password>", "the password, instead of a prompt", "")
-      .addOption(
-        noOption("--no-password", "create a user without a password, who can only log in with a client certificate"),
-      ),
-  );
-  add(user, "delete", userDelete, words("<user name> [options]"));
-  add(user, "get", userGet, (command) =>
-    words("<user name> [options]")(command).option("--detail", "show the permissions of the user's roles"),
-  );
-  add(user, "list", userList);
-  add(user, "passwd", userPasswd, (command) => interactive(words("<user name> [options]")(command)));
-  add(user, "grant-role", userGrantRole, words("<user name> <role name> [options]"));
-  add(user, "revoke-role", userRevokeRole, words("<user name> <role name> [options]"));
-
-  const role = group("role");
-  add(role, "add", roleAdd, words("<role name> [options]"));
-  add(role, "delete", roleDelete, words("<role name> [options]"));
-  add(role, "get", roleGet, words("<role name> [options]"));
-  add(role, "list", roleList);
-  const spans = (command: Command): Command =>
-    command
-      .option("--prefix", "apply to all keys with this prefix")
-      .option("--from-key", "apply to all keys from this key on, in byte order");
-  add(role, "grant-permission", roleGrantPermission, (command) =>
-    spans(words("[options] <role name> <permission type> <key> [endkey]")(command)),
-  );
-  add(role, "revoke-permission", roleRevokePermission, (command) =>
-    spans(words("<role name> <key> [endkey] [options]")(command)),
-  );
-}
-
-/** Adds `--interactive`, and the hidden flag that `--interactive=false` is converted to. */
-function interactive(command: Command): Command {
-  return command
-    .option("--interactive", "prompt for the password (default true); --interactive=false reads it from stdin")
-    .addOption(new Option("--not-interactive").hideHelp());
-}
-
 // ---- auth -----------------------------------------------------------------------------------------------------------
 
-const authEnable: Run<object> = async ({ io, client }, args) => {
+export const authEnable: Run<object> = async ({ io, client }, args) => {
   rejectArguments(args, "auth enable command does not accept any arguments");
   try {
     await client.auth(methods.authEnable, {});
@@ -97,13 +38,13 @@ const authEnable: Run<object> = async ({ io, client }, args) => {
   io.out("Authentication Enabled\n");
 };
 
-const authDisable: Run<object> = async ({ io, client }, args) => {
+export const authDisable: Run<object> = async ({ io, client }, args) => {
   rejectArguments(args, "auth disable command does not accept any arguments");
   await client.auth(methods.authDisable, {});
   io.out("Authentication Disabled\n");
 };
 
-const authStatus: Run<object> = async ({ client, printer }, args) => {
+export const authStatus: Run<object> = async ({ client, printer }, args) => {
   rejectArguments(args, "auth status command does not accept any arguments");
   const response = await client.auth(methods.authStatus, {});
   const { enabled, authRevision } = response;
@@ -124,7 +65,7 @@ interface UserOptions {
   readonly detail?: boolean;
 }
 
-const userAdd: Run<UserOptions> = async ({ io, client, printer }, args, options) => {
+export const userAdd: Run<UserOptions> = async ({ io, client, printer }, args, options) => {
   const given = oneOf(args, "user add command requires user name as its argument");
   const noPassword = options.noPassword === true;
   const { name, password } = noPassword ? { name: given, password: "" } : await newUserOf(given, options, io);
@@ -144,12 +85,12 @@ async function newUserOf(
   return { name: given, password: await passwordFor(given, notInteractive === true, io) };
 }
 
-const userDelete: Run<object> = async ({ client, printer }, args) => {
+export const userDelete: Run<object> = async ({ client, printer }, args) => {
   const name = oneOf(args, "user delete command requires user name as its argument");
   printer.show(plain(methods.userDelete, await client.auth(methods.userDelete, { name }), `User ${name} deleted\n`));
 };
 
-const userGet: Run<UserOptions> = async (context, args, { detail }) => {
+export const userGet: Run<UserOptions> = async (context, args, { detail }) => {
   const { io, client, printer } = context;
   const name = oneOf(args, "user get command requires user name as its argument");
   const response = await client.auth(methods.userGet, { name });
@@ -169,7 +110,7 @@ const userGet: Run<UserOptions> = async (context, args, { detail }) => {
   }
 };
 
-const userList: Run<object> = async ({ client, printer }, args) => {
+export const userList: Run<object> = async ({ client, printer }, args) => {
   rejectArguments(args, "user list command requires no arguments");
   const response = await client.auth(methods.userList, {});
   printer.show({
@@ -180,20 +121,20 @@ const userList: Run<object> = async ({ client, printer }, args) => {
   });
 };
 
-const userPasswd: Run<UserOptions> = async ({ io, client, printer }, args, { notInteractive }) => {
+export const userPasswd: Run<UserOptions> = async ({ io, client, printer }, args, { notInteractive }) => {
   const name = oneOf(args, "user passwd command requires user name as its argument");
   const password = await passwordFor(name, notInteractive === true, io);
   const response = await client.auth(methods.userChangePassword, { name, password, hashedPassword: "" });
   printer.show(plain(methods.userChangePassword, response, "Password updated\n"));
 };
 
-const userGrantRole: Run<object> = async ({ client, printer }, args) => {
+export const userGrantRole: Run<object> = async ({ client, printer }, args) => {
   const [user, role] = twoOf(args, "user grant command requires user name and role name as its argument");
   const response = await client.auth(methods.userGrantRole, { user, role });
   printer.show(plain(methods.userGrantRole, response, `Role ${role} is granted to user ${user}\n`));
 };
 
-const userRevokeRole: Run<object> = async ({ client, printer }, args) => {
+export const userRevokeRole: Run<object> = async ({ client, printer }, args) => {
   const [name, role] = twoOf(args, "user revoke-role requires user name and role name as its argument");
   const response = await client.auth(methods.userRevokeRole, { name, role });
   printer.show(plain(methods.userRevokeRole, response, `Role ${role} is revoked from user ${name}\n`));
@@ -201,17 +142,17 @@ const userRevokeRole: Run<object> = async ({ client, printer }, args) => {
 
 // ---- roles ----------------------------------------------------------------------------------------------------------
 
-const roleAdd: Run<object> = async ({ client, printer }, args) => {
+export const roleAdd: Run<object> = async ({ client, printer }, args) => {
   const name = oneOf(args, "role add command requires role name as its argument");
   printer.show(plain(methods.roleAdd, await client.auth(methods.roleAdd, { name }), `Role ${name} created\n`));
 };
 
-const roleDelete: Run<object> = async ({ client, printer }, args) => {
+export const roleDelete: Run<object> = async ({ client, printer }, args) => {
   const role = oneOf(args, "role delete command requires role name as its argument");
   printer.show(plain(methods.roleDelete, await client.auth(methods.roleDelete, { role }), `Role ${role} deleted\n`));
 };
 
-const roleGet: Run<object> = (context, args) =>
+export const roleGet: Run<object> = (context, args) =>
   showRole(context, oneOf(args, "role get command requires role name as its argument"));
 
 async function showRole({ globals, client, printer }: CommandContext, role: string): Promise<void> {
@@ -262,7 +203,7 @@ const TAB = utf8FromText("\t");
 const LINE_END = utf8FromText("\n");
 const FROM_KEY = Uint8Array.of(0);
 
-const roleList: Run<object> = async ({ client, printer }, args) => {
+export const roleList: Run<object> = async ({ client, printer }, args) => {
   rejectArguments(args, "role list command requires no arguments");
   const response = await client.auth(methods.roleList, {});
   printer.show({
@@ -278,7 +219,7 @@ interface SpanOptions {
   readonly fromKey?: boolean;
 }
 
-const roleGrantPermission: Run<SpanOptions> = async ({ io, client, printer }, args, options) => {
+export const roleGrantPermission: Run<SpanOptions> = async ({ io, client, printer }, args, options) => {
   const [name, type, ...range] = args;
   if (name === undefined || type === undefined || range.length === 0) {
     const detail = "role grant command requires role name, permission type, and key [endkey] as its argument";
@@ -291,7 +232,7 @@ const roleGrantPermission: Run<SpanOptions> = async ({ io, client, printer }, ar
   printer.show(plain(methods.roleGrantPermission, response, `Role ${name} updated\n`));
 };
 
-const roleRevokePermission: Run<SpanOptions> = async ({ io, client, printer }, args, options) => {
+export const roleRevokePermission: Run<SpanOptions> = async ({ io, client, printer }, args, options) => {
   const [role, given, ...rest] = args;
   if (role === undefined || given === undefined) {
     const detail = "role revoke-permission command requires role name and key [endkey] as its argument";
@@ -357,33 +298,6 @@ async function newPassword(name: string, lines: AsyncGenerator<string>, io: Comm
   const second = await askSecret(`Type password of ${name} again for confirmation: `, lines, io);
   if (first !== second) throw new CommandFailure(ExitCode.badArguments, "given passwords are different");
   return first;
-}
-
-/** Prompts for the password where the user was given without one. */
-export async function withPassword(globals: Globals, io: CommandIo): Promise<Globals> {
-  const { user } = globals.client;
-  if (user === undefined || !globals.asksForPassword) return globals;
-  const lines = rawLines(io.stdin());
-  try {
-    const password = await askSecret("Password: ", lines, io);
-    return { ...globals, client: { ...globals.client, user: { ...user, password } } };
-  } finally {
-    await lines.return(undefined); // otherwise an open stdin keeps the process running
-  }
-}
-
-/** Prompts for a text that is not shown. @throws CommandFailure at the end of the input */
-export async function askSecret(prompt: string, lines: AsyncGenerator<string>, io: CommandIo): Promise<string> {
-  io.out(prompt);
-  io.setEcho(false);
-  try {
-    const { done, value } = await lines.next();
-    io.out("\n");
-    if (done !== true) return value.trim();
-  } finally {
-    io.setEcho(true);
-  }
-  throw new CommandFailure(ExitCode.badArguments, "failed to ask password: failed during password entry: EOF");
 }
 
 // ---- shared ---------------------------------------------------------------------------------------------------------

@@ -1,9 +1,8 @@
 /** `walnut autopilot restore`: makes the files of a waiting member from a snapshot or a backup, and gives them to it. */
 import { createHash } from "node:crypto";
 import { existsSync, createWriteStream, mkdtempSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { maybeDataDirNear } from "../sources/source.js";
 import {
   AutopilotError,
   awaitDataDir,
@@ -18,20 +17,25 @@ import { isBackupUrl } from "../../base/url-as-path.js";
 import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
 import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
 import { layoutOf, tableOf, withDatabaseFile, locate } from "../../storage/data-directory/index.js";
+import { maybeDataDirNear } from "../sources/source.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { restoreStateAt } from "../snapshot/restore-backup.js";
 import { note, print } from "../print/print.js";
-import type { SourceFlags } from "../snapshot/restore-flags.js";
+import type { SourceFlags } from "../snapshot/restore-cluster.js";
 import { findSnapshotFile } from "../snapshot/snapshot.js";
+import type { OwnContext } from "../command-line/command.js";
 
-/** @param source a path, the URL of a backup, or `-` for standard input @throws CodedError; the member then goes on waiting */
-export async function restoreIntoMember(
-  platform: Platform,
-  given: string,
-  source: string,
+/** The source is a path, the URL of a backup, or `-` for standard input. @throws CodedError; the member then goes on waiting */
+export async function autopilotRestore(
+  { platform, reject, rejectUrl }: OwnContext,
+  [path, source]: [string, string],
   flags: SourceFlags & { readonly wait: number },
 ): Promise<void> {
+  rejectUrl("<dir>", path);
+  if (!isBackupUrl(source) && (flags.to ?? flags.timeline) !== undefined)
+    reject("--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first");
+  const given = resolve(path);
   const file = source === "-" || isBackupUrl(source) ? undefined : await mustFindSnapshot(platform, source);
   const { disk } = platform;
   // A member that waits for a restore has a notice instead of data. A folder that may not be read has none for this user.

@@ -5,14 +5,13 @@
  * Both write keys below a prefix that must be empty, and delete them at the end or when they are interrupted.
  */
 import { performance } from "node:perf_hooks";
-import type { Command } from "commander";
 import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { shellWord } from "../../base/shell-word.js";
 import { utf8FromText } from "../../base/text.js";
-import { type Client, prefixRange } from "../../client/index.js";
 import { DeleteRangeRequest, RangeRequest } from "../../base/proto/index.js";
-import type { Run, CommandContext } from "../command-line/command-context.js";
+import { type Client, prefixRange } from "../../client/index.js";
+import type { Run, CommandContext } from "../command-line/command.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { openClient } from "../connection/global-flags.js";
 import { aborted, untilInterrupted } from "../command-line/interrupt.js";
@@ -68,17 +67,6 @@ const LOAD_NAMES = new Map<string, LoadName>([
   ["xl", "xl"],
   ["xLarge", "xl"],
 ]);
-
-/** Adds the flags of both commands. */
-export function addCheckFlags(command: Command, prefix: string): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options]")
-    .option("--load <load>", "size of the load: s (small), m (medium), l (large) or xl (xLarge)", "s")
-    .option("--prefix <prefix>", "prefix of the keys that are written; no key may have it yet", prefix)
-    .option("--auto-compact", "compact the history after the keys are deleted")
-    .option("--auto-defrag", "defragment the endpoints at the end");
-}
 
 // ---- perf -----------------------------------------------------------------------------------------------------------
 

@@ -26,6 +26,7 @@ import { ClusterDir } from "./cluster-dir.js";
 import { FILES, mustClusterDir, type Port, PORTS, refuse, type Secret, SECRETS } from "./layout.js";
 import { changeRootPassword, isAdded, SECRET_FILES, secretFilesAfter } from "./secrets.js";
 import { type Files, writeFiles } from "./write-files.js";
+import type { OwnContext } from "../command-line/command.js";
 
 type Step = "add" | "switch" | "remove";
 
@@ -42,12 +43,20 @@ interface Parts {
   readonly secrets: readonly Secret[];
 }
 
+const commandFor =
+  (step: Step) =>
+  (_context: OwnContext, _args: [], flags: AuthorityFlags): Promise<void> =>
+    runAuthority(step, flags);
+export const authorityAdd = commandFor("add");
+export const authoritySwitch = commandFor("switch");
+export const authorityRemove = commandFor("remove");
+
 /** @throws ClusterDirError, TlsError, BackupError, or an error of the client; no file is changed then */
-export async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {
+async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {
   const dir = mustClusterDir(flags.clusterDir, cleanEnvironment());
   const folder = new ClusterDir(dir);
   const { ports, secrets } = partsOf(step, flags, folder, dir);
-  if (step !== "add" && flags.force === undefined) {
+  if (step !== "add" && !flags.force) {
     const why = await whyUnsafe({ ports, secrets }, folder, flags);
     if (why !== undefined) refuse(`this step is not safe yet. ${why}. --force takes the step anyway`);
   }
@@ -71,7 +80,7 @@ function partsOf(step: Step, { only, all }: AuthorityFlags, folder: ClusterDir, 
     ...PORTS.map((port) => [port, nextStep(folder.authorities(port))] as const),
     ...SECRETS.map((secret) => [secret, isAdded(secret, folder) ? "switch" : "add"] as const),
   ]);
-  const chosen = only === undefined ? [...PORTS, ...(step === "add" && all === undefined ? [] : SECRETS)] : [only];
+  const chosen = only === undefined ? [...PORTS, ...(step === "add" && !all ? [] : SECRETS)] : [only];
   const isDue = (part: Port | Secret): boolean => chosen.includes(part) && next.get(part) === step;
   if (chosen.some(isDue)) return { ports: PORTS.filter(isDue), secrets: SECRETS.filter(isDue) };
   const due = chosen.map((part) => next.get(part)).find((each) => each !== "add") ?? "add";

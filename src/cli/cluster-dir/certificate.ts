@@ -14,6 +14,7 @@ import { ClusterDir } from "./cluster-dir.js";
 import { etcdFiles, etcdSteps } from "./etcd-files.js";
 import { FILES, mustClusterDir, refuse } from "./layout.js";
 import { type Files, namesIn, writeFiles } from "./write-files.js";
+import type { OwnContext } from "../command-line/command.js";
 
 export interface CertificateFlags extends Rights {
   readonly clusterDir?: string;
@@ -30,7 +31,7 @@ export interface CertificateFlags extends Rights {
 const USER_NAME = /^\w[\w.@-]{0,63}$/;
 
 /** @throws ClusterDirError, TlsError, or an error of the client; no file is changed then */
-export async function runCertificate(name: string, flags: CertificateFlags): Promise<void> {
+export async function certificate(_context: OwnContext, [name]: [string], flags: CertificateFlags): Promise<void> {
   const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
   if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ -`);
   if (name === MEMBER_NAME) refuse(`the certificates of members have the name ${MEMBER_NAME}: choose another`);
@@ -38,7 +39,7 @@ export async function runCertificate(name: string, flags: CertificateFlags): Pro
   if (flags.secret === undefined) await checkOutput(output, flags);
   else if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(flags.secret))
     refuse(`--secret: "${flags.secret}" cannot be the name of a Secret: use lowercase letters, digits, - and .`);
-  if (flags.etcdMember === undefined) return forClient(folder, name, output, flags);
+  if (!flags.etcdMember) return forClient(folder, name, output, flags);
   await writeFiles(output, etcdFiles(folder, name, output, flags.validFor));
   print(...etcdSteps(name, output));
 }
@@ -47,7 +48,7 @@ async function checkOutput(output: string, { force }: CertificateFlags): Promise
   const names = await namesIn(output);
   if (names.includes(FILES.client.keys))
     refuse(`${output} has the keys of a cluster, which no client may get: give another --output`);
-  if (names.length > 0 && force === undefined)
+  if (names.length > 0 && !force)
     refuse(`${output} is not empty: give another --output, or --force to replace the certificate in it`);
 }
 

@@ -3,8 +3,8 @@ import { resolve } from "node:path";
 import type { GivenFlags, Warning } from "../server/arguments.js";
 import { parseConfigFile } from "../server/config-file.js";
 import { decodeConfigText } from "../server/config-text.js";
-import type { ClusterDir } from "./cluster-dir.js";
-import { ClusterDirError, FILES } from "./layout.js";
+import { ClusterDir } from "./cluster-dir.js";
+import { ClusterDirError, FILES, refuse } from "./layout.js";
 
 export interface Settings {
   readonly given: GivenFlags;
@@ -36,4 +36,15 @@ export function readConfiguration(folder: ClusterDir): Settings {
     ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
   );
   return { given: new Map(placed), warnings };
+}
+
+/** Undefined if the cluster has no backup. @throws ClusterDirError, ArgumentError */
+export function maybeBackupUrlIn(clusterDir: string): string | undefined {
+  return readConfiguration(new ClusterDir(clusterDir)).given.get("backup-url") || undefined;
+}
+
+/** @throws ClusterDirError, ArgumentError */
+export function mustBackupUrlIn(clusterDir: string): string {
+  const path = new ClusterDir(clusterDir).pathOf(FILES.configuration);
+  return maybeBackupUrlIn(clusterDir) ?? refuse(`${path} has no backup-url: name a backup's URL, or another source`);
 }

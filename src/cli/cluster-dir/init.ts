@@ -13,6 +13,7 @@ import { print } from "../print/print.js";
 import { FILES, refuse } from "./layout.js";
 import { newPasswordFile } from "./secrets.js";
 import { namesIn, writeFiles } from "./write-files.js";
+import type { OwnContext } from "../command-line/command.js";
 
 interface InitFlags {
   readonly backupUrl?: string;
@@ -20,7 +21,12 @@ interface InitFlags {
 }
 
 /** @throws ClusterDirError, BackupError; nothing is written then */
-export async function runInit(dir: string, words: readonly string[], flags: InitFlags): Promise<void> {
+export async function init(
+  { rejectUrl }: OwnContext,
+  [dir, ...words]: [string, ...string[]],
+  flags: InitFlags,
+): Promise<void> {
+  rejectUrl("<dir>", dir);
   if (dir === "" || /^[^/]*=/.test(dir)) refuse("name the folder before the members: walnut init prod m1=10.0.0.1 …");
   const lines = words.flatMap((word) => word.split(",").filter(Boolean)).map(memberLine);
   const members = parseMemberList(lines.join("\n"), (why) => refuse(`the list of members is invalid: ${why}`));

@@ -50,3 +50,9 @@ export function mustClusterDir(flag: unknown, environment: Environment): string 
 
 /** In place of a URL, the backup of the cluster directory. */
 export const OWN_BACKUP = "backup:";
+
+/** Names the file with the backup's keys, for a command without a cluster directory. */
+export const IDENTITY_VARIABLE = "WALNUT_BACKUP_IDENTITY_FILE";
+
+/** etcd's default for a restored member, which a cluster directory replaces. */
+export const PEER_URL_DEFAULT = "http://localhost:2380";

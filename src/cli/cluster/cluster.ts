@@ -1,113 +1,24 @@
-/** The commands for keys, members, endpoints and alarms. They run after their flags are parsed. */
-import { setTimeout as pause } from "node:timers/promises";
+/** `member`, `move-leader`, `alarm`, `endpoint` and `downgrade`, with the messages of etcdctl. */
 import { formatDuration } from "../../base/go-values.js";
 import { describeError } from "../../base/errors.js";
 import { parsePeerUrls } from "../../base/peer-urls.js";
+import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  RangeRequest,
+  DowngradeRequest_DowngradeAction,
+  DowngradeResponse,
+  MaintenanceDefinition,
+} from "../../base/proto/index.js";
 import { type Client, RpcError } from "../../client/index.js";
-import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } from "../../base/proto/index.js";
-import type { TimeoutFlag } from "../command-line/file-flags.js";
-import type { CommandContext, Run } from "../command-line/command-context.js";
-import { readAll } from "../command-line/command-io.js";
+import type { CommandContext, Run } from "../command-line/command.js";
 import { CommandFailure, describeCallError, ExitCode, rejectArguments } from "../command-line/failure.js";
 import { type Globals, openClient } from "../connection/global-flags.js";
 import { parseHexId, quoteText } from "../command-line/go-text.js";
-import {
-  clampInteger,
-  type DelOptions,
-  delRequest,
-  type GetOptions,
-  getRequest,
-  goInteger,
-  isSerializable,
-  type PutOptions,
-  putRequest,
-  type WarnOfRange,
-} from "../keys/requests.js";
+import { isSerializable } from "../keys/keys.js";
 import { alarmName, type EndpointHealth } from "../print/printer.js";
 import type { AtEndpoint } from "../print/rows.js";
-import { saveSnapshot, STANDARD_OUTPUT } from "../snapshot/save.js";
-import { rawLines, readTxn } from "../keys/txn-text.js";
-
-/** `put` */
-export const put: Run<PutOptions> = async ({ io, client, printer }, args, options) => {
-  const request = await putRequest(args, options, io.argumentBytes, () => readAll(io.stdin()));
-  printer.put(await client.put(request));
-};
-
-/** `get` */
-export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
-  const request = getRequest(args, options, io.argumentBytes);
-  const response = await (options.stream === true ? streamedRange(client, request) : client.rangeBytes(request));
-  if (options.countOnly === true && printer.format !== "fields") {
-    throw new CommandFailure(ExitCode.badArguments, "--count-only is only for `--write-out=fields`");
-  }
-  if (options.printValueOnly === true && printer.format !== "simple") {
-    throw new CommandFailure(ExitCode.badArguments, "print-value-only is only for `--write-out=simple`");
-  }
-  printer.getEncoded(response, options.printValueOnly === true);
-};
-
-/** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */
-async function streamedRange(client: Client, request: RangeRequest): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const { rangeResponse } of client.rangeStream(request)) {
-    if (rangeResponse !== undefined) parts.push(RangeResponse.encode(rangeResponse).finish());
-  }
-  return Buffer.concat(parts);
-}
-
-/** `del` */
-export const del: Run<DelOptions> = async (context, args, options) => {
-  const { io, client, printer } = context;
-  const request = await delRequest(args, options, io.argumentBytes, rangeWarning(context));
-  printer.del(await client.deleteRange(request));
-};
-
-function rangeWarning({ io, globals }: CommandContext): WarnOfRange {
-  const delayMs = globals.behaviour.rangeDeleteDelayMs;
-  return async (key, end) => {
-    if (delayMs === 0) {
-      io.err(
-        "In etcd v3.6, the operation will be suspended for a few seconds to provide the user time to verify range.\n",
-      );
-      return;
-    }
-    io.err(
-      `Warning: Keys between ${quoteText(key)} and ${quoteText(end)} will be deleted. Please interrupt the command within next ` +
-        `${delayMs / 1000} seconds to cancel. You can provide \`--range\` flag to avoid the delay.\n`,
-    );
-    await pause(delayMs);
-  };
-}
-
-/** `txn` */
-export const txn: Run<{ interactive?: boolean }> = async (context, args, { interactive }) => {
-  const { io, client, printer } = context;
-  rejectArguments(args, "txn command does not accept argument");
-  const lines = rawLines(io.stdin());
-  const request = await readTxn({
-    nextLine: async () => {
-      const { done, value } = await lines.next();
-      return done === true ? undefined : value;
-    },
-    prompt: (text) => {
-      if (interactive === true) io.out(`${text}\n`);
-    },
-    warn: rangeWarning(context),
-  });
-  printer.txn(await client.txn(request));
-};
-
-/** `compaction` */
-export const compaction: Run<{ physical?: boolean }> = async ({ io, client }, args, { physical }) => {
-  if (args.length !== 1) throw new CommandFailure(ExitCode.badArguments, "compaction command needs 1 argument");
-  const revision = /^[+-]?\d+$/.test(args[0]!) ? goInteger(args[0]!.replace(/^([+-]?)0+(?=\d)/, "$1")) : undefined;
-  if (revision === undefined) {
-    throw new CommandFailure(ExitCode.error, `strconv.ParseInt: parsing ${quoteText(args[0]!)}: invalid syntax`);
-  }
-  await client.compact({ revision: clampInteger(revision), physical: physical === true });
-  io.out(`compacted revision ${revision}\n`);
-};
+import { headerJson } from "../print/messages-json.js";
 
 /** `member list` */
 export const memberList: Run<{ consistency: string }> = async ({ client, printer }, _args, { consistency }) => {
@@ -225,37 +136,6 @@ export const alarmDisarm: Run<object> = async ({ client, printer }, args) => {
   printer.alarm(answer);
 };
 
-/** The flags of `defrag`. */
-export interface DefragFlags extends TimeoutFlag {
-  readonly cluster?: boolean;
-  readonly dataDir: string;
-}
-
-/** `defrag` */
-export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDir, timeout }) => {
-  const { io, client } = context;
-  const { defragLockTimeoutMs, defragShowsTime } = context.globals.behaviour;
-  if (dataDir !== "") {
-    const { defragmentDirectory } = await import("../defrag/defrag.js"); // loads the modules that open files
-    await defragmentDirectory(dataDir, timeout ?? defragLockTimeoutMs, io);
-    return;
-  }
-  let failed = false;
-  for (const endpoint of await endpointsOf(context, cluster)) {
-    const began = io.now();
-    const took = (end: string): string => (defragShowsTime ? `. took ${formatDuration(io.now() - began)}${end}` : "");
-    try {
-      await client.defragment(endpoint);
-      io.out(`Finished defragmenting etcd member[${endpoint}]${took("")}\n`);
-    } catch (error) {
-      failed = true;
-      io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${describeCallError(error)})\n`);
-    }
-  }
-  const advice = "the lines above show which one, and why: run the command again for that endpoint";
-  if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true, advice });
-};
-
 /** `endpoint status` */
 export const endpointStatus: Run<{ cluster?: boolean }> = async (context, _args, { cluster }) => {
   const { list, last } = await askEach(context, cluster, "status", (endpoint) => context.client.status(endpoint));
@@ -332,38 +212,8 @@ async function alarmsOf(client: Client): Promise<string> {
   }
 }
 
-/** `snapshot save` */
-export const snapshotSave: Run<object> = async ({ io, globals, client }, args) => {
-  const [path] = args;
-  if (path === undefined || args.length !== 1) {
-    throw new CommandFailure(ExitCode.badArguments, globals.behaviour.snapshotSaveUsage);
-  }
-  const [endpoint, ...others] = globals.hasListedEndpoints ? [await currentEndpoint(globals)] : globals.endpoints;
-  if (endpoint === undefined || others.length > 0) {
-    const sentence = `snapshot must be requested to one selected node, not multiple [${globals.endpoints.join(" ")}]`;
-    throw new CommandFailure(ExitCode.interrupted, sentence);
-  }
-  const timeoutMs = globals.commandTimeoutGiven ? globals.commandTimeoutMs : undefined;
-  const version = await saveSnapshot(client, endpoint, path, timeoutMs, io);
-  const report = path === STANDARD_OUTPUT ? io.err : io.out;
-  report(path === STANDARD_OUTPUT ? "Snapshot written to standard output\n" : `Snapshot saved at ${path}\n`);
-  if (version !== "" && globals.behaviour.snapshotShowsVersion) report(`Server version ${version}\n`);
-};
-
-/** The first endpoint that serves a linearizable read, and so has all data; without a quorum, the first of all. */
-export async function currentEndpoint(globals: Globals): Promise<string> {
-  const [first = "", ...others] = globals.endpoints;
-  if (others.length === 0) return first;
-  const clients = globals.endpoints.map((endpoint) => ({ endpoint, client: openClient(globals, [endpoint]) }));
-  try {
-    const reads = clients.map(({ endpoint, client }) => client.memberList(true).then(() => endpoint));
-    return await Promise.any(reads).catch(() => first);
-  } finally {
-    for (const { client } of clients) client.close();
-  }
-}
-
-async function endpointsOf(
+/** Those of the flags, or with `--cluster` the client URLs of all members. */
+export async function endpointsOf(
   { globals, client }: CommandContext,
   cluster: boolean | undefined,
 ): Promise<readonly string[]> {
@@ -375,4 +225,45 @@ async function endpointsOf(
     const detail = `failed to fetch endpoints from etcd cluster member list: ${describeCallError(cause)}`;
     throw new CommandFailure(ExitCode.error, detail, { cause });
   }
+}
+
+const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction;
+const ACTIONS = { validate: VALIDATE, enable: ENABLE, cancel: CANCEL } as const;
+
+/** `downgrade validate` */
+export const downgradeValidate: Run<object> = (context, args) => downgrade(context, "validate", targetOf(args));
+
+/** `downgrade enable` */
+export const downgradeEnable: Run<object> = (context, args) => downgrade(context, "enable", targetOf(args));
+
+/** `downgrade cancel` */
+export const downgradeCancel: Run<object> = (context) => downgrade(context, "cancel", "");
+
+function targetOf([target, ...more]: readonly string[]): string {
+  if (target === undefined) throw new CommandFailure(ExitCode.badArguments, "TARGET_VERSION not provided");
+  if (more.length > 0) throw new CommandFailure(ExitCode.badArguments, "too many arguments");
+  if (target === "") throw new CommandFailure(ExitCode.badArguments, "target version not provided");
+  return target;
+}
+
+async function downgrade(
+  { client, printer }: CommandContext,
+  action: keyof typeof ACTIONS,
+  target: string,
+): Promise<void> {
+  const request = { action: ACTIONS[action], version: target };
+  const response = await client.call(MaintenanceDefinition, MaintenanceDefinition.methods.downgrade, request);
+  const { header, version } = response;
+  printer.show({
+    header,
+    simple: `Downgrade ${action} success, cluster version ${version}\n`,
+    fields: undefined,
+    json: {
+      fields: [
+        ["header", headerJson(header)],
+        ["version", version],
+      ],
+    },
+    protobuf: DowngradeResponse.encode(response).finish(),
+  });
 }

@@ -1,14 +1,21 @@
-/** `version --cluster`: which program each member runs. Loaded only for this flag. */
+/** `version`: that of this program, and with `--cluster` that of each member. */
 import { escapeLine } from "../../base/control-characters.js";
 import { describeError } from "../../base/errors.js";
-import { fetchPage } from "../../client/http-page.js";
 import { versionText } from "../../tools/doctor/cluster/facts.js";
 import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";
-import type { CommandContext } from "../command-line/command-context.js";
+import { fetchPage } from "../../client/http-page.js";
+import type { CommandContext, Run } from "../command-line/command.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { clientVersions } from "../emulated-version.js";
+
+/** `version` */
+export const printVersion: Run<{ readonly cluster: boolean }> = async (context, _args, { cluster }) => {
+  context.io.out(clientVersions(context.globals.version));
+  if (cluster) await printMemberVersions(context);
+};
 
 /** @throws CommandFailure, after the lines of all members, if one of them does not tell */
-export async function printMemberVersions({ io, globals, client }: CommandContext): Promise<void> {
+async function printMemberVersions({ io, globals, client }: CommandContext): Promise<void> {
   const versionAt = async (url: string | undefined): Promise<string> => {
     if (url === undefined) throw new Error("it has not started");
     const page = await fetchPage(url, "/metrics", globals.client, AbortSignal.timeout(globals.commandTimeoutMs));

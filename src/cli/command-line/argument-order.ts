@@ -4,21 +4,19 @@
  */
 import { parseGoBoolean } from "../../base/go-values.js";
 import { parseOnOff } from "../../base/typed-values.js";
-import { isOfflineCommand } from "./is-offline-command.js";
+import { SWITCH_FLAGS, VALUE_FLAGS } from "../connection/global-flag-table.js";
 import { mayStandAlone } from "../server/flag-description.js";
 import { flagDescription, isFlagName } from "../server/flags.js";
-import { GROUPS, OFFLINE_GROUPS, OFFLINE_SINGLE, resolveCommand, resolveInGroup } from "./command-names.js";
-import { SWITCH_FLAGS, VALUE_FLAGS } from "../connection/global-flag-table.js";
+import { commandsIn, type Entry, isOwn, listFlags, type NamedFlag } from "./command.js";
+import { allCommands, commandAt, entryOf, resolveCommand, resolveInGroup } from "./command-names.js";
+
+/** Whether a flag of a command, such as `--prefix`, takes the next word as its value. */
+type TakesValue = (flag: string) => boolean;
 
 /** The words from the first one on that is neither a flag nor the value of one; none for the command line of a server. */
 export function commandWords(args: readonly string[]): readonly string[] {
   const words = args.slice(commandPosition(args));
   return words[0]?.startsWith("-") === true ? [] : words;
-}
-
-/** Whether a command line runs a client command. */
-export function isClientCommand(args: readonly string[]): boolean {
-  return resolveCommand(commandWords(args)[0] ?? "") !== undefined;
 }
 
 /** The first word after any global flags, where a command is expected; undefined for the command line of a server. */
@@ -29,7 +27,7 @@ export function unknownCommand(args: readonly string[]): string | undefined {
 
 /** The name of the first flag before the command that is not a global one, with its dashes. */
 export function firstLocalFlag(args: readonly string[]): string | undefined {
-  for (let at = 0; args[at]?.startsWith("-") === true; at += lengthOfFlag(args[at]!, false) || 1) {
+  for (let at = 0; args[at]?.startsWith("-") === true; at += lengthOfFlag(args[at]!, isNoSwitch) || 1) {
     const name = nameOf(args[at]!);
     const isShort = /^-[wd]/.test(name) && !isOfServerOnly(name);
     // `--timeout` is a global flag of etcdutl, although only the commands for files have it.
@@ -38,17 +36,18 @@ export function firstLocalFlag(args: readonly string[]): string | undefined {
   return undefined;
 }
 
+/** A flag such as `--prefix` is a switch of some commands and has a value in others. The reading with a value holds if its command agrees. */
 function commandPosition(args: readonly string[]): number {
-  const at = wordPosition(args, true);
-  const word = args[at] ?? "";
-  return WITH_PREFIX_TEXT.includes(resolveCommand(word) ?? word) ? at : wordPosition(args, false);
+  const at = wordPosition(args, (flag) => isNoSwitch(flag) || everyFlag().withValue.has(flag));
+  const isAgreed = at === 0 || at === wordPosition(args, takesValueIn(entryOf(resolveCommand(args[at] ?? ""))));
+  return isAgreed ? at : wordPosition(args, isNoSwitch);
 }
 
 /** The position of the first word that is neither a command's flag nor the value of one. */
-function wordPosition(args: readonly string[], prefixTakesValue: boolean): number {
+function wordPosition(args: readonly string[], takesValue: TakesValue): number {
   let at = 0;
   while (at < args.length) {
-    const length = lengthOfFlag(args[at]!, prefixTakesValue);
+    const length = lengthOfFlag(args[at]!, takesValue);
     if (length === 0) break;
     at += length;
   }
@@ -56,18 +55,41 @@ function wordPosition(args: readonly string[], prefixTakesValue: boolean): numbe
 }
 
 /** The number of words of a flag with its value; 0 for a word that cannot be the flag of a command. */
-function lengthOfFlag(word: string, prefixTakesValue: boolean): 0 | 1 | 2 {
+function lengthOfFlag(word: string, takesValue: TakesValue): 0 | 1 | 2 {
   if (!/^--?[^-]/.test(word) || isOfServerOnly(nameOf(word))) return 0;
   if (word.includes("=") || /^-[^-]./.test(word)) return 1;
-  if (word === "--prefix") return prefixTakesValue ? 2 : 1;
-  return SWITCH_FLAGS.has(word) || LOCAL_SWITCHES.has(word) || OTHER_SWITCHES.has(word) ? 1 : 2;
+  return VALUE_FLAGS.has(word) || takesValue(word) ? 2 : 1;
+}
+
+const namesOf = (flags: readonly NamedFlag[]): string[] =>
+  flags.flatMap(({ long, short }) => (short === undefined ? [long] : [long, short]));
+
+let allFlags: { readonly switches: ReadonlySet<string>; readonly withValue: ReadonlySet<string> } | undefined;
+
+/** The names of the flags of all commands. Most command lines begin with their command, and do not need them. */
+function everyFlag(): NonNullable<typeof allFlags> {
+  if (allFlags !== undefined) return allFlags;
+  const flags = allCommands().flatMap(([, command]) => listFlags(command.flags));
+  const switches = new Set(["--help", "-h", ...SWITCH_FLAGS, ...namesOf(flags.filter(isSwitch))]);
+  return (allFlags = { switches, withValue: new Set(namesOf(flags.filter((flag) => !isSwitch(flag)))) });
+}
+
+const isSwitch = ({ value }: NamedFlag): boolean => value === undefined;
+const isNoSwitch: TakesValue = (flag) => !everyFlag().switches.has(flag);
+
+/** A flag that the entry does not have is read as that of another command, so that the error names the flag. */
+function takesValueIn(entry: Entry | undefined): TakesValue {
+  const flags = commandsIn(entry).flatMap((command) => listFlags(command.flags));
+  return (name) => {
+    const flag = flags.find(({ long, short }) => name === long || name === short);
+    return flag === undefined ? isNoSwitch(name) : !isSwitch(flag);
+  };
 }
 
 /** A server's switch, or a flag in Go's form with one dash. The word after it must not be taken for a command. */
 function isOfServerOnly(flag: string): boolean {
   const name = flag.replace(/^--?/, "");
   if (name === "version") return true;
-  if (LOCAL_SWITCHES.has(flag)) return false;
   return isFlagName(name) && (!flag.startsWith("--") || mayStandAlone(flagDescription(name)));
 }
 
@@ -83,87 +105,39 @@ export function arrangeArguments(args: readonly string[]): string[] {
   const first = commandPosition(args);
   const path = args.slice(first, first + 1).map((word) => resolveCommand(word) ?? word);
   const others = args.toSpliced(first, 1);
-  const [command = ""] = path;
-  if (Object.hasOwn(GROUPS, command) || Object.hasOwn(OFFLINE_GROUPS, command)) {
-    const second = first + wordPosition(others.slice(first), WITH_PREFIX_TEXT.includes(command));
+  const entry = entryOf(path[0]);
+  if (entry !== undefined && "commands" in entry) {
+    const second = first + wordPosition(others.slice(first), takesValueIn(entry));
     const word = others[second];
-    // `archive` has a default command, so its second word may be an argument.
-    if (word !== undefined && (OFFLINE_GROUPS[command]?.includes(word) ?? true)) {
-      path.push(resolveInGroup(command, word) ?? word);
+    // In a group of Walnut's own, another word may be an argument of the default command.
+    const name = word === undefined ? undefined : (resolveInGroup(entry, word) ?? (isOwn(entry) ? undefined : word));
+    if (name !== undefined) {
+      path.push(name);
       others.splice(second, 1);
     }
   }
-  return [...path, ...plainSwitches(others, command)];
+  return [...path, ...plainSwitches(others, commandAt(path) ?? entry)];
 }
 
-const LOCAL_SWITCHES = new Set(
-  ["prefix", "from-key", "keys-only", "count-only", "print-value-only", "prev-kv", "ignore-value", "ignore-lease"]
-    .concat([
-      "range",
-      "interactive",
-      "physical",
-      "cluster",
-      "learner",
-      "skip-hash-check",
-      "copy",
-      "mark-compacted",
-      "progress-notify",
-    ])
-    .concat(["no-password", "detail", "keys", "once", "listen", "auto-compact", "auto-defrag", "no-descriptions"])
-    .concat(["no-dest-prefix", "dest-insecure-transport", "stream", "force"])
-    .map((name) => `--${name}`),
-);
-
-/** The short switches, which take no value, and those of Walnut's own commands. */
-const OTHER_SWITCHES = new Set(
-  ["accept-loss", "all", "browser", "fix", "follow", "help", "json", "revisions", "show-secrets", "show-values"]
-    .map((name) => `--${name}`)
-    .concat(["--etcd-member", "--gateway", "--no-search", "--skip-expired", "--yes", "-h", "-i", "-l", "-y"]),
-);
-
-/** Commands whose `--prefix` takes a value. */
-const WITH_PREFIX_TEXT = ["check", "make-mirror", ...OFFLINE_SINGLE];
-
-/** Whether a flag is a switch of any command, so that its value must be true or false. */
-export function isKnownSwitch(flag: string): boolean {
-  return LOCAL_SWITCHES.has(flag);
-}
-
-function isSwitch(flag: string, command: string): boolean {
-  return LOCAL_SWITCHES.has(flag) && !(flag === "--prefix" && WITH_PREFIX_TEXT.includes(command));
-}
-
-function isOwnSwitch(flag: string, command: string): boolean {
-  return isOfflineCommand(command) && (OTHER_SWITCHES.has(flag) || isSwitch(flag, command));
-}
-
-function isOnByDefault(flag: string, command: string): boolean {
-  return flag === "--dest-insecure-transport" || (flag === "--interactive" && command === "user");
-}
-
-function plainSwitches(args: readonly string[], command: string): string[] {
-  const plain: string[] = [];
-  let afterFlags = false;
-  let isValue = false;
-  for (const word of args) {
-    const followsFlag: boolean = isValue;
-    isValue = !followsFlag && lengthOfFlag(word, WITH_PREFIX_TEXT.includes(command)) === 2;
-    if (followsFlag) {
-      plain.push(word);
-      continue;
-    }
-    afterFlags ||= word === "--";
-    const [name, value] = word.split("=", 2) as [string, string | undefined];
-    const isOn = parseOnOff(value ?? "");
+function plainSwitches(args: readonly string[], entry: Entry | undefined): string[] {
+  const takesValue = takesValueIn(entry);
+  const switches = commandsIn(entry).flatMap(({ flags }) => listFlags(flags).filter(isSwitch));
+  const plain = (word: string): string[] => {
+    if (/^-[a-z]=/.test(word)) return [word.slice(0, 2), word.slice(3)];
     // The parser would read the word after a switch with an optional value as that value.
-    if (!afterFlags && /^-[a-z]=/.test(word)) plain.push(word.slice(0, 2), word.slice(3));
-    else if (!afterFlags && SWITCH_FLAGS.has(word)) plain.push(`${word}=true`);
-    else if (!afterFlags && isOwnSwitch(name, command) && isOn !== undefined) plain.push(...(isOn ? [name] : []));
-    else if (afterFlags || value === undefined || !isSwitch(name, command)) plain.push(word);
-    else if (parseGoBoolean(value) === true) plain.push(name);
-    else if (parseGoBoolean(value) === undefined) plain.push(word);
-    // A switch that is on by default has an opposite.
-    else if (isOnByDefault(name, command)) plain.push(name.replace("--", "--not-"));
+    if (SWITCH_FLAGS.has(word)) return [`${word}=true`];
+    const [name, value = ""] = word.split("=", 2) as [string, string?];
+    const flag = switches.find(({ long }) => long === name);
+    const isOn = (isOwn(entry) ? parseOnOff : parseGoBoolean)(value);
+    if (flag === undefined || isOn === undefined || SWITCH_FLAGS.has(name)) return [word];
+    return isOn ? [name] : flag.isOnByDefault === true ? [name.replace("--", "--not-")] : [];
+  };
+  const words: string[] = [];
+  for (let at = 0; at < args.length; at++) {
+    const word = args[at]!;
+    if (word === "--") return [...words, ...args.slice(at)];
+    if (lengthOfFlag(word, takesValue) === 2) words.push(...args.slice(at, ++at + 1));
+    else words.push(...plain(word));
   }
-  return plain;
+  return words;
 }

@@ -1,7 +1,8 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
 import { spawn } from "node:child_process";
-import { withoutPasswords } from "../given-passwords.js";
 import { escapeLines } from "../../base/control-characters.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { withoutPasswords } from "../given-passwords.js";
 import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { setEcho, standardInput } from "../hidden-input.js";
@@ -173,4 +174,14 @@ export async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Ar
   const chunks: Uint8Array[] = [];
   for await (const chunk of input) chunks.push(chunk);
   return new Uint8Array(Buffer.concat(chunks));
+}
+
+/** The lines of a stream. An unterminated last line is ignored, as by etcdctl. */
+export async function* rawLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  let rest = ""; // in latin1, since a character may be split between two chunks
+  for await (const chunk of input) {
+    const lines = (rest + latin1FromBytes(chunk)).split("\n");
+    rest = lines.pop()!;
+    for (const line of lines) yield textFromRaw(bytesFromLatin1(line));
+  }
 }

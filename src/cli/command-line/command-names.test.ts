@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Command } from "commander";
-import { offlineProgram } from "./program.js";
-import { arrangeArguments, commandWords, isClientCommand, unknownCommand } from "./argument-order.js";
-import { describeUnknown, resolveCommand, resolveInGroup, similarCommands } from "./command-names.js";
-import { registerClientCommands } from "./run.js";
+import { arrangeArguments, commandWords, unknownCommand } from "./argument-order.js";
+import {
+  describeUnknown,
+  resolveCommand,
+  resolveInGroup,
+  similarCommands,
+  allCommands,
+  entryOf,
+} from "./command-names.js";
+import { flagsOf, type Group } from "./command.js";
 
 test("a command may be abbreviated to an unambiguous beginning of its name", () => {
   assert.equal(resolveCommand("get"), "get");
@@ -14,9 +19,9 @@ test("a command may be abbreviated to an unambiguous beginning of its name", () 
   assert.equal(resolveCommand("stat"), undefined, "short names cannot be abbreviated");
   assert.equal(resolveCommand("s"), "snapshot");
   assert.equal(resolveCommand(""), undefined);
-  assert.equal(resolveInGroup("user", "grant"), "grant-role");
-  assert.equal(resolveInGroup("lease", "g"), "grant");
-  assert.equal(resolveInGroup("member", "nuts"), undefined);
+  assert.equal(resolveInGroup(entryOf("user") as Group, "grant"), "grant-role");
+  assert.equal(resolveInGroup(entryOf("lease") as Group, "g"), "grant");
+  assert.equal(resolveInGroup(entryOf("member") as Group, "nuts"), undefined);
 });
 
 test("a switch with a value is converted to one without, or removed; other values are kept", () => {
@@ -39,13 +44,14 @@ test("a switch with a value is converted to one without, or removed; other value
     "--not-dest-insecure-transport",
   ]);
   assert.deepEqual(arrangeArguments(["get", "--prefix=0", "a"]), ["get", "a"]);
+  assert.deepEqual(arrangeArguments(["get", "--learner=0", "a"]), ["get", "--learner=0", "a"], "not a flag of get");
 });
 
 test("an unknown command is distinguished from a server's flags, and similar commands are suggested", () => {
   assert.equal(unknownCommand(["--endpoints", "a", "gett"]), "gett");
   assert.equal(unknownCommand(["--name", "gett"]), undefined);
   assert.equal(unknownCommand([]), undefined);
-  assert.equal(isClientCommand(["gett"]), false);
+  assert.equal(resolveCommand("gett"), undefined);
   assert.deepEqual(similarCommands("nuts"), ["auth", "put"]);
   assert.equal(
     describeUnknown("gett"),
@@ -58,22 +64,14 @@ test("an unknown command is distinguished from a server's flags, and similar com
 });
 
 test("every flag of every command may stand before the command's words, and between them", () => {
-  const client = new Command();
-  registerClientCommands(client);
-  const commands = [client, offlineProgram(() => undefined)].flatMap((program) =>
-    program.commands.flatMap((first) =>
-      first.commands.length === 0
-        ? [{ path: [first.name()], command: first }]
-        : first.commands.map((command) => ({ path: [first.name(), command.name()], command })),
-    ),
-  );
   let count = 0;
-  for (const { path, command } of commands) {
-    for (const { long, short, required } of command.options) {
-      if (long!.startsWith("--not-")) continue; // made by arrangeArguments
+  for (const [words, command] of allCommands()) {
+    const path = words.split(" ");
+    for (const { long, short, value } of flagsOf(command)) {
+      const required = value !== undefined;
       // The value and the argument are names of commands, too.
-      const forms = [long!, ...(short === undefined ? [] : [short])].map((flag) => (required ? [flag, "get"] : [flag]));
-      for (const flag of required ? [...forms, [`${long!}=get`]] : forms) {
+      const forms = [long, ...(short === undefined ? [] : [short])].map((flag) => (required ? [flag, "get"] : [flag]));
+      for (const flag of required ? [...forms, [`${long}=get`]] : forms) {
         const expected = arrangeArguments([...path, ...flag, "list"]);
         assert.deepEqual(expected.slice(0, path.length), path);
         for (const at of path.keys()) {

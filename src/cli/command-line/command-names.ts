@@ -1,79 +1,55 @@
-/** The names of the commands, and how abbreviated and mistyped ones are resolved. Loads no command. */
+/** Finds commands in the table by their names, also abbreviated and mistyped ones. */
 import { editDistance } from "../../base/closest-word.js";
+import { COMMANDS_BY_TASK } from "../command-table.js";
+import { type Command, commandsIn, type Entry, type Group, isOwn } from "./command.js";
 
-/** The client's groups, with the commands in them. */
-export const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  alarm: ["list", "disarm"],
-  auth: ["enable", "disable", "status"],
-  check: ["perf", "datascale", "v2store", "switch"],
-  completion: ["bash", "zsh", "fish", "powershell"],
-  downgrade: ["validate", "enable", "cancel"],
-  endpoint: ["health", "status", "hashkv"],
-  lease: ["grant", "revoke", "timetolive", "list", "keep-alive"],
-  member: ["list", "add", "remove", "update", "promote"],
-  role: ["add", "delete", "get", "list", "grant-permission", "revoke-permission"],
-  snapshot: ["save", "restore", "status"],
-  user: ["add", "delete", "get", "list", "passwd", "grant-role", "revoke-role"],
-};
+const ENTRIES: ReadonlyMap<string, Entry> = new Map(Object.values(COMMANDS_BY_TASK).flatMap(Object.entries<Entry>));
 
-/** Groups that work on the files of a member that is not running. */
-export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  archive: ["run", "hand-over", "verify", "fetch"],
-  authority: ["add", "switch", "remove"],
-  autopilot: ["continue", "restore", "set-aside"],
-  db: ["check", "stats", "salvage"],
-  wal: ["verify", "dump", "repair"],
-};
+/** The name in the table, for a word that may be an alias. */
+export function mainName(word: string): string {
+  return ENTRIES.has(word) ? word : ([...ENTRIES].find(([, { alias }]) => alias === word)?.[0] ?? word);
+}
 
-/** Commands that work on files, without a second word. */
-export const OFFLINE_SINGLE: readonly string[] = [
-  "certificate",
-  "diff",
-  "doctor",
-  "export",
-  "history",
-  "init",
-  "log",
-  "open",
-  "recover",
-  "sizes",
-  "top",
-  "undo",
-];
+/** The command or the group with this full name or alias. */
+export function entryOf(word: string | undefined): Entry | undefined {
+  return word === undefined ? undefined : ENTRIES.get(mainName(word));
+}
 
-const SINGLE = [
-  "compaction",
-  "defrag",
-  "del",
-  "elect",
-  "get",
-  "hashkv",
-  "lock",
-  "make-mirror",
-  "migrate",
-  "move-leader",
-  "options",
-  "put",
-  "txn",
-  "version",
-  "watch",
-] as const;
+/** The command with whose full name these words begin. */
+export function commandAt([first, second = ""]: readonly string[]): Command | undefined {
+  const entry = entryOf(first);
+  if (entry === undefined || !("commands" in entry)) return commandsIn(entry)[0];
+  return Object.hasOwn(entry.commands, second) ? entry.commands[second] : undefined;
+}
 
-/** Walnut's own short names. They cannot be abbreviated. */
-const SHORT_NAMES = ["status", "compact"];
+/** Every command with its words, such as `member add`. */
+export function allCommands(): (readonly [path: string, command: Command])[] {
+  return [...ENTRIES].flatMap(([first, entry]) =>
+    "commands" in entry
+      ? Object.entries(entry.commands).map(([second, command]) => [`${first} ${second}`, command] as const)
+      : commandsIn(entry).map((command) => [first, command] as const),
+  );
+}
 
-/** The command that a first word names, in full or by an unambiguous abbreviation, as in etcdctl. */
+/** The first words that the help lists, sorted. */
+export function commandNames(): string[] {
+  return [...ENTRIES].flatMap(([name, { isShortName }]) => (isShortName === true ? [] : [name])).sort();
+}
+
+/** The command or the group that a first word names. Those of etcdctl may be abbreviated without ambiguity, as there. */
 export function resolveCommand(word: string): string | undefined {
-  return SHORT_NAMES.includes(word) ? word : resolve(word, [...SINGLE, ...Object.keys(GROUPS)]);
+  if (commandsIn(entryOf(word)).length > 0) return word;
+  const isOfClient = (name: string): boolean => commandsIn(entryOf(name)).some((command) => "usage" in command);
+  return abbreviated(word, commandNames().filter(isOfClient));
 }
 
 /** The same for the second word, after the name of a group. */
-export function resolveInGroup(group: string, word: string): string | undefined {
-  return resolve(word, GROUPS[group] ?? []);
+export function resolveInGroup(group: Group, word: string): string | undefined {
+  if (Object.hasOwn(group.commands, word)) return word;
+  return isOwn(group) ? undefined : abbreviated(word, Object.keys(group.commands));
 }
 
-function resolve(word: string, names: readonly string[]): string | undefined {
-  if (names.includes(word)) return word;
+function abbreviated(word: string, names: readonly string[]): string | undefined {
   const matches = word === "" ? [] : names.filter((name) => name.startsWith(word));
   return matches.length === 1 ? matches[0] : undefined;
 }
@@ -85,11 +61,6 @@ const EDITS_MAX = 2;
 export function similarCommands(word: string, names: readonly string[] = commandNames()): string[] {
   const meant = word.toLowerCase();
   return names.filter((name) => name.startsWith(meant) || editDistance(meant, name) <= EDITS_MAX);
-}
-
-/** All commands and groups, by their first word. */
-export function commandNames(): string[] {
-  return [...SINGLE, ...Object.keys(GROUPS), ...Object.keys(OFFLINE_GROUPS), ...OFFLINE_SINGLE, "help"].sort();
 }
 
 const BACKUP_ADVICE = [

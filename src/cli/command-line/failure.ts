@@ -3,6 +3,7 @@ import { describeError } from "../../base/errors.js";
 import { urlAsPathFault } from "../../base/url-as-path.js";
 import { LoginError, SessionError } from "../../client/index.js";
 import { unreachableIn } from "../../client/unreachable.js";
+import { quoteText } from "./go-text.js";
 
 /** etcdctl's exit codes. */
 export const ExitCode = {
@@ -143,4 +144,13 @@ function exitCodeOf(error: unknown): number {
 function sentenceOf(error: unknown): string {
   if (error instanceof SessionError) return error.detail;
   return error instanceof Error ? error.message : String(error);
+}
+
+/** @param flags by their names @throws CommandFailure with the names of those that are not set */
+export function requiredFlags<Name extends string>(
+  flags: Readonly<Record<Name, string | undefined>>,
+): Readonly<Record<Name, string>> {
+  const missing = (Object.keys(flags) as Name[]).filter((name) => flags[name] === undefined);
+  if (missing.length === 0) return flags as Record<Name, string>;
+  throw new CommandFailure(ExitCode.error, `required flag(s) ${missing.map(quoteText).join(", ")} not set`);
 }

@@ -4,6 +4,7 @@
  */
 import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go-quote.js";
 import { base64FromBytes } from "../../base/proto/index.js";
+import { parseGoInteger } from "../../base/go-values.js";
 import { bytesFromRaw, rawByte } from "../raw-text.js";
 
 export { humanBytes } from "../../base/human-bytes.js";
@@ -101,4 +102,26 @@ export function hexEscaped(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += `\\x${byte.toString(16).padStart(2, "0")}`;
   return text;
+}
+
+/** Parses a 64-bit number as Go does; undefined for an invalid one. */
+export function goInteger(text: string): bigint | undefined {
+  const value = parseGoInteger(text);
+  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
+}
+
+/** Converts a number, and limits it to the exact ones. */
+export function clampInteger(value: bigint): number {
+  const max = BigInt(Number.MAX_SAFE_INTEGER);
+  return Number(value > max ? max : value < -max ? -max : value);
+}
+
+/** Parses a signed 64-bit number as Go's ParseInt does: the number, or the error message. */
+export function parseInteger64(text: string, base: 10 | 16): bigint | string {
+  const fault = (why: string): string => `strconv.ParseInt: parsing ${quoteText(text)}: ${why}`;
+  const pattern = base === 16 ? /^[+-]?[0-9a-fA-F]+$/ : /^[+-]?\d+$/;
+  if (!pattern.test(text)) return fault("invalid syntax");
+  const digits = BigInt(`${base === 16 ? "0x" : ""}${text.replace(/^[+-]/, "")}`);
+  const value = text.startsWith("-") ? -digits : digits;
+  return BigInt.asIntN(64, value) === value ? value : fault("value out of range");
 }

@@ -1,36 +1,13 @@
-/** Lets an offline command read a running server, too: the flags for a connection, with the names and variables of the client's commands. */
+/** Connects one of Walnut's own commands to running servers, by the flags and the variables of etcdctl. */
 import { resolve } from "node:path";
-import { type Command, Option } from "commander";
-import { writeError } from "../output.js";
 import { maskEndpoint } from "../../base/mask.js";
-import { withoutPasswords } from "../given-passwords.js";
-import { escapeLines } from "../../base/control-characters.js";
+import { type Connection, variableOf } from "../../tools/doctor/cluster/index.js";
 import type { Client } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";
-import type { Globals } from "./global-flags.js";
-
-const CONNECTION_FLAGS: readonly string[] = [
-  "dial-timeout",
-  "command-timeout",
-  "insecure-skip-tls-verify",
-  "cert",
-  "key",
-  "cacert",
-  "user",
-  "password",
-  "auth-jwt-token",
-];
-
-/** Adds the flags for certificates, users and timeouts. */
-export function addClientFlags(command: Command): Command {
-  for (const { name, kind, initial, help } of GLOBAL_FLAGS) {
-    if (!CONNECTION_FLAGS.includes(name)) continue;
-    const shown = initial === "" || initial === "false" ? help : `${help} (default ${initial})`;
-    const option = new Option(`--${name} ${kind === "switch" ? "[boolean]" : "<value>"}`, shown);
-    command.addOption(option.helpGroup("Flags for a running server:"));
-  }
-  return command;
-}
+import { type Globals, openClient, resolveGlobals, withPassword } from "./global-flags.js";
+import { processIo } from "../command-line/command-io.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { cleanEnvironment } from "../environment.js";
 
 /** The flags of a command line that printed commands need, too, by name: without secrets, and with paths that are right in any folder. */
 export function flagsToRepeat(given: Readonly<Record<string, unknown>>): Record<string, string> {
@@ -60,11 +37,6 @@ export interface Clients {
 
 /** The values of the flags. A missing password is asked for on a terminal. @throws CommandFailure for an invalid flag */
 export async function globalsOf(flags: Readonly<Record<string, unknown>>): Promise<Globals> {
-  const [{ resolveGlobals }, { processIo }, { CommandFailure, ExitCode }] = await Promise.all([
-    import("./global-flags.js"),
-    import("../command-line/command-io.js"),
-    import("../command-line/failure.js"),
-  ]);
   process.noDeprecation = true; // Node warns of every TLS connection to an IP address
   const io = processIo();
   const globals = await resolveGlobals(flags, io);
@@ -74,13 +46,12 @@ export async function globalsOf(flags: Readonly<Record<string, unknown>>): Promi
     const ways = "use --user NAME:PASSWORD, --password or ETCDCTL_PASSWORD";
     throw new CommandFailure(ExitCode.error, `this command does not prompt without a terminal: ${ways}`);
   }
-  const { withPassword } = await import("../auth/auth.js");
   return withPassword(globals, { ...io, out: (prompt) => io.err(String(prompt)) }); // standard output may be a file
 }
 
 /** @throws CommandFailure for an invalid flag */
 export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promise<Clients> {
-  const [globals, { openClient }] = await Promise.all([globalsOf(flags), import("./global-flags.js")]);
+  const globals = await globalsOf(flags);
   const opened: Client[] = [];
   return {
     endpoints: globals.endpoints,
@@ -95,18 +66,19 @@ export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promi
   };
 }
 
-/** Runs the work; reports errors of the connection and its flags without a stack trace, as the client's commands do. */
-export async function withClientErrors(exitCode: number, work: () => Promise<number>): Promise<number> {
-  try {
-    return await work();
-  } catch (error) {
-    const [{ CommandFailure, failureLines }, { RpcError, UnreachableError }] = await Promise.all([
-      import("../command-line/failure.js"),
-      import("../../client/index.js"),
-    ]);
-    const isExpected = [CommandFailure, RpcError, UnreachableError].some((kind) => error instanceof kind);
-    if (!isExpected) throw error;
-    writeError(`${escapeLines(withoutPasswords(failureLines(error).lines.join("\n")))}\n`);
-    return exitCode;
+/** The URLs of `--endpoints`. @throws CommandFailure */
+export function parseEndpoints(text: string): string[] {
+  const endpoints = text.split(",").flatMap((endpoint) => endpoint.trim() || []);
+  if (endpoints.length === 0) throw new CommandFailure(ExitCode.error, "--endpoints needs the URL of a member");
+  if (endpoints.some((endpoint) => /^(https?:\/\/)?[^/]*@/.test(endpoint))) {
+    throw new CommandFailure(ExitCode.error, "--endpoints cannot have a user or a password: use --user");
   }
+  return endpoints;
+}
+
+/** How the user has connected, for the commands that are printed. */
+export function connectionOf(given: Readonly<Record<string, unknown>>): Connection {
+  const environment = cleanEnvironment();
+  const variables = GLOBAL_FLAGS.map(({ name }) => name).filter((name) => environment[variableOf(name)] !== undefined);
+  return { flags: flagsToRepeat(given), variables };
 }

@@ -1,4 +1,4 @@
-/** The flags of every client command. In a file of their own, since parsing a command line needs their names but not the client. */
+/** The flags of every command in the style of etcdctl. A server knows their names, too, so this file loads nothing. */
 export interface GlobalFlag {
   readonly name: string;
   readonly short?: string;
@@ -94,4 +94,19 @@ export const VALUE_FLAGS: ReadonlySet<string> = new Set(
 /** Flags whose value may be omitted. */
 export const SWITCH_FLAGS: ReadonlySet<string> = new Set(
   GLOBAL_FLAGS.filter(({ kind }) => kind === "switch").map(({ name }) => `--${name}`),
+);
+
+/** Those with which Walnut's own commands connect. */
+export const CONNECTION_FLAGS = GLOBAL_FLAGS.filter(({ name }) =>
+  [
+    "dial-timeout",
+    "command-timeout",
+    "insecure-skip-tls-verify",
+    "cert",
+    "key",
+    "cacert",
+    "user",
+    "password",
+    "auth-jwt-token",
+  ].includes(name),
 );

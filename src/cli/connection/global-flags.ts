@@ -1,44 +1,24 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { existsSync } from "node:fs";
-import { type Command, Option } from "commander";
 import { parseGoBoolean, formatDuration, parseDuration } from "../../base/go-values.js";
 import { maskEndpoint } from "../../base/mask.js";
+import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
 import { shownValue } from "../given-passwords.js";
 import { Client, type ClientOptions } from "../../client/index.js";
-import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
 import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { proxyVariables } from "../proxy-variables.js";
-import type { CommandIo } from "../command-line/command-io.js";
-import { commandVersion } from "../command-line/command-version.js";
+import { type CommandIo, rawLines } from "../command-line/command-io.js";
+import { commandVersion } from "../emulated-version.js";
 import { discoverEndpoints } from "./discovery.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";
-import { quoteAscii, quoteText } from "../command-line/go-text.js";
-import { clampInteger, goInteger } from "../keys/requests.js";
+import { quoteAscii, quoteText, clampInteger, goInteger } from "../command-line/go-text.js";
 import { readTls } from "./tls-files.js";
 
 const ETCDCTL_FLAGS = GLOBAL_FLAGS.filter(({ variable }) => variable === undefined);
 
 /** Their variables may be left over from another cluster, so the flag `--cluster-dir` overrides them. */
 const OF_ONE_CLUSTER = ["endpoints", "discovery-srv", "cacert", "cert", "key", "user", "auth-jwt-token"];
-
-/** Adds the global flags to a command. */
-export function addGlobalFlags(command: Command): void {
-  for (const { name, short, kind, initial, help } of GLOBAL_FLAGS) {
-    const prefix = short === undefined ? "" : `-${short}, `;
-    const takes = kind === "switch" ? "[boolean]" : "<value>";
-    const shown = initial === "" || initial === "false" ? help : `${help} (default ${initial})`;
-    const option = new Option(`${prefix}--${name} ${takes}`, shown);
-    command.addOption(option.helpGroup("Global Options:"));
-  }
-}
-
-/** A switch whose name begins with `--no-`, which the parser would treat as the opposite of another flag. */
-export function noOption(flag: string, help: string): Option {
-  const option = new Option(flag, help);
-  option.negate = false;
-  return option;
-}
 
 /** The values of the global flags. */
 export interface Globals {
@@ -240,4 +220,44 @@ export function parseUser(user: string, password: string): ClientOptions["user"]
   const colon = user.indexOf(":");
   if (colon < 0) return { name: user, password: "" };
   return { name: user.slice(0, colon), password: user.slice(colon + 1) };
+}
+
+/** Prompts for the password where the user was given without one. */
+export async function withPassword(globals: Globals, io: CommandIo): Promise<Globals> {
+  const { user } = globals.client;
+  if (user === undefined || !globals.asksForPassword) return globals;
+  const lines = rawLines(io.stdin());
+  try {
+    const password = await askSecret("Password: ", lines, io);
+    return { ...globals, client: { ...globals.client, user: { ...user, password } } };
+  } finally {
+    await lines.return(undefined); // otherwise an open stdin keeps the process running
+  }
+}
+
+/** Prompts for a text that is not shown. @throws CommandFailure at the end of the input */
+export async function askSecret(prompt: string, lines: AsyncGenerator<string>, io: CommandIo): Promise<string> {
+  io.out(prompt);
+  io.setEcho(false);
+  try {
+    const { done, value } = await lines.next();
+    io.out("\n");
+    if (done !== true) return value.trim();
+  } finally {
+    io.setEcho(true);
+  }
+  throw new CommandFailure(ExitCode.badArguments, "failed to ask password: failed during password entry: EOF");
+}
+
+/** The first endpoint that serves a linearizable read, and so has all data; without a quorum, the first of all. */
+export async function currentEndpoint(globals: Globals): Promise<string> {
+  const [first = "", ...others] = globals.endpoints;
+  if (others.length === 0) return first;
+  const clients = globals.endpoints.map((endpoint) => ({ endpoint, client: openClient(globals, [endpoint]) }));
+  try {
+    const reads = clients.map(({ endpoint, client }) => client.memberList(true).then(() => endpoint));
+    return await Promise.any(reads).catch(() => first);
+  } finally {
+    for (const { client } of clients) client.close();
+  }
 }

@@ -1,31 +1,14 @@
 /** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
 import { columnsLine } from "../../base/columns.js";
-import type { Command } from "commander";
 import { boltStats, checkBolt } from "../../storage/bolt/index.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
-import { registerDbSalvage } from "./salvage.js";
-import { databasePath, SOURCE_HELP, sourceAt } from "../sources/source.js";
+import { databasePath, sourceAt } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_DAMAGE = 1;
 
-/** Adds `db check`, `db stats` and `db salvage`. */
-export function registerDb(program: Command, context: OfflineContext): void {
-  const { platform, exit } = context;
-  const db = addCommand(program, "db");
-  addCommand(db, "check")
-    .argument("<path>", SOURCE_HELP.files)
-    .action(async (path: string) => exit(await check(platform, path)));
-  addCommand(db, "stats")
-    .argument("<path>", SOURCE_HELP.files)
-    .action(async (path: string) => {
-      await stats(platform, path);
-    });
-  registerDbSalvage(db, context);
-}
-
-async function check(platform: NodePlatform, path: string): Promise<number> {
+export async function dbCheck({ platform }: OwnContext, [path]: [string]): Promise<number> {
   const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
@@ -38,7 +21,7 @@ async function check(platform: NodePlatform, path: string): Promise<number> {
   return EXIT_DAMAGE;
 }
 
-async function stats(platform: NodePlatform, path: string): Promise<void> {
+export async function dbStats({ platform }: OwnContext, [path]: [string]): Promise<void> {
   const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const report = await withBar("Reading", (show) => boltStats(platform, file, show));
   print(

@@ -1,20 +1,10 @@
-/** What `doctor` and `db salvage` share: the flag for further sources, and the progress of a salvage. */
-import type { Command } from "commander";
+/** What `doctor` and `db salvage` share: the sources of `--from`, and the progress of a salvage. */
 import type { Disk } from "../../base/platform/disk.js";
 import { releaseMemory } from "../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../tools/inspect/source-parts.js";
 import type { OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
 import { withBars } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
-
-/** Adds `--from`, whose values are in `from`. */
-export function addFromFlag(command: Command): Command {
-  return command.option(
-    "--from <source>",
-    "a backup, an archive or the directory of another member, from which lost data is filled in; may be repeated",
-    (source: string, before: readonly string[] | undefined) => [...(before ?? []), source],
-  );
-}
 
 /** The database of each source. @throws SourceError */
 export async function sourceDatabases(disk: Disk, given: readonly string[] = []): Promise<string[]> {

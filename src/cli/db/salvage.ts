@@ -5,16 +5,27 @@
  */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { Command } from "commander";
-import { withUnfinished } from "../temporary-folders.js";
 import { parentPath } from "../../base/platform/disk.js";
 import { maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
-import type { Salvage, SalvageOptions, SalvageReport } from "../../recovery/salvage/index.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
-import { note, print } from "../print/print.js";
-import { restoreAdvice } from "../snapshot/restore-advice.js";
-import { databasePath, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
-import { addFromFlag, sourceDatabases, withSalvageBars } from "./salvage-flags.js";
+import {
+  type Salvage,
+  type SalvageOptions,
+  type SalvageReport,
+  damageLines,
+  SalvageError,
+  salvageJson,
+  salvageLines,
+  withSalvage,
+} from "../../recovery/salvage/index.js";
+import { historyOf } from "../../recovery/verdict/judge.js";
+import { readDirectory } from "../../recovery/verdict/read-directory.js";
+import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.js";
+import { appendDigest } from "../../recovery/replay/recover.js";
+import { withUnfinished } from "../temporary-folders.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
+import { note, print, restoreAdvice } from "../print/print.js";
+import { databasePath, sourceAt } from "../sources/source.js";
+import { sourceDatabases, withSalvageBars } from "./salvage-flags.js";
 
 const EXIT_FAILED = 1;
 const EXIT_LOSSY = 4;
@@ -27,20 +38,7 @@ interface SalvageFlags {
   readonly json: boolean;
 }
 
-/** Adds `salvage` to the group `db`. */
-export function registerDbSalvage(db: Command, { platform, exit }: OfflineContext): void {
-  addFromFlag(addCommand(db, "salvage"))
-    .argument("<path>", SOURCE_HELP.files)
-    .requiredOption("-o, --output <file>", "path of the snapshot file to write")
-    .option("--wal-dir <dir>", WAL_DIR_HELP)
-    .option("--accept-loss", "write the file even if data is lost", false)
-    .option("--json", "print a JSON object", false)
-    .action(async (path: string, flags: SalvageFlags) => exit(await salvageTo(platform, path, flags)));
-}
-
-async function salvageTo(platform: NodePlatform, given: string, flags: SalvageFlags): Promise<number> {
-  const { damageLines, SalvageError, salvageJson, salvageLines, withSalvage } =
-    await import("../../recovery/salvage/index.js");
+export async function dbSalvage({ platform }: OwnContext, [given]: [string], flags: SalvageFlags): Promise<number> {
   const { disk } = platform;
   const output = resolve(flags.output);
   if ((await disk.stat(output)) !== undefined) {
@@ -92,9 +90,6 @@ async function optionsOf(platform: NodePlatform, given: string, { walDir }: Salv
   const source = await sourceAt(platform.disk, given, "existing");
   const path = await databasePath(platform.disk, source, note);
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return { path };
-  const { historyOf } = await import("../../recovery/verdict/judge.js");
-  const { readDirectory } = await import("../../recovery/verdict/read-directory.js");
-  const { salvageOptionsOf } = await import("../../recovery/verdict/salvage/options.js");
   const facts = await readDirectory(platform, source.path, {
     walDir: walDir === undefined ? undefined : resolve(walDir),
   });
@@ -106,7 +101,6 @@ async function optionsOf(platform: NodePlatform, given: string, { walDir }: Salv
 
 /** Returns the path of the list of keys, if there is one. */
 async function write(platform: NodePlatform, salvage: Salvage, output: string): Promise<string | null> {
-  const { appendDigest } = await import("../../recovery/replay/recover.js");
   const { disk } = platform;
   const unfinished = `${output}.part`;
   try {

@@ -1,11 +1,15 @@
-/** `defrag --data-dir`: defragments the database file of a stopped member. Loaded only for this command. */
+/** `defrag`: defragments the database files of running members, or with `--data-dir` that of a stopped one. */
 import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.js";
 import { Backend, boltEngine } from "../../storage/mvcc/index.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
+import { formatDuration } from "../../base/go-values.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { humanBytes } from "../command-line/go-text.js";
-import { whenUnlocked, withPlainErrors } from "../sources/file-access.js";
+import { whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.js";
 import { sourceAt } from "../sources/source.js";
+import type { Run } from "../command-line/command.js";
+import { CommandFailure, describeCallError, ExitCode } from "../command-line/failure.js";
+import { endpointsOf } from "../cluster/cluster.js";
 
 /**
  * Defragments the file. While a member has it open, it waits, as etcdutl does.
@@ -13,11 +17,11 @@ import { sourceAt } from "../sources/source.js";
  * @param timeoutMs how long it waits; 0 for no limit
  * @throws CommandFailure where the file is missing, corrupt or still in use; nothing is changed then
  */
-export function defragmentDirectory(dataDir: string, timeoutMs: number, io: CommandIo): Promise<void> {
-  return withPlainErrors(defragment(dataDir, timeoutMs, io));
+function defragmentDirectory(dataDir: string, timeoutMs: number, io: CommandIo): Promise<void> {
+  return withPlainErrors(defragmentFile(dataDir, timeoutMs, io));
 }
 
-async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo): Promise<void> {
+async function defragmentFile(dataDir: string, timeoutMs: number, { err }: CommandIo): Promise<void> {
   const platform = nodePlatform({ log: { level: "warn" } });
   const source = await sourceAt(platform.disk, dataDir, "existing");
   if (source.kind === "server")
@@ -37,3 +41,33 @@ async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo
     await backend.close();
   }
 }
+
+/** The flags of `defrag`. */
+export interface DefragFlags extends TimeoutFlag {
+  readonly cluster?: boolean;
+  readonly dataDir: string;
+}
+
+/** `defrag` */
+export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDir, timeout }) => {
+  const { io, client } = context;
+  const { defragLockTimeoutMs, defragShowsTime } = context.globals.behaviour;
+  if (dataDir !== "") {
+    await defragmentDirectory(dataDir, timeout ?? defragLockTimeoutMs, io);
+    return;
+  }
+  let failed = false;
+  for (const endpoint of await endpointsOf(context, cluster)) {
+    const began = io.now();
+    const took = (end: string): string => (defragShowsTime ? `. took ${formatDuration(io.now() - began)}${end}` : "");
+    try {
+      await client.defragment(endpoint);
+      io.out(`Finished defragmenting etcd member[${endpoint}]${took("")}\n`);
+    } catch (error) {
+      failed = true;
+      io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${describeCallError(error)})\n`);
+    }
+  }
+  const advice = "the lines above show which one, and why: run the command again for that endpoint";
+  if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true, advice });
+};

@@ -3,30 +3,28 @@
  *
  * Exit codes, as those of `diff`: 0 no difference, 1 differences, 2 the command failed.
  */
-import { type Command, CommanderError } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../tools/database-view/index.js";
+import {
+  type DatabaseFile,
+  type HistoryRelation,
+  type KeyDifference,
+  openDatabase,
+  diffDatabases,
+} from "../../tools/database-view/index.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { isOutputLost } from "../output.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { type BackupFlags, databaseLocation, sourceOrServerAt } from "../sources/source.js";
 import { checkBackupFlags, withDatabase } from "../sources/sources.js";
-import { addClientFlags, type Clients, clientsOf, withClientErrors } from "../connection/client-flags.js";
-import type { MemberDifference } from "./members.js";
-import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
-import { counted, note, print, writeSlowly } from "../print/print.js";
+import { type Clients, clientsOf } from "../connection/client-flags.js";
+import { type MemberDifference, compareAsMembers } from "./members.js";
+import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
-import { base64, shownKey } from "../print/shown-key.js";
-import { databaseLocation, SOURCE_HELP, sourceOrServerAt } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_DIFFERENT = 1;
 const EXIT_FAILED = 2;
-const EXIT_CODES_HELP = `
-Exit codes, as for diff(1):
-  0  no difference
-  ${EXIT_DIFFERENT}  the keys or the histories differ
-  ${EXIT_FAILED}  the command failed`;
 /** Changes to show of the revision at which two databases have parted. */
 const CHANGES_SHOWN = 3;
 /** Half the usual memory for each side. */
@@ -37,27 +35,11 @@ interface DiffFlags extends BackupFlags {
   readonly json: boolean;
 }
 
-/** Adds `diff`. */
-export function registerDiff(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "diff")
-    .argument("<a>", SOURCE_HELP.any)
-    .argument("<b>", SOURCE_HELP.any)
-    .option("--prefix <prefix>", "compare only keys that begin with it")
-    .option("--json", "print a JSON object for each line, with keys in base64", false)
-    .addHelpText("after", EXIT_CODES_HELP)
-    .exitOverride(({ exitCode, code, message }) => {
-      throw new CommanderError(exitCode === 0 ? 0 : EXIT_FAILED, code, message);
-    });
-  addClientFlags(addBackupFlags(command)).action(async (a: string, b: string, flags: DiffFlags) => {
-    exit(
-      await withClientErrors(EXIT_FAILED, () =>
-        withDamageNotes(platform, EXIT_FAILED, (reading) => diff(reading, a, b, flags)),
-      ),
-    );
-  });
+export function diff({ platform }: OwnContext, [a, b]: [string, string], flags: DiffFlags): Promise<number> {
+  return withDamageNotes(platform, EXIT_FAILED, (reading) => diffPaths(reading, a, b, flags));
 }
 
-async function diff(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
+async function diffPaths(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
   try {
     const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)] as const;
     checkBackupFlags(sources, flags);
@@ -77,7 +59,6 @@ async function diffSources(platform: ReadingPlatform, sources: readonly Source[]
   try {
     if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
     for (const source of sources) opened.push(await open(platform, source, clients));
-    const { compareAsMembers } = await import("./members.js");
     const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
     return await compare(opened[0]!, opened[1]!, members, flags);
   } finally {
@@ -87,7 +68,6 @@ async function diffSources(platform: ReadingPlatform, sources: readonly Source[]
 }
 
 async function open(platform: ReadingPlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
-  const { openDatabase } = await import("../../tools/database-view/index.js");
   const where = await databaseLocation(platform.disk, source, note, clients);
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
@@ -98,7 +78,6 @@ async function compare(
   members: MemberDifference | undefined,
   { prefix, json }: DiffFlags,
 ): Promise<number> {
-  const { diffDatabases } = await import("../../tools/database-view/index.js");
   const options = prefix === undefined ? {} : { prefix: Buffer.from(prefix) };
   let bar = openBar("Comparing");
   const endBar = (): void => {

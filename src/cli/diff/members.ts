@@ -7,7 +7,7 @@ import { differencesOf } from "../../recovery/verdict/members/digest.js";
 import { readComparison } from "../../recovery/verdict/members/read-comparison.js";
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import type { Source } from "../../tools/inspect/source.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { withScratch } from "../sources/scratch.js";
 
 /** How two members differ after the entry `index`. */

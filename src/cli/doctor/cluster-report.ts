@@ -10,11 +10,14 @@ import {
   isKnown,
   type MemberFacts,
   type Severity,
+  actionSentence,
+  pilotName,
+  type PilotFacts,
+  waitSentence,
 } from "../../tools/doctor/cluster/index.js";
 import type { Problem, Step } from "../../tools/doctor/cluster/finding.js";
 import { counted } from "../print/print.js";
 import { wrapped } from "../wrapped-text.js";
-import { autopilotSections } from "./autopilot-lines.js";
 
 /** How to print a report. */
 export interface TextOptions {
@@ -138,4 +141,32 @@ export function problemCounts(findings: readonly Problem[]): string {
 function paragraph(start: string, text: string, width: number): string[] {
   const lines = wrapped(escapeLine(text), width - start.length);
   return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
+}
+
+/** Of all members together; `--json` has more. */
+const ACTIONS_SHOWN = 10;
+
+/** A title, and a sentence for each row, the newest last. Without rows it is left out. */
+export interface Section {
+  readonly title: string;
+  readonly rows: readonly string[];
+}
+
+/** Waits for a person are findings instead. */
+export function autopilotSections(pilots: readonly PilotFacts[]): Section[] {
+  const rowsOf = (sentenceOf: typeof actionSentence, select: (pilot: PilotFacts) => PilotFacts["actions"]): string[] =>
+    pilots
+      .flatMap((pilot) => select(pilot).map((row) => ({ pilot, ...row })))
+      .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
+      .map(({ at, pilot, ...row }) => {
+        const { lead, rest } = sentenceOf(pilotName(pilot), row);
+        return `${at.replace(/\.\d+Z$/, "Z")} ${lead}${rest}`;
+      });
+  return [
+    { title: "Autopilot did lately:", rows: rowsOf(actionSentence, ({ actions }) => actions).slice(-ACTIONS_SHOWN) },
+    {
+      title: "Autopilot waits:",
+      rows: rowsOf(waitSentence, ({ waits }) => waits.filter(({ needsPerson }) => !needsPerson)),
+    },
+  ].filter(({ rows }) => rows.length > 0);
 }

@@ -1,12 +1,11 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
 import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
 import { type ClusterFacts, type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/index.js";
+import type { CheckName } from "../../tools/doctor/cluster/facts.js";
 import { FILES, maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
-import { globalsOf, withClientErrors } from "../connection/client-flags.js";
+import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
-import { connectionOf, parseEndpoints } from "../connection/all-members.js";
-import type { ClusterFlags } from "./cluster-flags.js";
 import { reportJson, reportText, type TextOptions } from "./cluster-report.js";
 
 /** The exit code for each verdict. */
@@ -16,24 +15,21 @@ export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
   warning: 3,
   critical: 4,
 };
-const EXIT_FAILED = 1;
 
 type Flags = Readonly<Record<string, unknown>>;
 
 /** Returns the exit code. */
-export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
-  return withClientErrors(EXIT_FAILED, async () => {
-    const endpoints = parseEndpoints(flags.endpoints ?? "");
-    const { client } = await globalsOf({ ...flags, endpoints: undefined });
-    const facts = {
-      ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
-      folder: await maybeOwnFolder({ ...flags }),
-    };
-    const report = judgeCluster(facts, connectionOf({ ...flags }));
-    if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-    else print(...reportText(facts, report, textOptions({ ...flags })));
-    return EXIT_CODES[report.verdict];
-  });
+export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
+  const endpoints = parseEndpoints(flags.endpoints ?? "");
+  const { client } = await globalsOf({ ...flags, endpoints: undefined });
+  const facts = {
+    ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
+    folder: await maybeOwnFolder({ ...flags }),
+  };
+  const report = judgeCluster(facts, connectionOf({ ...flags }));
+  if (flags.json) print(JSON.stringify(reportJson(facts, report)));
+  else print(...reportText(facts, report, textOptions({ ...flags })));
+  return EXIT_CODES[report.verdict];
 }
 
 async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
@@ -59,4 +55,11 @@ function secretHint(given: Flags): string | undefined {
   if (given["user"] === undefined && given["password"] === undefined) return undefined;
   if (cleanEnvironment()["ETCDCTL_PASSWORD"] !== undefined) return undefined;
   return "The commands ask for the password, unless ETCDCTL_PASSWORD is set.";
+}
+
+/** The flags for a running cluster. The parser adds those for the connection. */
+export interface ClusterFlags {
+  readonly endpoints?: string;
+  readonly skip?: readonly CheckName[];
+  readonly json: boolean;
 }

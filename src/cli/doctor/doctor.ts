@@ -4,21 +4,36 @@
  * Exit codes: 0 healthy; 2 starts, and repairs itself without a loss; 3 does not start, cannot serve or has diverged, but nothing is lost;
  * 4 data is lost; 1 the command failed. Of several directories the highest one counts.
  */
-import { resolve } from "node:path";
-import type { Command } from "commander";
+import { resolve, join } from "node:path";
+import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { Examined } from "../../recovery/verdict/clusters.js";
-import type { Verdict, VerdictKind } from "../../recovery/verdict/judge.js";
-import type { JudgedTogether, TogetherOptions } from "../../tools/doctor/directory/members/judge-together.js";
-import type { WayOut } from "../../tools/doctor/directory/ways-out.js";
+import { type Examined, inferOwner } from "../../recovery/verdict/clusters.js";
+import { type Verdict, type VerdictKind, judge } from "../../recovery/verdict/judge.js";
+import {
+  type JudgedTogether,
+  type TogetherOptions,
+  judgeTogether,
+} from "../../tools/doctor/directory/members/judge-together.js";
+import { type WayOut, waysOut } from "../../tools/doctor/directory/ways-out.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
-import { addClusterFlags } from "./cluster-flags.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import type { Layout } from "../../storage/data-directory/index.js";
+import type { Owner } from "../../recovery/verdict/read-file-system.js";
+import { MisplacedError, readWithNearbyFolders } from "../../tools/doctor/directory/elsewhere/find.js";
+import { clusterWays } from "../../tools/doctor/directory/ways/new-cluster.js";
+import { withoutEndpointsVariable } from "../../tools/doctor/directory/ways/way-out.js";
+import { readDirectory } from "../../recovery/verdict/read-directory.js";
+import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
+import { fixDirectory } from "../../tools/doctor/directory/fix.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
-import { addFromFlag, sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
+import { sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
 import { withScratch } from "../sources/scratch.js";
 import { sourceAt } from "../sources/source.js";
+import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
+import { clusterJson, clusterText } from "./members-report.js";
+import { whyNotFixed } from "./fix.js";
+import { verdictJson, verdictText } from "./directory-report.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
   healthy: 0,
@@ -32,28 +47,29 @@ const EXIT_FAILED = 1;
 /** A member that `--fix` has repaired can be compared only then, and may turn out to have diverged. */
 const FIX_ROUNDS = 2;
 
-interface DoctorOptions {
+interface DoctorOptions extends ClusterFlags {
   readonly walDir?: string;
-  readonly search: boolean;
-  readonly json: boolean;
+  readonly noSearch: boolean;
   readonly fix: boolean;
   readonly acceptLoss: boolean;
   readonly from?: readonly string[];
 }
 
-/** Adds `doctor`. */
-export function registerDoctor(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "doctor")
-    .argument("[dir...]", "data directories of stopped members, of etcd or Walnut, or parts of them")
-    .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
-    .option("--no-search", "do not look for missing files near the directory")
-    .option("--json", "print a JSON object for each directory", false)
-    .option("--fix", "repair the directory if nothing is lost by it; the old files are kept", false)
-    .option("--accept-loss", "with --fix: also repair a directory that has lost data", false);
-  addClusterFlags(addFromFlag(command)).action(async (dirs: string[], options: DoctorOptions) => {
-    if (dirs.length > 0) exit(await doctor(platform, dirs, options));
-    else exit(await (await import("./cluster.js")).doctorOfCluster(options));
-  });
+/** The parser refuses them beside `--endpoints`, but does not see the endpoints of `--cluster-dir`. */
+const DIRECTORY_FLAGS = ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"];
+
+export function doctor(
+  { platform, givenFlags, reject }: OwnContext,
+  dirs: string[],
+  flags: DoctorOptions,
+): Promise<number> {
+  const isCluster = flags.endpoints !== undefined;
+  if (isCluster === dirs.length > 0)
+    reject("name either data directories, or a running cluster with --endpoints URL or --cluster-dir");
+  if (isCluster && givenFlags.some((flag) => DIRECTORY_FLAGS.includes(flag)))
+    reject("a running cluster is only checked; name a data directory for flags such as --fix");
+  if (!isCluster && flags.skip !== undefined) reject("--skip needs --endpoints");
+  return isCluster ? doctorOfCluster(flags) : doctorOfDirectories(platform, dirs, flags);
 }
 
 /** What `--fix` has done, by directory. */
@@ -64,14 +80,18 @@ type Salvaged = Map<string, NonNullable<Examined["facts"]["salvage"]>>;
 
 type Unreadable = TogetherOptions["unreadable"][number];
 
-async function doctor(platform: NodePlatform, dirs: readonly string[], options: DoctorOptions): Promise<number> {
+async function doctorOfDirectories(
+  platform: NodePlatform,
+  dirs: readonly string[],
+  options: DoctorOptions,
+): Promise<number> {
   if (options.walDir !== undefined && dirs.length > 1) {
     note("--wal-dir can only be used with one directory");
     return EXIT_FAILED;
   }
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
   const sources = await sourceDatabases(platform.disk, options.from);
-  const examine = (dir: string): Promise<Examined> => read(platform, dir, walDir, sources, options.search);
+  const examine = (dir: string): Promise<Examined> => read(platform, dir, walDir, sources, !options.noSearch);
   const salvaged: Salvaged = new Map();
   const examined: Examined[] = [];
   const unreadable: Unreadable[] = [];
@@ -98,7 +118,6 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
         if (examined.every(({ facts }) => facts.directory !== found.facts.directory)) examined.push(found);
       } catch (error) {
         const code = noteFailure(error);
-        const { MisplacedError } = await import("../../tools/doctor/directory/elsewhere/find.js");
         unreadable.push({
           path: resolve(dir),
           isGone: code.endsWith("_NOT_FOUND"),
@@ -145,7 +164,6 @@ async function compare(
   unreadable: readonly Unreadable[],
 ): Promise<JudgedTogether> {
   if (examined.length + unreadable.length < 2) return { examined: [...examined], clusters: [] };
-  const { judgeTogether } = await import("../../tools/doctor/directory/members/judge-together.js");
   return withScratch(
     "Comparing",
     ({ scratch }, onProgress) => judgeTogether(platform, examined, { scratch, onProgress, unreadable }),
@@ -160,13 +178,6 @@ async function report(
   hasFailed: boolean,
   options: DoctorOptions,
 ): Promise<void> {
-  const { inferOwner } = await import("../../recovery/verdict/clusters.js");
-  const { waysOut } = await import("../../tools/doctor/directory/ways-out.js");
-  const { clusterJson, clusterText } = await import("./members-report.js");
-  const { whyNotFixed } = await import("./fix.js");
-  const { verdictJson, verdictText } = await import("./directory-report.js");
-  const { clusterWays } = await import("../../tools/doctor/directory/ways/new-cluster.js");
-  const { withoutEndpointsVariable } = await import("../../tools/doctor/directory/ways/way-out.js");
   const forShell = (ways: WayOut[]): WayOut[] =>
     process.env["ETCDCTL_ENDPOINTS"] === undefined ? ways : ways.map(withoutEndpointsVariable);
   for (const [position, each] of examined.entries()) {
@@ -202,10 +213,6 @@ async function read(
   sources: readonly string[],
   searches: boolean,
 ): Promise<Examined> {
-  const { readWithNearbyFolders } = await import("../../tools/doctor/directory/elsewhere/find.js");
-  const { judge } = await import("../../recovery/verdict/judge.js");
-  const { readDirectory } = await import("../../recovery/verdict/read-directory.js");
-  const { withSalvageFacts } = await import("../../recovery/verdict/salvage/read-salvage.js");
   const found = await withBar("Reading", (show) =>
     (searches ? readWithNearbyFolders : readDirectory)(platform, dir, {
       walDir,
@@ -226,8 +233,6 @@ async function fix(
   done: Done,
   examine: (dir: string) => Promise<Examined>,
 ): Promise<Examined> {
-  const { fixDirectory } = await import("../../tools/doctor/directory/fix.js");
-  const { keepOwner } = await import("./keep-owner.js");
   const { directory } = before.facts;
   return withSalvageBars((onSalvageProgress, closeBar) =>
     fixDirectory(platform, before, {
@@ -241,4 +246,26 @@ async function fix(
       onDone: (sentence) => done.set(directory, [...(done.get(directory) ?? []), sentence]),
     }),
   );
+}
+
+/**
+ * Does nothing for other users, who create files with the right owner.
+ *
+ * @param owner the user of the server; by default the owner of the data directory
+ * @returns whether a file has changed its owner
+ */
+export function keepOwner({ dataDir, memberDir, walDir }: Layout, owner?: Owner): boolean {
+  if (process.getuid?.() !== 0) return false;
+  const { uid, gid } = owner ?? statSync(dataDir);
+  let hasChanged = false;
+  const give = (path: string): void => {
+    const found = lstatSync(path);
+    if (found.uid === 0 && uid !== 0) {
+      lchownSync(path, uid, gid);
+      hasChanged = true;
+    }
+    if (found.isDirectory()) for (const name of readdirSync(path)) give(join(path, name));
+  };
+  for (const folder of new Set([memberDir, walDir])) if (existsSync(folder)) give(folder);
+  return hasChanged;
 }

@@ -1,17 +1,15 @@
 /** `walnut export`: keys and values of a database, as JSON lines or YAML. Exit codes: 0; 1 when the command failed. */
-import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Source } from "../../tools/inspect/source.js";
-import type { PairSource } from "../../tools/database-view/index.js";
+import { type PairSource, openPairs } from "../../tools/database-view/index.js";
+import { jsonLine, Omissions, yamlDocument } from "../../tools/kubernetes/index.js";
 import { isOutputLost } from "../output.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { type BackupFlags, databaseLocation, sourceOrEndpoint } from "../sources/source.js";
 import { checkBackupFlags, withDatabase } from "../sources/sources.js";
-import { addClientFlags, clientsOf, withClientErrors } from "../connection/client-flags.js";
-import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
-import { note, writeSlowly } from "../print/print.js";
+import { clientsOf } from "../connection/client-flags.js";
+import { note, writeSlowly, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
-import { shownKey } from "../print/shown-key.js";
-import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_FAILED = 1;
 /** Characters that are written at once. */
@@ -26,41 +24,16 @@ interface ExportFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-/** Adds `export`. */
-export function registerExport(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "export")
-    .argument("[path]", SOURCE_HELP.any)
-    .option("--endpoints <url>", "read the keys of this running server instead")
-    .option("--prefix <prefix>", "export only keys that begin with it")
-    .option("--revision <number>", "export the keys as they were at this revision", parseRevision)
-    .addOption(new Option("--format <format>", "JSON lines or YAML").choices(["jsonl", "yaml"]).default("jsonl"))
-    .option("--json", "the same as --format=jsonl", false)
-    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
-  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: ExportFlags) => {
-    if (flags.json && flags.format === "yaml") command.error("error: give either --json or --format=yaml, not both");
-    exit(
-      await withClientErrors(EXIT_FAILED, () =>
-        withDamageNotes(platform, EXIT_FAILED, (reading) => exportKeys(reading, path, flags)),
-      ),
-    );
+export function exportKeys({ platform, reject }: OwnContext, [path]: [string?], flags: ExportFlags): Promise<number> {
+  if (flags.json && flags.format === "yaml") reject("give either --json or --format=yaml, not both");
+  return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
+    const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
+    checkBackupFlags([named], flags);
+    return withDatabase(reading, named, flags, (source) => exportSource(reading, source, flags));
   });
 }
 
-function parseRevision(text: string): number {
-  const revision = Number(text);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(revision) || revision < 1)
-    throw new InvalidArgumentError("It must be a revision, from 1 on.");
-  return revision;
-}
-
-async function exportKeys(platform: ReadingPlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
-  const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
-  checkBackupFlags([named], flags);
-  return withDatabase(platform, named, flags, (source) => exportSource(platform, source, flags));
-}
-
 async function exportSource(platform: ReadingPlatform, named: Source, flags: ExportFlags): Promise<number> {
-  const { openPairs } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databaseLocation(platform.disk, named, note, clients);
   const options = {
@@ -89,7 +62,6 @@ async function writePairs(
   options: Parameters<PairSource["pairs"]>[0],
   { format, showSecrets }: ExportFlags,
 ): Promise<void> {
-  const { jsonLine, Omissions, yamlDocument } = await import("../../tools/kubernetes/index.js");
   const omissions = new Omissions(shownKey);
   const shown = { showSecrets, decodeLatin1, omissions };
   // The keys are brought into their order first. Then the output itself shows the progress.

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Command } from "commander";
-import { commandNames } from "../command-line/command-names.js";
-import { registerClientCommands } from "../command-line/run.js";
-import { offlineProgram } from "../command-line/program.js";
+import { commandNames, commandAt } from "../command-line/command-names.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
 import { helpPage, isHelpTopic } from "./pages.js";
-import { BACKUP, COMMAND_GROUPS, MISHAPS, RESTORE, SET_UP } from "./tasks.js";
+import { BACKUP, MISHAPS, RESTORE, SET_UP } from "./tasks.js";
+import { COMMANDS_BY_TASK } from "../command-table.js";
+import { flagsOf } from "../command-line/command.js";
 
 /** The paragraph of a command or a flag, without line breaks. */
 function entryOf(name: string, help: string): string | undefined {
@@ -70,20 +69,16 @@ test("the help fits into the width of the terminal, or into 80 columns", () => {
 
 test("the overview fits a screen, and has each command in one group", () => {
   assert.ok(helpPage("overview").split("\n").length <= 30);
-  assert.deepEqual(Object.values(COMMAND_GROUPS).flat().sort(), commandNames());
+  assert.deepEqual(Object.values(COMMANDS_BY_TASK).flatMap(Object.keys).sort(), [...commandNames(), "status"].sort());
 });
 
 test("the tasks name only pages, commands and flags that exist", () => {
-  const client = new Command("walnut");
-  registerClientCommands(client, { env: {} } as never);
-  const commands = [...client.commands, ...offlineProgram(() => undefined).commands];
   for (const [, line] of [...SET_UP, ...MISHAPS, ...BACKUP, ...RESTORE]) {
     const [, first = "", second = ""] = line.split(" ");
-    const group = commands.find((each) => each.name() === first);
-    const command = group?.commands.length === 0 ? group : group?.commands.find((each) => each.name() === second);
+    const command = commandAt([first, second]);
     assert.ok(first === "help" ? isHelpTopic(second) : first.startsWith("-") || command !== undefined, line);
     const known =
-      command?.options.flatMap(({ short, long }) => [short, long]) ??
+      (command && flagsOf(command).flatMap(({ short, long }) => [short, long])) ??
       Object.keys(SERVER_FLAGS).map((name) => `--${name}`);
     for (const flag of line.match(/(?<= )-\S+/g) ?? []) assert.ok(known.includes(flag), `${flag} in ${line}`);
   }

@@ -1,9 +1,12 @@
 /** The pages of `walnut --help` and `walnut help TOPIC`. The parser writes the help of each command. */
-import { describeCommand } from "../command-line/descriptions.js";
 import { wrapped } from "../wrapped-text.js";
 import { defaultText, flagNames, type FlagDescription } from "../server/flag-description.js";
 import { FLAG_GROUPS, IGNORED_FLAGS, UNSUPPORTED_FLAGS, UNSUPPORTED_FLAGS_TEXT } from "../server/flag-table.js";
-import { BACKUP, COMMAND_GROUPS, MISHAPS, RESTORE, SET_UP, type Task } from "./tasks.js";
+import { BACKUP, MISHAPS, RESTORE, SET_UP, type Task } from "./tasks.js";
+import { COMMANDS_BY_TASK } from "../command-table.js";
+import { writeOutput } from "../output.js";
+import { standsInFor } from "../program-name.js";
+import type { Entry } from "../command-line/command.js";
 
 const WIDTH_DEFAULT = 80;
 /** Where the text beside a name begins. A longer name has a line of its own. */
@@ -38,6 +41,19 @@ export function helpPage(topic: HelpTopic, columns?: number): string {
   return PAGES[topic](columns === undefined || columns === 0 ? WIDTH_DEFAULT : columns).join("\n");
 }
 
+/** Prints `walnut --help`. Scripts search it for the server's flags, and etcd's users expect them there. */
+export function printHelp(): void {
+  const isShort = process.stdout.isTTY && standsInFor() !== "server";
+  writeOutput(helpPage(isShort ? "overview" : "all", process.stdout.columns));
+}
+
+function listed(): [task: string, entries: [name: string, entry: Entry][]][] {
+  return Object.entries(COMMANDS_BY_TASK).map(([task, entries]) => [
+    task,
+    Object.entries(entries).filter(([, { isShortName }]) => isShortName !== true),
+  ]);
+}
+
 function overview(width: number): string[] {
   const items = (tasks: readonly Task[]): string[] => tasks.map(([name, text]) => helpItem(name, text, width));
   return [
@@ -54,15 +70,17 @@ function overview(width: number): string[] {
     ...items(MISHAPS),
     "",
     "Commands:",
-    ...Object.entries(COMMAND_GROUPS).map(([title, names]) => helpItem(title, names.join(", "), width, GROUP_COLUMN)),
+    ...listed().map(([title, entries]) =>
+      helpItem(title, entries.map(([name]) => name).join(", "), width, GROUP_COLUMN),
+    ),
     "",
   ];
 }
 
 function commands(width: number): string[] {
-  return Object.entries(COMMAND_GROUPS).flatMap(([title, names]) => [
+  return listed().flatMap(([title, entries]) => [
     `${title}:`,
-    ...names.map((name) => helpItem(name, describeCommand(name).summary, width, SUMMARY_COLUMN)),
+    ...entries.map(([name, { summary }]) => helpItem(name, summary, width, SUMMARY_COLUMN)),
     "",
   ]);
 }

@@ -19,18 +19,6 @@ export const MISHAPS: readonly Task[] = [
   ["you need yesterday's state", "walnut help restore"],
 ];
 
-/** Each command is in one group. */
-export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  "Use keys": ["get", "put", "del", "txn", "watch", "lease", "lock", "elect"],
-  Secure: ["init", "certificate", "authority", "auth", "user", "role"],
-  Monitor: ["open", "top", "doctor", "endpoint", "sizes", "alarm", "check"],
-  Maintain: ["member", "move-leader", "compaction", "defrag", "downgrade", "migrate"],
-  "Back up": ["snapshot", "archive", "export", "make-mirror"],
-  Recover: ["undo", "recover", "autopilot"],
-  Inspect: ["log", "history", "diff", "hashkv", "db", "wal"],
-  Other: ["version", "options", "completion", "help"],
-};
-
 /** The page `walnut help backup`. */
 export const BACKUP: readonly Task[] = [
   [

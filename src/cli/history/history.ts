@@ -1,18 +1,21 @@
 /** `walnut history`: every version of one key that a data directory still knows, and who made it. Changes nothing in the directory. */
-import type { Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
-import type { DbView } from "../../tools/history/index.js";
+import {
+  type DbView,
+  historyLines,
+  logSourceOf,
+  readKeyHistory,
+  readStoredHistory,
+} from "../../tools/history/index.js";
 import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
-import type { Local } from "../sources/local.js";
+import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
 import { withLog } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
 import { note, writeSlowly } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { withScratch } from "../sources/scratch.js";
-import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_FAILED = 1;
 
@@ -22,26 +25,22 @@ interface HistoryFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-/** Adds `history`. */
-export function registerHistory(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "history")
-    .argument("<dir>", SOURCE_HELP.filesOrBackup)
-    .argument("<key>", "the key")
-    .option("--wal-dir <dir>", WAL_DIR_HELP)
-    .option("--json", "print a JSON object for each version", false)
-    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
-  addBackupFlags(command).action(async (dir: string, key: string, flags: HistoryFlags) => {
-    const source = await sourceAt(platform.disk, dir);
-    exit(
-      await withLog(platform, source, flags, { kind: "newest", log: "all" }, (local) =>
-        withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, local, key, flags)),
-      ),
-    );
-  });
+export async function history(
+  { platform }: OwnContext,
+  [dir, key]: [string, string],
+  flags: HistoryFlags,
+): Promise<number> {
+  return withLog(platform, await sourceAt(platform.disk, dir), flags, { kind: "newest", log: "all" }, (local) =>
+    withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
+  );
 }
 
-async function history(platform: ReadingPlatform, local: Local, key: string, flags: HistoryFlags): Promise<number> {
-  const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../tools/history/index.js");
+async function printHistory(
+  platform: ReadingPlatform,
+  local: Local,
+  key: string,
+  flags: HistoryFlags,
+): Promise<number> {
   const d = { ...platform, timesOf: fileTimes };
   const { source, members, shown } = local;
   const file = maybeDatabaseFile(source);

@@ -5,17 +5,18 @@
  *
  * Arguments, errors and the environment of the command that is run for each event are etcdctl's.
  */
-import { Command, CommanderError } from "commander";
+import { CommanderError } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
-import { prefixEnd, RpcError, type Watch } from "../../client/index.js";
 import { WatchCreateRequest, WatchResponse } from "../../base/proto/index.js";
+import { prefixEnd, RpcError, type Watch } from "../../client/index.js";
 import { bytesFromRaw } from "../raw-text.js";
-import type { Run, CommandContext } from "../command-line/command-context.js";
+import type { Run, CommandContext } from "../command-line/command.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { quoteText } from "../command-line/go-text.js";
-import { parseInteger, type ToBytes } from "./requests.js";
+import type { ToBytes } from "./keys.js";
 import { eventTypeName } from "../print/printer.js";
-import { rawLines, splitWords } from "./txn-text.js";
+import { rawLines } from "../command-line/command-io.js";
+import { splitWords } from "./txn.js";
 
 /** The flags of `watch`. */
 export interface WatchFlags {
@@ -27,18 +28,6 @@ export interface WatchFlags {
 }
 
 const BAD_NUMBER = "bad number of arguments";
-
-/** Adds the flags of `watch`. */
-export function addWatchFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")
-    .option("-i, --interactive", "read watch commands from standard input")
-    .option("--prefix", "watch all keys with this prefix")
-    .option("--rev <revision>", "show events from this revision on; 0 selects new events only", parseInteger, 0)
-    .option("--prev-kv", "show the previous key-value pair of each event")
-    .option("--progress-notify", "show the server's progress notifications");
-}
 
 /** `watch` */
 export const watch: Run<WatchFlags> = async (context, words, flags) => {
@@ -72,7 +61,7 @@ async function watchInteractively(context: CommandContext, fromEnvironment: read
     else if (words.length < 2 && fromEnvironment.length === 0) {
       io.err(`Invalid command ${line} (command type or key is not provided)\n`);
     } else {
-      const parsed = parseLine(words.slice(1), fromEnvironment);
+      const parsed = parseWatch(context, words.slice(1), fromEnvironment);
       let request: WatchCreateRequest;
       try {
         request = requestOf(parsed.keys, parsed.flags, bytesFromRaw);
@@ -89,22 +78,21 @@ async function watchInteractively(context: CommandContext, fromEnvironment: read
 }
 
 /** Parses the words of a line after `watch`. */
-function parseLine(
+function parseWatch(
+  { parseLine }: CommandContext,
   words: readonly string[],
   fromEnvironment: readonly string[],
 ): { readonly keys: string[]; readonly flags: WatchFlags; readonly execWords: string[] | undefined } {
   const cut = words.indexOf("--");
   const execWords = cut < 0 ? undefined : words.slice(cut + 1);
-  const silent = { writeOut: () => undefined, writeErr: () => undefined };
-  const command = addWatchFlags(new Command("watch").exitOverride().configureOutput(silent));
   try {
-    command.parse(cut < 0 ? words : words.slice(0, cut), { from: "user" });
+    const { args, flags } = parseLine<WatchFlags>("watch", cut < 0 ? words : words.slice(0, cut));
+    return { keys: keysOf(args, execWords, fromEnvironment), flags, execWords };
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     const sentence = error.message.replace(/^error: /, "").replace(/^unknown option '(.*)'$/, "unknown flag: $1");
     throw new CommandFailure(ExitCode.badArguments, sentence, { cause: error });
   }
-  return { keys: keysOf(command.args, execWords, fromEnvironment), flags: command.opts(), execWords };
 }
 
 /** Key and range end from the environment. They precede those of the command line. */

@@ -1,19 +1,17 @@
 /** The commands of `lease`, and their output. */
-import type { Command } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
 import { signedLeaseText } from "../../base/lease-text.js";
-import type { Client } from "../../client/index.js";
 import {
   type LeaseKeepAliveResponse,
   LeaseRevokeResponse,
   type LeaseTimeToLiveResponse,
   ResponseHeader,
 } from "../../base/proto/index.js";
-import type { Run } from "../command-line/command-context.js";
+import type { Client } from "../../client/index.js";
+import type { Run } from "../command-line/command.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
 import type { Globals } from "../connection/global-flags.js";
-import type { GoJson } from "../command-line/go-text.js";
-import { parseInteger64 } from "../keys/requests.js";
+import { type GoJson, parseInteger64 } from "../command-line/go-text.js";
 import { headerFields, headerJson } from "../print/messages-json.js";
 
 export const leaseGrant: Run<object> = async ({ globals, client, printer }, args) => {
@@ -127,11 +125,6 @@ export const leaseKeepAlive: Run<{ once?: boolean }> = async (context, args, { o
 async function renewOnce(client: Client, id: bigint): Promise<LeaseKeepAliveResponse> {
   for await (const response of client.leaseKeepAlive(id)) return response;
   throw new CommandFailure(ExitCode.badConnection, "etcdserver: requested lease not found");
-}
-
-/** Adds the lease ID to a command's usage. */
-export function addLeaseFlags(command: Command): Command {
-  return command.argument("[arguments...]").usage("<leaseID> [options]");
 }
 
 function field(name: string, value: string | number | bigint): string {

@@ -1,32 +1,15 @@
 /** `lock` and `elect`: hold a lock or leadership while the command runs, or observe an election, as in etcdctl. */
-import type { Command } from "commander";
 import { textFromUtf8 } from "../../base/text.js";
-import { Election, Mutex, RpcError, Session, SessionError, type SessionOptions } from "../../client/index.js";
 import { RangeRequest } from "../../base/proto/index.js";
-import type { Run, CommandContext } from "../command-line/command-context.js";
+import { Election, Mutex, RpcError, Session, SessionError, type SessionOptions } from "../../client/index.js";
+import type { Run, CommandContext } from "../command-line/command.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
 import { aborted, untilInterrupted } from "../command-line/interrupt.js";
-import { parseInteger } from "../keys/requests.js";
 
 /** The flags of `lock`. */
 export interface LockFlags {
   /** Seconds. */
   readonly ttl: number;
-}
-
-const LOCK_TTL_SECONDS = 10;
-
-/** Adds the flags of `lock`. */
-export function addLockFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <lockname> [--] [exec-command arg1 arg2 ...]")
-    .option(
-      "--ttl <seconds>",
-      "time after which the lock is released if this process ends without releasing it",
-      parseInteger,
-      LOCK_TTL_SECONDS,
-    );
 }
 
 export const lock: Run<LockFlags> = async (context, args, { ttl }) => {
@@ -74,14 +57,6 @@ async function holdUntil(signal: AbortSignal, { client, printer }: CommandContex
 /** The flags of `elect`. */
 export interface ElectFlags {
   readonly listen?: boolean;
-}
-
-/** Adds the flags of `elect`. */
-export function addElectFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <election-name> [proposal]")
-    .option("-l, --listen", "observe the election without taking part");
 }
 
 export const elect: Run<ElectFlags> = async (context, args, { listen }) => {

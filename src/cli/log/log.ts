@@ -4,23 +4,29 @@
  * Exit codes: 0; 1 a part of the log is damaged, or the command failed.
  */
 import { resolve } from "node:path";
-import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
 import { readDatabaseBeside } from "../../tools/doctor/directory/log-verdict.js";
-import type { LogSource } from "../../tools/history/index.js";
+import {
+  type LogSource,
+  indexOfRevision,
+  logSourceOf,
+  readRevisions,
+  spanOfKey,
+  spanOfPrefix,
+  writeLog,
+} from "../../tools/history/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
+import { maybeEntryDespiteClock } from "../../backup/archive/arrival-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
-import type { Local } from "../sources/local.js";
-import { checkBackupFlags, withLog } from "../sources/sources.js";
+import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
+import { checkBackupFlags, withLog, backupPointOf } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
-import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
+import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
 import { openBar } from "../print/progress.js";
 import { withScratch } from "../sources/scratch.js";
-import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "../sources/source.js";
 
 const EXIT_FAILED = 1;
 
@@ -40,39 +46,7 @@ interface LogFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-/** Adds `log`. */
-export function registerLog(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "log")
-    .argument("<dir>", SOURCE_HELP.logOrBackup)
-    .option("--wal-dir <dir>", WAL_DIR_HELP)
-    .option("--key <key>", "only requests that can change this key")
-    .option("--prefix <prefix>", "only requests that can change a key with this prefix")
-    .option("--user <name>", "only requests of this user")
-    .option("--lease <id>", "only requests that concern this lease", parseLease)
-    .option("--member <name>", "only requests that this member received; its name or ID")
-    .option("--from <point>", `where to begin: ${POINT_HELP}`, parsePoint)
-    .option("--to <point>", "where to end, in the same forms as --from", parsePoint)
-    .option("--revisions", "print the revision that each request made; replays the log", false)
-    .option("--base <file>", "for revisions: a snapshot from which the log continues, if it does not begin at entry 1")
-    .option("--follow", "continue with what a running member appends", false)
-    .option("--json", "print a JSON object for each request", false)
-    .option(
-      "--show-secrets",
-      "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
-      false,
-    );
-  addBackupFlags(command).action(async (dir: string, flags: LogFlags) => {
-    exit(await log(platform, dir, flags));
-  });
-}
-
-/** Parses a lease ID in hexadecimal, as `etcdctl` prints it. */
-function parseLease(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw new InvalidArgumentError("It must be the ID of a lease, in hexadecimal.");
-  return BigInt.asIntN(64, BigInt(`0x${text}`));
-}
-
-async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promise<number> {
+export async function log({ platform }: OwnContext, [dir]: [string], flags: LogFlags): Promise<number> {
   const { from, to } = flags;
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
   const source = await sourceAt(platform.disk, dir);
@@ -88,8 +62,6 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
   const to = await despiteClock(platform, local, flags.to, "last");
   const { disk } = platform;
   const found = await logOf(disk, local.source, await maybeSourceAt(disk, flags.walDir));
-  const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
-    await import("../../tools/history/index.js");
   const source: LogSource = {
     ...(await logSourceOf(disk, found)),
     ...local.members,
@@ -167,7 +139,6 @@ async function despiteClock(
   end: "first" | "last",
 ): Promise<Point | undefined> {
   if (point?.kind !== "time" || source.kind !== "archive") return point;
-  const { maybeEntryDespiteClock } = await import("../../backup/archive/arrival-times.js");
   const step = end === "first" ? 1 : 0;
   const index = await maybeEntryDespiteClock(disk, source.folder, point[end] - step, clock.wallNow());
   return index === undefined ? point : { kind: "index", index: index + step };

@@ -6,11 +6,9 @@
  * - Changes are applied in order and none is skipped. Where the source's history was compacted too early, the command ends.
  * - Other keys at the destination are not changed.
  */
-import { type Command, Option } from "commander";
 import { maskEndpoint } from "../../base/mask.js";
 import { concatBytes } from "../../base/bytes.js";
 import { mebibytes } from "../../base/units.js";
-import { Client, prefixRange } from "../../client/index.js";
 import {
   DeleteRangeRequest,
   Event_EventType,
@@ -20,14 +18,13 @@ import {
   WatchCreateRequest,
   type WatchResponse,
 } from "../../base/proto/index.js";
-import { askSecret } from "../auth/auth.js";
-import type { Run, CommandContext } from "../command-line/command-context.js";
+import { Client, prefixRange } from "../../client/index.js";
+import { askSecret, parseUser } from "../connection/global-flags.js";
+import type { Run, CommandContext } from "../command-line/command.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { noOption, parseUser } from "../connection/global-flags.js";
-import { parseInteger } from "../keys/requests.js";
 import { createBar } from "../print/progress.js";
 import { readTls } from "../connection/tls-files.js";
-import { rawLines } from "../keys/txn-text.js";
+import { rawLines } from "../command-line/command-io.js";
 
 /** The flags of `make-mirror`. */
 export interface MirrorFlags {
@@ -45,8 +42,6 @@ export interface MirrorFlags {
   readonly maxTxnOps: number;
 }
 
-/** etcd's own limit (`--max-txn-ops`). */
-const TXN_OPERATIONS_MAX = 128;
 /** Interval at which the number of copied keys is printed, as by etcdctl. */
 const COUNT_INTERVAL_MS = 30_000;
 /** Pairs in one read, at first and at most. Fewer large pairs are read at once, since they are held in memory. */
@@ -57,30 +52,6 @@ const PAGE_BYTES = mebibytes(4);
 const PUTS_IN_FLIGHT = 32;
 
 const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
-
-/** Adds the flags of `make-mirror`. */
-export function addMirrorFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <destination>")
-    .option("--prefix <prefix>", "copy only the keys with this prefix", "")
-    .option("--dest-prefix <prefix>", "replace the prefix with this one at the destination", "")
-    .addOption(noOption("--no-dest-prefix", "remove the prefix at the destination"))
-    .option("--rev <revision>", "copy only the changes from this revision on; 0 copies all keys first", parseInteger, 0)
-    .option(
-      "--max-txn-ops <count>",
-      "maximum number of changes in a transaction at the destination",
-      parseInteger,
-      TXN_OPERATIONS_MAX,
-    )
-    .option("--dest-cert <file>", "path of the client certificate for the destination", "")
-    .option("--dest-key <file>", "path of the private key of --dest-cert", "")
-    .option("--dest-cacert <file>", "path of the CA certificates that the destination is verified against", "")
-    .option("--dest-insecure-transport", "do not use TLS for a destination without https:// (default true)")
-    .addOption(new Option("--not-dest-insecure-transport").hideHelp())
-    .option("--dest-user <user>", "user name at the destination, or USER:PASSWORD", "")
-    .option("--dest-password <password>", "password at the destination, if --dest-user contains none", "");
-}
 
 /** Runs until it is interrupted or fails. */
 export const makeMirror: Run<MirrorFlags> = async (context, args, flags) => {

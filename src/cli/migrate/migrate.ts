@@ -1,14 +1,12 @@
-/** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
+/** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. */
 import { resolve } from "node:path";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { migrateStorage, readV2Content } from "../../recovery/restore/index.js";
 import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
-import type { Run } from "../command-line/command-context.js";
-import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
-import { quoteText } from "../command-line/go-text.js";
-import { parseInteger64 } from "../keys/requests.js";
-import { findDataDir, whenUnlocked, withPlainErrors } from "../sources/file-access.js";
-import { type MigrateFlags, requiredFlags, type V2StoreFlags } from "../command-line/file-flags.js";
+import type { Run } from "../command-line/command.js";
+import { CommandFailure, ExitCode, localPath, requiredFlags } from "../command-line/failure.js";
+import { quoteText, parseInteger64 } from "../command-line/go-text.js";
+import { findDataDir, whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.js";
 
 const V2_PATHS_SHOWN = 5;
 
@@ -67,3 +65,14 @@ export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, 
   const advice = "etcd 3.6 does not start on it: copy the v2 keys to v3, then delete them with etcd 3.5";
   throw new CommandFailure(ExitCode.error, "detected custom content in v2store", { advice });
 };
+
+export interface MigrateFlags extends TimeoutFlag {
+  readonly dataDir?: string;
+  readonly targetVersion?: string;
+  readonly force?: boolean;
+}
+
+export interface V2StoreFlags {
+  readonly dataDir?: string;
+  readonly walDir?: string;
+}

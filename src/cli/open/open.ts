@@ -5,22 +5,19 @@
  */
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { type Command, InvalidArgumentError } from "commander";
-import type { ExplorerLocation, LiveCluster } from "../../tools/explorer/index.js";
+import { type ExplorerLocation, LiveCluster, Explorer, serveExplorer } from "../../tools/explorer/index.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { type BackupFlags, sourceOrEndpoint } from "../sources/source.js";
 import { checkBackupFlags, withLog } from "../sources/sources.js";
-import { addClientFlags, globalsOf, withClientErrors } from "../connection/client-flags.js";
+import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
-import { note, print } from "../print/print.js";
+import { note, print, shownKey } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
-import { shownKey } from "../print/shown-key.js";
-import { SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
+import { verdictParts } from "../doctor/directory-report.js";
 
 const EXIT_FAILED = 1;
-const PORT_MAX = 65_535;
 
 interface OpenFlags extends BackupFlags {
   readonly endpoints?: string;
@@ -29,30 +26,11 @@ interface OpenFlags extends BackupFlags {
   readonly browser: boolean;
 }
 
-/** Adds `open`. */
-export function registerOpen(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "open")
-    .argument("[path]", SOURCE_HELP.any)
-    .option("--endpoints <url>", "open this running server instead")
-    .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
-    .option("--port <port>", "port of 127.0.0.1 to listen on; 0 for any free one", parsePort, 0)
-    .option("--browser", "open the page in the default browser", false);
-  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: OpenFlags) => {
-    exit(
-      await withClientErrors(EXIT_FAILED, () =>
-        withDamageNotes(platform, EXIT_FAILED, (reading) => open(reading, path, flags)),
-      ),
-    );
-  });
+export function open({ platform }: OwnContext, [path]: [string?], flags: OpenFlags): Promise<number> {
+  return withDamageNotes(platform, EXIT_FAILED, (reading) => openSource(reading, path, flags));
 }
 
-function parsePort(text: string): number {
-  const port = Number(text);
-  if (!/^\d+$/.test(text) || port > PORT_MAX) throw new InvalidArgumentError(`It must be a number up to ${PORT_MAX}.`);
-  return port;
-}
-
-async function open(platform: ReadingPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
+async function openSource(platform: ReadingPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   checkBackupFlags([source], flags);
   if (source.kind === "backup") {
@@ -69,10 +47,6 @@ async function open(platform: ReadingPlatform, path: string | undefined, flags: 
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
     return serve(platform, { path: source.path, walDir }, flags);
   }
-  const [{ LiveCluster }, { connectionOf, parseEndpoints }] = await Promise.all([
-    import("../../tools/explorer/index.js"),
-    import("../connection/all-members.js"),
-  ]);
   const endpoints = parseEndpoints(flags.endpoints ?? source.given);
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
   // A server that does not answer is reported here, not on the page.
@@ -96,8 +70,6 @@ async function serve(
   { port, browser }: OpenFlags,
   live?: LiveCluster,
 ): Promise<number> {
-  const { Explorer, serveExplorer } = await import("../../tools/explorer/index.js");
-  const { verdictParts } = await import("../doctor/directory-report.js");
   return withTemporaryFolder(async (scratch) => {
     const wording = { time: LOCAL_TIME, key: shownKey, verdict: verdictParts };
     const explorer = await Explorer.open({ ...platform, wording }, place, scratch);

@@ -1,7 +1,10 @@
-/** Output of the offline commands. It has no control characters, even in a pipe: that often ends on a terminal, too. */
+/** Output of Walnut's own commands. It has no control characters, even in a pipe: that often ends on a terminal. */
 import { once } from "node:events";
-import { withoutPasswords } from "../given-passwords.js";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
+import { shellPath } from "../../base/shell-word.js";
+import { quoteBytes } from "../../base/go-quote.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { withoutPasswords } from "../given-passwords.js";
 import { writeOutput, writeError } from "../output.js";
 
 /** A number with its noun: `1 byte`, `2 bytes`. */
@@ -20,4 +23,28 @@ export async function writeSlowly(text: string): Promise<void> {
 /** Prints an error or a remark on standard error. */
 export function note(text: string): void {
   writeError(`walnut: ${escapeLines(withoutPasswords(text))}\n`);
+}
+
+/** @param path as the user gave it */
+export function restoreAdvice(path: string): string[] {
+  return [
+    "Create the data directory of a new cluster from it (etcdutl accepts the same):",
+    `  walnut snapshot restore ${shellPath(path)} --data-dir ${shellPath(`${path.replace(/\.db$/, "")}.etcd`)}`,
+  ];
+}
+
+/** Printable ASCII without spaces, double quotes and backslashes: most keys, which need not be quoted character by character. */
+const PLAIN = /^[!#-[\]-~]+$/;
+
+/** Printable text as it is, anything else quoted: spaces, control characters and bytes that are not UTF-8. */
+export function shownKey(bytes: Uint8Array): string {
+  const text = latin1FromBytes(bytes);
+  if (PLAIN.test(text)) return text;
+  const quoted = quoteBytes(bytes);
+  return /^"[^"\\\s]+"$/.test(quoted) ? quoted.slice(1, -1) : quoted;
+}
+
+/** A word for JSON, as in the output of `get -w json`. */
+export function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }

@@ -3,58 +3,46 @@
  * stays as it is. Exit codes: 0; 1 the point cannot be recovered, or the command failed.
  */
 import { createHash } from "node:crypto";
-import { resolve } from "node:path";
-import { InvalidArgumentError, type Command } from "commander";
-import { withUnfinished } from "../temporary-folders.js";
+import { resolve, dirname } from "node:path";
 import type { Source } from "../../tools/inspect/source.js";
-import type { Recovered, ReplayProgress, ReplayTarget } from "../../recovery/replay/index.js";
-import { checkBackupFlags } from "../sources/sources.js";
+import {
+  type Recovered,
+  type ReplayProgress,
+  type ReplayTarget,
+  appendDigest,
+  ReplayError,
+  recover,
+} from "../../recovery/replay/index.js";
+import { Catalog, rebuildPoint, type BackupPoint } from "../../backup/continuous/index.js";
+import { checkBackupFlags, replaySources, type ReplayFlags } from "../sources/sources.js";
 import { entryUpTo, revisionInstead } from "../sources/entry-up-to.js";
-import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
-import { maybePoint } from "../sources/point.js";
-import { print } from "../print/print.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
+import { print, restoreAdvice, note } from "../print/print.js";
 import { withBar } from "../print/progress.js";
-import { addSourceFlags, replaySources, type SourceFlags } from "../sources/replay-sources.js";
-import { restoreAdvice } from "../snapshot/restore-advice.js";
-import { sourceAt } from "../sources/source.js";
+import { sourceAt, type BackupFlags } from "../sources/source.js";
+import type { Point } from "../command-line/flag-values.js";
+import { withPhases, withStore } from "../sources/backup-store.js";
 
-const POINT_HELP =
-  "the index of an entry (1234), a revision (rev:880), a time (14:02, 2026-12-21 14:02:11), or end for everything";
-
-interface RecoverFlags extends SourceFlags {
-  /** Undefined for the end of the log, and where `--before` is given instead. */
-  readonly to?: { readonly target: ReplayTarget | undefined; readonly time?: number };
+interface RecoverFlags extends ReplayFlags {
+  readonly to?: Point | "end";
   readonly before?: number;
   readonly output: string;
   readonly json: boolean;
 }
 
-/** Adds `recover`. */
-export function registerRecover(program: Command, { platform }: OfflineContext): void {
-  const command = addSourceFlags(addCommand(program, "recover"));
-  command
-    .option("--to <point>", `the point to recover: ${POINT_HELP}`, parseTarget)
-    .option("--before <index>", "recover the state just before the entry with this index", parseIndex)
-    .requiredOption("-o, --output <file>", "path of the snapshot file to write")
-    .option("--json", "print a JSON object", false)
-    .action(async (dir: string, flags: RecoverFlags) => {
-      if ((flags.to === undefined) === (flags.before === undefined)) {
-        command.error("error: give the point to recover, with either --to or --before");
-      }
-      const source = await sourceAt(platform.disk, dir);
-      checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
-      const output = resolve(flags.output);
-      const recovered = await withUnfinished(`${output}.tmp`, () => recoverTo(platform, source, output, flags));
-      if (flags.json) print(JSON.stringify({ output, ...recovered }));
-      else print(...describeRecovered(flags.output, recovered));
-    });
-}
-
-function parseTarget(text: string): RecoverFlags["to"] {
-  if (text === "end") return { target: undefined };
-  const point = maybePoint(text);
-  if (point === undefined) throw new InvalidArgumentError(`It must be ${POINT_HELP}.`);
-  return point.kind === "time" ? { target: undefined, time: point.first } : { target: point };
+export async function recoverPoint(
+  { platform, reject }: OwnContext,
+  [dir]: [string],
+  flags: RecoverFlags,
+): Promise<void> {
+  if ((flags.to === undefined) === (flags.before === undefined))
+    reject("give the point to recover, with either --to or --before");
+  const source = await sourceAt(platform.disk, dir);
+  checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
+  const output = resolve(flags.output);
+  const recovered = await recoverTo(platform, source, output, flags);
+  if (flags.json) print(JSON.stringify({ output, ...recovered }));
+  else print(...describeRecovered(flags.output, recovered));
 }
 
 async function recoverTo(
@@ -63,13 +51,12 @@ async function recoverTo(
   output: string,
   flags: RecoverFlags,
 ): Promise<Recovered> {
-  const time = flags.to?.time;
-  const target = flags.before === undefined ? flags.to?.target : { index: flags.before - 1 };
+  const point = flags.to === "end" ? undefined : flags.to;
+  const time = point?.kind === "time" ? point.first : undefined;
+  const target = flags.before !== undefined ? { index: flags.before - 1 } : point?.kind === "time" ? undefined : point;
   if (source.kind === "backup") {
-    const { recoverFromUrl } = await import("./recover-backup.js");
     return recoverFromUrl(platform, source.given, flags, time === undefined ? target : { time }, output);
   }
-  const { recover, ReplayError } = await import("../../recovery/replay/index.js");
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(source.given);
   const write = (to: ReplayTarget | undefined): Promise<Recovered> =>
@@ -116,4 +103,36 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
     "",
     ...restoreAdvice(output),
   ];
+}
+
+/** @throws BackupError, DiskError, ReplayError `REPLAY_OUTPUT_EXISTS` */
+export async function recoverFromUrl(
+  platform: NodePlatform,
+  url: string,
+  flags: BackupFlags,
+  point: BackupPoint | undefined,
+  output: string,
+): Promise<Recovered & { readonly timeline: number }> {
+  const { disk } = platform;
+  if ((await disk.stat(output)) !== undefined)
+    throw new ReplayError("REPLAY_OUTPUT_EXISTS", `${output} exists: remove it, or choose another name`);
+  const database = `${output}.tmp`;
+  return withStore(platform, url, flags, async (d) => {
+    const catalog = await Catalog.open(d);
+    try {
+      const { index, term, revision, compactRevision, timeline, warnings } = await withPhases((onProgress) =>
+        rebuildPoint(d, catalog, { database, point, timeline: flags.timeline, onProgress }),
+      );
+      await appendDigest(d, database);
+      await disk.rename(database, output);
+      await disk.syncFolder(dirname(output));
+      for (const warning of warnings) note(warning);
+      if (flags.timeline === undefined && timeline !== catalog.newest.timeline.number)
+        note(`that time is in timeline ${timeline}; the newest one is ${catalog.newest.timeline.number}`);
+      return { index, term: term || undefined, revision, compactRevision, base: url, keysWithoutLease: 0, timeline };
+    } catch (error) {
+      await disk.removeFile(database).catch(() => undefined); // the first failure is the one to report
+      throw error;
+    }
+  });
 }

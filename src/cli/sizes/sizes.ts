@@ -1,22 +1,27 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { columnsTable } from "../../base/columns.js";
-import { type Command, InvalidArgumentError } from "commander";
 import type { Source } from "../../tools/inspect/source.js";
 import { shellWord } from "../../base/shell-word.js";
 import { dataDirOfDb } from "../../storage/data-directory/layout.js";
 import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
-import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/database-view/index.js";
+import {
+  type Advice,
+  type KeyHistory,
+  type PrefixPart,
+  type SizesReport,
+  adviseOnSizes,
+  measureSizes,
+  openDatabase,
+} from "../../tools/database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../command-line/go-text.js";
-import { addBackupFlags, type BackupFlags } from "../sources/backup-flags.js";
+import { type BackupFlags, databaseLocation, sourceOrEndpoint } from "../sources/source.js";
 import { checkBackupFlags, withDatabase } from "../sources/sources.js";
-import { addClientFlags, clientsOf, flagsToRepeat, withClientErrors } from "../connection/client-flags.js";
-import { addCommand, type OfflineContext } from "../command-line/offline-command.js";
-import { note, print } from "../print/print.js";
+import { clientsOf, flagsToRepeat } from "../connection/client-flags.js";
+import { note, print, base64, shownKey } from "../print/print.js";
 import { withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
-import { base64, shownKey } from "../print/shown-key.js";
-import { databaseLocation, SOURCE_HELP, sourceOrEndpoint } from "../sources/source.js";
+import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_FAILED = 1;
 /** Lines for prefixes and for keys, so that everything fits a screen; and for `--json`. */
@@ -30,24 +35,11 @@ interface SizesFlags extends BackupFlags {
   readonly json: boolean;
 }
 
-/** Adds `sizes`. */
-export function registerSizes(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addCommand(program, "sizes")
-    .argument("[path]", SOURCE_HELP.any)
-    .option("--endpoints <url>", "read the database of this running server instead")
-    .option("--prefix <prefix>", "list only keys that begin with it")
-    .option(
-      "--depth <number>",
-      "group keys by this many levels of their path; by default the levels are chosen by size",
-      parseDepth,
-    )
-    .option("--json", "print a JSON object for each line, with keys in base64", false);
-  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: SizesFlags) => {
-    exit(
-      await withClientErrors(EXIT_FAILED, () =>
-        withDamageNotes(platform, EXIT_FAILED, (reading) => sizes(reading, path, flags)),
-      ),
-    );
+export function sizes({ platform }: OwnContext, [path]: [string?], flags: SizesFlags): Promise<number> {
+  return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
+    const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
+    checkBackupFlags([named], flags);
+    return withDatabase(reading, named, flags, (source) => printSizes(reading, source, flags));
   });
 }
 
@@ -56,21 +48,7 @@ function connectionFlags(endpoints: string, flags: SizesFlags): string {
   return all.map(([name, value]) => `--${name}=${shellWord(value)}`).join(" ");
 }
 
-function parseDepth(text: string): number {
-  const depth = Number(text);
-  if (!/^\d+$/.test(text) || depth < 1 || depth > 16)
-    throw new InvalidArgumentError("It must be a number from 1 to 16.");
-  return depth;
-}
-
-async function sizes(platform: ReadingPlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
-  const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
-  checkBackupFlags([named], flags);
-  return withDatabase(platform, named, flags, (source) => printSizes(platform, source, flags));
-}
-
 async function printSizes(platform: ReadingPlatform, named: Source, flags: SizesFlags): Promise<number> {
-  const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databaseLocation(platform.disk, named, note, clients);
   try {

@@ -6,11 +6,10 @@ import { CodedError } from "../../base/errors.js";
 import { parseInitialCluster } from "../../base/initial-cluster.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
 import { withRemovalAtExit } from "../temporary-folders.js";
-import { offlinePlatform } from "../command-line/offline-command.js";
-import { backupPointOf } from "../sources/point.js";
-import type { SourceFlags } from "./restore-flags.js";
-import { COPY_ADVICE } from "./restore-cluster.js";
+import { backupPointOf } from "../sources/sources.js";
+import { type SourceFlags, COPY_ADVICE } from "./restore-cluster.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
+import { offlinePlatform } from "../sources/source.js";
 
 /** What a restore shows: sentences, and then commands for a shell, which the last sentence introduces. */
 export interface RestoreReport {

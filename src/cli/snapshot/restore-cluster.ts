@@ -3,7 +3,9 @@ import { randomUUID } from "node:crypto";
 import { initialClusterOf, type ListedMember } from "../../base/member-list.js";
 import type { RestoreOptions } from "../../recovery/restore/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { PEER_URL_DEFAULT, type RestoreFlags } from "./restore-flags.js";
+import { PEER_URL_DEFAULT } from "../cluster-dir/layout.js";
+import type { BackupFlags } from "../sources/source.js";
+import type { Point } from "../command-line/flag-values.js";
 
 type ClusterSettings = Pick<
   RestoreOptions,
@@ -36,7 +38,9 @@ export async function copyCluster(flags: RestoreFlags, clusterDir: string | unde
     if (members.length === 0 || advertised !== PEER_URL_DEFAULT) return advertised.split(",");
     return isDrill ? [advertised.replace("http:", "https:")] : mustFind(members, name, clusterDir!).peerUrls;
   };
-  const backupUrl = isDrill ? (await import("../cluster-dir/backup-url.js")).maybeBackupUrlIn(clusterDir!) : undefined;
+  const backupUrl = isDrill
+    ? (await import("../cluster-dir/configuration.js")).maybeBackupUrlIn(clusterDir!)
+    : undefined;
   return {
     initialCluster: ownUrls()
       .map((url) => `${name}=${url}`)
@@ -62,4 +66,23 @@ function mustFind(members: readonly ListedMember[], name: string, clusterDir: st
   if (own !== undefined) return own;
   const names = members.map((member) => member.name).join(", ");
   throw new CommandFailure(ExitCode.badArguments, `--name must be a member of ${clusterDir}: ${names}`);
+}
+
+/** The values of the flags that say how to read a snapshot or a backup. */
+export interface SourceFlags extends BackupFlags {
+  readonly skipHashCheck?: boolean;
+  readonly to?: Point | "end";
+}
+
+/** The values of all flags. */
+export interface RestoreFlags extends SourceFlags {
+  readonly dataDir?: string;
+  readonly walDir?: string;
+  readonly name: string;
+  readonly initialCluster: string;
+  readonly initialClusterToken: string;
+  readonly initialAdvertisePeerUrls: string;
+  readonly bumpRevision: string;
+  readonly markCompacted?: boolean;
+  readonly copy?: boolean;
 }

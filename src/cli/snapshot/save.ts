@@ -1,14 +1,16 @@
 /** `snapshot save`: copies a member's database file, and verifies its SHA-256 before the file gets its name. */
 import { resolve } from "node:path";
+import { NodeDisk } from "../../base/platform/node/disk.js";
+import { publishFile } from "../../base/platform/publish.js";
 import { withUnfinished } from "../temporary-folders.js";
 import { receiveSnapshot } from "../../client/receive-snapshot.js";
 import type { Client } from "../../client/index.js";
-import { NodeDisk } from "../../base/platform/node/disk.js";
-import { publishFile } from "../../base/platform/publish.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { createBar } from "../print/progress.js";
+import type { Run } from "../command-line/command.js";
+import { currentEndpoint } from "../connection/global-flags.js";
 
 /** The path that stands for standard output. */
 export const STANDARD_OUTPUT = "-";
@@ -83,3 +85,21 @@ async function copyVerified(parts: ReturnType<Client["snapshot"]>, write: Write)
 function interrupted(sentence: string): CommandFailure {
   return new CommandFailure(ExitCode.interrupted, sentence);
 }
+
+/** `snapshot save` */
+export const snapshotSave: Run<object> = async ({ io, globals, client }, args) => {
+  const [path] = args;
+  if (path === undefined || args.length !== 1) {
+    throw new CommandFailure(ExitCode.badArguments, globals.behaviour.snapshotSaveUsage);
+  }
+  const [endpoint, ...others] = globals.hasListedEndpoints ? [await currentEndpoint(globals)] : globals.endpoints;
+  if (endpoint === undefined || others.length > 0) {
+    const sentence = `snapshot must be requested to one selected node, not multiple [${globals.endpoints.join(" ")}]`;
+    throw new CommandFailure(ExitCode.interrupted, sentence);
+  }
+  const timeoutMs = globals.commandTimeoutGiven ? globals.commandTimeoutMs : undefined;
+  const version = await saveSnapshot(client, endpoint, path, timeoutMs, io);
+  const report = path === STANDARD_OUTPUT ? io.err : io.out;
+  report(path === STANDARD_OUTPUT ? "Snapshot written to standard output\n" : `Snapshot saved at ${path}\n`);
+  if (version !== "" && globals.behaviour.snapshotShowsVersion) report(`Server version ${version}\n`);
+};

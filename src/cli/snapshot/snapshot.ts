@@ -1,22 +1,20 @@
-/** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
+/** `snapshot restore`, `snapshot status` and `hashkv`, which need no running member. The output is etcdutl's. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { withRemovalAtExit } from "../temporary-folders.js";
-import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
-import type { Run } from "../command-line/command-context.js";
-import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
+import { restoreSnapshot, snapshotStatus, snapshotHashKv } from "../../recovery/restore/index.js";
+import { withRemovalAtExit } from "../temporary-folders.js";
+import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
+import type { Run } from "../command-line/command.js";
+import { CommandFailure, ExitCode, localPath, requiredFlags } from "../command-line/failure.js";
 import { parseUnsigned, quoteText } from "../command-line/go-text.js";
-import { findDatabaseFile, withPlainErrors } from "../sources/file-access.js";
-import { requiredFlags } from "../command-line/file-flags.js";
+import { findDatabaseFile, withPlainErrors, whenUnlocked, type TimeoutFlag } from "../sources/file-access.js";
 import { emulatedVersion } from "../emulated-version.js";
-import type { RestoreFlags } from "./restore-flags.js";
-import { COPY_ADVICE, copyCluster, restoredCluster } from "./restore-cluster.js";
+import { type RestoreFlags, COPY_ADVICE, copyCluster, restoredCluster } from "./restore-cluster.js";
 import { sourceAt } from "../sources/source.js";
 
 /** `snapshot restore` */
@@ -34,7 +32,9 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   }
   const snapshot =
     given === OWN_BACKUP
-      ? (await import("../cluster-dir/backup-url.js")).mustBackupUrlIn(mustClusterDir(globals.clusterDirFlag, io.env))
+      ? (await import("../cluster-dir/configuration.js")).mustBackupUrlIn(
+          mustClusterDir(globals.clusterDirFlag, io.env),
+        )
       : given;
   const isBackup = isBackupUrl(snapshot);
   if (!isBackup && (flags.to ?? flags.timeline) !== undefined) {
@@ -96,3 +96,18 @@ export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, ar
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.snapshotStatus(await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)));
 };
+
+/** `hashkv` */
+export const hashKv: Run<HashKvFlags> = async ({ io, printer }, args, { rev, timeout }) => {
+  const [path] = args;
+  if (path === undefined || args.length !== 1) {
+    throw new CommandFailure(ExitCode.error, `accepts 1 arg(s), received ${args.length}`);
+  }
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
+  printer.fileHash(await withPlainErrors(whenUnlocked(() => snapshotHashKv(platform, file, rev), timeout)));
+};
+
+export interface HashKvFlags extends TimeoutFlag {
+  readonly rev: number;
+}

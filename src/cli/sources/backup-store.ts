@@ -1,9 +1,9 @@
 /** Opens a backup for a command. Loaded only when a URL is given. */
 import type { BackupDependencies, RebuildProgress } from "../../backup/continuous/index.js";
 import { openBackupDependencies } from "../../backup/continuous/node/index.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { withBars } from "../print/progress.js";
-import { identityFileOf, type BackupFlags } from "./backup-flags.js";
+import { identityFileOf, type BackupFlags } from "./source.js";
 
 /** @throws BackupError */
 export async function withStore<Value>(

@@ -1,7 +1,7 @@
 /** For commands that read a damaged database as far as that is possible: they name the damage, and do not exit with 0. */
 import type { OnDamage } from "../../tools/database-view/index.js";
 import { damageLines, lossLines } from "../../recovery/salvage/report-text.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
 
 /** A platform with which damage is no error. */

@@ -6,7 +6,7 @@ import type { Source } from "../../tools/inspect/source.js";
 import { shellPath } from "../../base/shell-word.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
 import { withScratch } from "./scratch.js";
 import { maybeSourceAt, openView } from "./source.js";

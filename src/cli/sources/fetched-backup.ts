@@ -6,10 +6,9 @@ import { listSnapshots, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js"
 import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../backup/continuous/index.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
-import type { BackupFlags } from "./backup-flags.js";
-import type { Local } from "./local.js";
+import type { BackupFlags, Local } from "./source.js";
 import { withPhases, withStore } from "./backup-store.js";
 
 export function withFetchedLog<Value>(

@@ -66,3 +66,8 @@ export async function withPlainErrors<Value>(work: Promise<Value>): Promise<Valu
     throw new CommandFailure(ExitCode.error, text, { cause });
   }
 }
+
+export interface TimeoutFlag {
+  /** In milliseconds; 0 for no limit. */
+  readonly timeout?: number;
+}

@@ -1,29 +1,23 @@
-/** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
+/** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here is what only a command line has. */
 import { tmpdir } from "node:os";
 import { extname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { existsSync } from "node:fs";
 import { dataDirsNear } from "../../storage/data-directory/index.js";
-import { note } from "../print/print.js";
 import type { DatabaseLocation } from "../../tools/database-view/index.js";
 import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
 import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { openFileMemory } from "../../base/platform/node/file-memory.js";
+import { note } from "../print/print.js";
 import type { Clients } from "../connection/client-flags.js";
 import type { ReadingPlatform } from "./damage-notes.js";
-
-/** Help for the argument, by what the command needs. */
-export const SOURCE_HELP = {
-  log: "a data directory or a part of it, or an archive",
-  files: "a data directory or a part of it, a snapshot file, or an archive",
-  logOrBackup: "a data directory or a part of it, an archive, or the URL of a backup",
-  filesOrBackup: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup",
-  any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup or of a running server",
-} as const;
-
-/** For the help of `--wal-dir`. */
-export const WAL_DIR_HELP = "the directory of the log, if it is not in the data directory";
+import { FILES, maybeClusterDir, IDENTITY_VARIABLE } from "../cluster-dir/layout.js";
+import { cleanEnvironment } from "../environment.js";
+import type { NodePlatform } from "../command-line/command.js";
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
@@ -149,4 +143,39 @@ export async function openView(disk: Disk, path: string, reading?: ReadingPlatfo
     return copy ? viewOfFile(copy) : undefined;
   };
   return { ...viewOfFile(file), salvage };
+}
+
+export interface BackupFlags {
+  readonly backupIdentityFile?: string;
+  readonly clusterDir?: string | undefined;
+  readonly timeline?: number;
+}
+
+/** The file of the flag, of the variable or of the cluster directory. */
+export function identityFileOf({ backupIdentityFile, clusterDir }: BackupFlags): string | undefined {
+  const environment = cleanEnvironment();
+  if (backupIdentityFile !== undefined) return backupIdentityFile || undefined;
+  const folder = maybeClusterDir(clusterDir, environment);
+  const inFolder = folder === undefined ? undefined : resolve(folder, FILES.backupKey);
+  // The folder of the chart's variable has only the authorities.
+  if (inFolder !== undefined && (clusterDir !== undefined || existsSync(inFolder))) return inFolder;
+  return environment[IDENTITY_VARIABLE] || undefined;
+}
+
+/** A source on this machine. For a backup it is an archive whose `given` is the URL, and the optional fields are set. */
+export interface Local {
+  readonly source: Source;
+  readonly folder?: string;
+  readonly timeline?: number;
+  /** A part of a `LogSource`. */
+  readonly members?: { readonly membersDb?: string };
+  /** Whether damage has kept entries out of the log. A note has said so. */
+  readonly hasGap: boolean;
+  /** Replaces the paths of temporary files in a message. */
+  readonly shown: (text: string) => string;
+}
+
+/** The real environment, for a process that should take little memory whatever the size of a directory. */
+export function offlinePlatform(): NodePlatform {
+  return { ...nodePlatform({ log: { level: "warn" } }), openFileMemory };
 }

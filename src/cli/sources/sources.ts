@@ -1,10 +1,15 @@
 /** Gives a command the files of its source. Those of a backup are fetched; the code for that is loaded only then. */
-import type { Need } from "../../backup/continuous/index.js";
-import { SourceError } from "../../tools/inspect/source-parts.js";
+import { resolve } from "node:path";
+import type { Need, BackupPoint } from "../../backup/continuous/index.js";
+import { SourceError, maybeDatabaseFile, maybeLogOf, noLog } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
-import type { NodePlatform } from "../command-line/offline-command.js";
-import type { BackupFlags } from "./backup-flags.js";
-import type { Local } from "./local.js";
+import { SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
+import { layoutOfMember, type Layout } from "../../storage/data-directory/index.js";
+import { joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Sources } from "../../recovery/replay/index.js";
+import type { NodePlatform } from "../command-line/command.js";
+import { type BackupFlags, type Local, maybeSourceAt } from "./source.js";
+import type { Point } from "../command-line/flag-values.js";
 
 /** @param local the values of flags that only apply to files, by their names @throws SourceError */
 export function checkBackupFlags(
@@ -45,4 +50,45 @@ export async function withDatabase<Value>(
 ): Promise<Value> {
   if (source.kind !== "backup") return work(source);
   return (await import("./fetched-backup.js")).withFetchedDatabase(platform, source.given, flags, work);
+}
+
+/** For a backup. @param end which end of a time such as `14:02` is meant */
+export function backupPointOf(
+  point: Point | "end" | undefined,
+  end: "first" | "last" = "first",
+): BackupPoint | undefined {
+  if (point === undefined || point === "end") return undefined;
+  if (point.kind === "time") return { time: point[end] };
+  return point.kind === "index" ? { index: point.index } : { revision: point.revision };
+}
+
+/** The flags with which `recover` and `undo` find the files that they replay. */
+export interface ReplayFlags extends BackupFlags {
+  readonly base?: string;
+  readonly walDir?: string;
+}
+
+/** @throws SourceError if there is neither a log nor a folder with databases */
+export async function replaySources(
+  disk: Disk,
+  source: Source,
+  { base, walDir }: ReplayFlags,
+): Promise<Omit<Sources, "onProgress">> {
+  const file = maybeDatabaseFile(source);
+  if (file !== undefined) return { walFolder: undefined, snapFolder: undefined, base: file };
+  const separate = await maybeSourceAt(disk, walDir);
+  const log = await maybeLogOf(disk, source, separate);
+  const own = source.kind === "unknown" ? layoutOfMember(source.path) : "layout" in source ? source.layout : undefined;
+  const layouts = [own, log?.layout].filter((layout) => layout !== undefined);
+  const snapFolder = await folderOfDatabases(disk, layouts);
+  // Without a log, db may still have the history.
+  if (log === undefined && snapFolder === undefined) throw noLog(separate ?? source);
+  return { walFolder: log?.layout.walDir, snapFolder, ...(base === undefined ? {} : { base: resolve(base) }) };
+}
+
+async function folderOfDatabases(disk: Disk, layouts: readonly Layout[]): Promise<string | undefined> {
+  for (const path of layouts.flatMap(({ snapDir, memberDir }) => [snapDir, joinPath(memberDir, SNAPSHOTS_FOLDER)])) {
+    if ((await disk.stat(path))?.kind === "folder") return path;
+  }
+  return undefined;
 }

@@ -4,7 +4,6 @@ import { uptime } from "node:os";
 import { basename, resolve } from "node:path";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { maybeRead } from "../server/memory/limit.js";
-import type { SwitchFlags } from "./flags.js";
 
 /** A process. Its paths are those that it sees itself. */
 export interface EtcdProcess {
@@ -112,4 +111,12 @@ function startOf(pid: number): number {
 /** Ends the command with exit code 1. */
 export function fail(sentence: string): never {
   throw new CommandFailure(ExitCode.error, sentence);
+}
+
+/** The flags of `check switch`. */
+export interface SwitchFlags {
+  readonly unit?: string;
+  readonly pid?: number;
+  readonly base?: string;
+  readonly json: boolean;
 }

@@ -6,49 +6,54 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { ClientOptions } from "../../client/index.js";
 import { usesGeneratedCertificate } from "../../host/tls.js";
 import { ClusterView } from "../../tools/doctor/cluster/cluster-view.js";
 import { singleClient } from "../../tools/doctor/cluster/gather/endpoint-probe.js";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
 import { isDowngrade, withoutUser } from "../../tools/doctor/cluster/gather/log-in.js";
 import { type Connection, isKnown, judgeCluster } from "../../tools/doctor/cluster/index.js";
-import { connectionOf } from "../connection/all-members.js";
+import type { ClientOptions } from "../../client/index.js";
+import { connectionOf } from "../connection/client-flags.js";
 import { EXIT_CODES, textOptions } from "../doctor/cluster.js";
-import type { CommandContext, Run } from "../command-line/command-context.js";
-import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
+import type { CommandContext, Run, NodePlatform } from "../command-line/command.js";
+import { CommandFailure, ExitCode, localPath, failureLines } from "../command-line/failure.js";
 import { readTls } from "../connection/tls-files.js";
-import { withClientErrors } from "../connection/client-flags.js";
-import { type NodePlatform, offlinePlatform } from "../command-line/offline-command.js";
 import type { ServerSettings } from "../server/settings.js";
 import { conditionsOf } from "./conditions.js";
-import { fail, findEtcd, openFiles } from "./etcd-process.js";
-import type { SwitchFlags } from "./flags.js";
+import { fail, findEtcd, openFiles, type SwitchFlags } from "./etcd-process.js";
 import { judgeSwitch, type MemberReading, type SwitchFacts } from "./judge-switch.js";
 import { planSwitch } from "./plan.js";
 import { type AcceptedSettings, readSettings } from "./read-settings.js";
 import { maybeMemberId, rehearse } from "./rehearsal.js";
 import { switchReport, switchText } from "./report.js";
 import { serviceOf, walnutProgram } from "./service.js";
+import { offlinePlatform } from "../sources/source.js";
 
 /** etcd reads its whole database for a hash. */
 const HASH_TIMEOUT_MS = 600_000;
 
 /** `check switch` */
 export const checkSwitch: Run<SwitchFlags> = async (context, words, flags) => {
-  const exitCode = await withClientErrors(ExitCode.error, async () => {
-    if (words.length > 0) fail("check switch takes no arguments: name etcd with --pid or --unit");
-    if (flags.base !== undefined && !existsSync(localPath("--base", flags.base)))
-      fail(`--base: there is no file ${flags.base}`);
-    const facts = await readFacts(context, flags);
-    const judged = judgeSwitch(facts);
-    const report = switchReport(facts, judged, planSwitch(facts, judged, process.getuid!()));
-    const isJson = flags.json || context.globals.writeOut === "json";
-    context.io.out(`${isJson ? JSON.stringify(report) : switchText(report, textOptions({ ...flags })).join("\n")}\n`);
-    return EXIT_CODES[judged.verdict];
+  // The exit codes of etcdctl's errors would look like verdicts.
+  const exitCode = await printReport(context, words, flags).catch((error: unknown) => {
+    for (const line of failureLines(error).lines) context.io.err(`${line}\n`);
+    return ExitCode.error;
   });
   if (exitCode !== 0) throw new CommandFailure(exitCode, "", { isReported: true });
 };
+
+/** Returns the exit code of the verdict. */
+async function printReport(context: CommandContext, words: readonly string[], flags: SwitchFlags): Promise<number> {
+  if (words.length > 0) fail("check switch takes no arguments: name etcd with --pid or --unit");
+  if (flags.base !== undefined && !existsSync(localPath("--base", flags.base)))
+    fail(`--base: there is no file ${flags.base}`);
+  const facts = await readFacts(context, flags);
+  const judged = judgeSwitch(facts);
+  const report = switchReport(facts, judged, planSwitch(facts, judged, process.getuid!()));
+  const isJson = flags.json || context.globals.writeOut === "json";
+  context.io.out(`${isJson ? JSON.stringify(report) : switchText(report, textOptions({ ...flags })).join("\n")}\n`);
+  return EXIT_CODES[judged.verdict];
+}
 
 async function readFacts(context: CommandContext, flags: SwitchFlags): Promise<SwitchFacts> {
   const etcd = findEtcd(flags);

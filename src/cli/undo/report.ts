@@ -11,8 +11,7 @@ import type {
   PutBackOutcome,
   Warning,
 } from "../../tools/undo/index.js";
-import { counted, note, print, writeSlowly } from "../print/print.js";
-import { base64, shownKey } from "../print/shown-key.js";
+import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 
 /** Lines that are written together. */
 const LINES_AT_ONCE = 256;

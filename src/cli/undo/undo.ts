@@ -4,30 +4,37 @@
  */
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { ReplayProgress } from "../../recovery/replay/index.js";
-import type { Plan, Points, PutBackServer } from "../../tools/undo/index.js";
+import {
+  type Plan,
+  type Points,
+  type PutBackServer,
+  clusterIdOf,
+  visitPlan,
+  isMeantToExpire,
+  PutBack,
+} from "../../tools/undo/index.js";
+import { HistoryError } from "../../tools/history/errors.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
-import type { Local } from "../sources/local.js";
-import { withLog } from "../sources/sources.js";
-import { addClientFlags, clientsOf, withClientErrors } from "../connection/client-flags.js";
+import { type Local, sourceAt } from "../sources/source.js";
+import { withLog, backupPointOf, replaySources, type ReplayFlags } from "../sources/sources.js";
+import { clientsOf } from "../connection/client-flags.js";
 import { entryUpTo } from "../sources/entry-up-to.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
-import { backupPointOf, parsePoint, POINT_HELP, type Point } from "../sources/point.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
+import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
 import { openBar } from "../print/progress.js";
-import { addSourceFlags, replaySources, type SourceFlags } from "../sources/replay-sources.js";
-import { sourceAt } from "../sources/source.js";
 import { UndoReport } from "./report.js";
+import { CommandFailure, ExitCode } from "../command-line/failure.js";
 
 const EXIT_FAILED = 1;
 /** Time for the controllers of Kubernetes to see the objects of one stage, before those of the next are written. */
 const STAGE_PAUSE_MS = 2_000;
 
-interface UndoFlags extends SourceFlags {
+interface UndoFlags extends ReplayFlags {
   readonly index?: number;
   readonly revision?: number;
   readonly from?: Point;
@@ -41,49 +48,16 @@ interface UndoFlags extends SourceFlags {
   readonly json: boolean;
 }
 
-/** Adds `undo`. */
-export function registerUndo(program: Command, { platform, exit }: OfflineContext): void {
-  const command = addSourceFlags(addCommand(program, "undo"));
-  command
-    .option("--index <index>", "index of the request's entry in the log", parseIndex)
-    .option("--revision <revision>", "the revision that the request made, instead of --index", parseIndex)
-    .option("--from <point>", `the first of several requests: ${POINT_HELP}`, parsePoint)
-    .option("--to <point>", "the last request, in the same forms as --from, or end for the end of the log", (text) =>
-      text === "end" ? text : parsePoint(text),
-    )
-    .option("--prefix <prefix>", "only keys with this prefix")
-    .option(
-      "--namespace <name>",
-      "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
-      parseName,
-    )
-    .option("--endpoints <urls>", "put the old values back into this cluster; without it nothing is written")
-    .option("--force", "overwrite keys that were changed again later, too", false)
-    .option("--skip-expired", "leave out keys whose lease is gone, instead of restoring them without it", false)
-    .option("--show-values", "include the old values, which may be secrets, in the JSON output", false)
-    .option("--json", "print a JSON object for each key, and one for the requests", false)
-    .action(async (dir: string, flags: UndoFlags) => {
-      const ways = [flags.index, flags.revision, flags.from ?? flags.to].filter((each) => each !== undefined).length;
-      if (ways > 1 || (ways === 0 && flags.namespace === undefined)) {
-        command.error(
-          "error: name the request, with either --index or --revision; several with --from and --to; or a deleted namespace with --namespace",
-        );
-      }
-      if ((flags.from === undefined) !== (flags.to === undefined)) {
-        command.error("error: give both --from and --to; `--to end` includes the newest request");
-      }
-      exit(await withClientErrors(EXIT_FAILED, () => undo(platform, dir, flags)));
-    });
-  addClientFlags(command);
-}
-
-function parseName(text: string): string {
-  if (/^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text)) return text;
-  throw new InvalidArgumentError("It must be the name of a namespace, such as shop.");
-}
-
-async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Promise<number> {
+export async function undo({ platform, reject }: OwnContext, [dir]: [string], flags: UndoFlags): Promise<number> {
   const { index, revision } = flags;
+  const ways = [index, revision, flags.from ?? flags.to].filter((each) => each !== undefined).length;
+  if (ways > 1 || (ways === 0 && flags.namespace === undefined)) {
+    reject(
+      "name the request, with either --index or --revision; several with --from and --to; or a deleted namespace with --namespace",
+    );
+  }
+  if ((flags.from === undefined) !== (flags.to === undefined))
+    reject("give both --from and --to; `--to end` includes the newest request");
   const from = index !== undefined ? { index } : revision !== undefined ? { revision } : backupPointOf(flags.from);
   // The entries up to the end show which keys were changed again.
   const need = { kind: "log", from, to: undefined, isReplayed: true } as const;
@@ -98,7 +72,6 @@ async function undoIn(
   scratch: string,
   flags: UndoFlags,
 ): Promise<number> {
-  const { visitPlan } = await import("../../tools/undo/index.js");
   const dir = source.given;
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(dir);
@@ -150,7 +123,6 @@ async function pointsOf(
   if (from === undefined || to === undefined) return undefined;
   const period =
     from.kind === "time" && to !== "end" && to.kind === "time" ? ([from.first, to.last] as const) : undefined;
-  const { HistoryError } = await import("../../tools/history/errors.js");
   const [start, end] = period?.map((ms) => LOCAL_TIME.local(ms)) ?? [];
   if (period !== undefined && period[0] > period[1]) {
     const detail = `--from (${start}) is after --to (${end}): a time without a date is the last such one that has begun. \`--to end\` includes the newest request`;
@@ -176,7 +148,6 @@ async function write(
   flags: UndoFlags,
   isSingle: boolean,
 ): Promise<void> {
-  const { isMeantToExpire, PutBack } = await import("../../tools/undo/index.js");
   const bar = report.planned === 0 ? undefined : openBar("Writing");
   const putBack = new PutBack(server, {
     force: flags.force,
@@ -210,10 +181,6 @@ async function connect(
   flags: UndoFlags,
   walFolder: string | undefined,
 ): Promise<PutBackServer & { close(): void }> {
-  const [{ clusterIdOf }, { CommandFailure, ExitCode }] = await Promise.all([
-    import("../../tools/undo/index.js"),
-    import("../command-line/failure.js"),
-  ]);
   const clients = await clientsOf({ ...flags });
   const [endpoint = ""] = flags.endpoints!.split(",");
   const client = clients.open(endpoint.trim());

@@ -3,7 +3,6 @@
  *
  * Exit codes: 0 no damage; 1 damage, or the command failed; 2 a torn record at the end of the log, which the next start repairs.
  */
-import type { Command } from "commander";
 import { escapeLine } from "../../base/control-characters.js";
 import type { Layout } from "../../storage/data-directory/index.js";
 import { oldestReadable } from "../../tools/inspect/oldest-readable.js";
@@ -14,43 +13,19 @@ import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../tools/docto
 import { readHistory, type LogHistory } from "../../storage/wal/history.js";
 import { repairWal } from "../../storage/wal/index.js";
 import { isOutputLost } from "../output.js";
-import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "../command-line/offline-command.js";
+import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print, writeSlowly } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
-import { SOURCE_HELP, sourceAt, type Search } from "../sources/source.js";
+import { sourceAt, type Search } from "../sources/source.js";
 
 const EXIT_DAMAGE = 1;
 const EXIT_TORN = 2;
-
-/** Adds `wal verify`, `wal dump` and `wal repair`. */
-export function registerWal(program: Command, { platform, exit }: OfflineContext): void {
-  const wal = addCommand(program, "wal");
-  addCommand(wal, "verify")
-    .argument("<dir>", SOURCE_HELP.log)
-    .action(async (dir: string) => exit(await verify(platform, dir)));
-  addCommand(wal, "dump")
-    .argument("<dir>", SOURCE_HELP.log)
-    .option("--from <index>", "index of the first entry to print", parseIndex)
-    .option("--to <index>", "index of the last entry to print", parseIndex)
-    .option("--json", "print a JSON object for each record, with all bytes in base64", false)
-    .option(
-      "--show-secrets",
-      "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
-      false,
-    )
-    .action(async (dir: string, options: DumpCommandOptions) => {
-      exit(await dump(platform, dir, options));
-    });
-  addCommand(wal, "repair")
-    .argument("<dir>", SOURCE_HELP.log)
-    .action(async (dir: string) => exit(await repair(platform, dir)));
-}
 
 async function layoutOfLog({ disk }: NodePlatform, dir: string, search?: Search): Promise<Layout> {
   return (await logOf(disk, await sourceAt(disk, dir, search))).layout;
 }
 
-async function verify(platform: NodePlatform, dir: string): Promise<number> {
+export async function walVerify({ platform }: OwnContext, [dir]: [string]): Promise<number> {
   const layout = await layoutOfLog(platform, dir);
   const { log, start } = await readLogAndDb(platform, layout, "Verifying");
   const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
@@ -122,7 +97,7 @@ interface DumpCommandOptions {
   readonly showSecrets: boolean;
 }
 
-async function dump(platform: NodePlatform, dir: string, options: DumpCommandOptions): Promise<number> {
+export async function walDump({ platform }: OwnContext, [dir]: [string], options: DumpCommandOptions): Promise<number> {
   const layout = await layoutOfLog(platform, dir);
   // Loaded only here: it decodes every kind of request, and `wal verify` must use little memory.
   const { DUMP_HEADING, dumpWal } = await import("../../tools/inspect/wal-dump.js");
@@ -154,7 +129,7 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
   }
 }
 
-async function repair(platform: NodePlatform, dir: string): Promise<number> {
+export async function walRepair({ platform }: OwnContext, [dir]: [string]): Promise<number> {
   const layout = await layoutOfLog(platform, dir, "existing");
   const { log, start } = await readLogAndDb(platform, layout, "Reading");
   if (log.damagedTail !== undefined && start.end === "refused") {

@@ -9,12 +9,9 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { shellWord } from "../../../src/base/shell-word.js";
-import { arrangeArguments, commandWords } from "../../../src/cli/command-line/argument-order.js";
-import { runClientCommand } from "../../../src/cli/command-line/run.js";
-import { isOfflineCommand } from "../../../src/cli/command-line/is-offline-command.js";
-import { runOfflineCommand } from "../../../src/cli/command-line/program.js";
 import { etcd, walnut } from "../../support/binaries.js";
 import { run, type Output } from "../../support/tools.js";
+import { runCommand } from "../../../src/cli/command-line/dispatch.js";
 
 /** Sends the number of its arguments and the arguments, each followed by a zero byte, and waits for the exit code. */
 const RESIDENT = `walnut() { printf '%s\\0' "$#" "$@" >&3; read -r code <&3; return "$code"; }`;
@@ -29,8 +26,7 @@ export async function runWalnut(args: readonly string[]): Promise<Output> {
     };
   }
   try {
-    const isOffline = isOfflineCommand(commandWords(args)[0]);
-    const code = await (isOffline ? runOfflineCommand(arrangeArguments(args)) : runClientCommand(args));
+    const code = await runCommand(args);
     return { code, ...output };
   } finally {
     for (const stream of [process.stdout, process.stderr]) Reflect.deleteProperty(stream, "write");

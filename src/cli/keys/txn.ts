@@ -1,10 +1,9 @@
 /**
- * Parses a transaction from text: comparisons, an empty line, the requests on success, an empty line, the requests on failure, an empty line.
+ * `txn` parses a transaction from text: comparisons, an empty line, the requests on success, an empty line, the requests on failure, an empty line.
  *
  * Lines keep every byte (`raw-text.ts`), since keys and values need not be UTF-8.
  */
-import { Command, CommanderError } from "commander";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { CommanderError } from "commander";
 import {
   Compare,
   Compare_CompareResult,
@@ -12,24 +11,22 @@ import {
   type RequestOp,
   type TxnRequest,
 } from "../../base/proto/index.js";
-import { bytesFromRaw, textFromRaw } from "../raw-text.js";
-import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { GO_QUOTED, goUnquote, quoteText } from "../command-line/go-text.js";
+import { bytesFromRaw } from "../raw-text.js";
+import { CommandFailure, ExitCode, rejectArguments } from "../command-line/failure.js";
+import { GO_QUOTED, goUnquote, quoteText, clampInteger, goInteger } from "../command-line/go-text.js";
 import {
-  addDelFlags,
-  addGetFlags,
-  addPutFlags,
-  clampInteger,
   type DelOptions,
   delRequest,
   type GetOptions,
   getRequest,
-  goInteger,
   parseLease,
   type PutOptions,
   putRequest,
   type WarnOfRange,
-} from "./requests.js";
+  rangeWarning,
+} from "./keys.js";
+import { rawLines } from "../command-line/command-io.js";
+import type { Run, ParseLine } from "../command-line/command.js";
 
 /** Where the lines are read from, and messages are written to. */
 export interface TxnTextDependencies {
@@ -37,6 +34,7 @@ export interface TxnTextDependencies {
   readonly nextLine: () => Promise<string | undefined>;
   readonly prompt: (text: string) => void;
   readonly warn: WarnOfRange;
+  readonly parseLine: ParseLine;
 }
 
 /** Reads a whole transaction. @throws CommandFailure for an invalid line */
@@ -45,9 +43,9 @@ export async function readTxn(dependencies: TxnTextDependencies): Promise<TxnReq
   prompt("compares:");
   const compare = await readSection(dependencies, (line) => Promise.resolve(parseCompare(line)));
   prompt("success requests (get, put, del):");
-  const success = await readSection(dependencies, (line) => parseOperation(line, dependencies.warn));
+  const success = await readSection(dependencies, (line) => parseOperation(line, dependencies));
   prompt("failure requests (get, put, del):");
-  const failure = await readSection(dependencies, (line) => parseOperation(line, dependencies.warn));
+  const failure = await readSection(dependencies, (line) => parseOperation(line, dependencies));
   return { compare, success, failure };
 }
 
@@ -151,41 +149,47 @@ export function splitWords(line: string): string[] {
 }
 
 /** Parses a request as on the command line: `put KEY VALUE`, `get KEY --prefix`, `del KEY END`. */
-export async function parseOperation(line: string, warn: WarnOfRange): Promise<RequestOp> {
-  const words = splitWords(line);
-  if (words.length < 2) throw invalid(`invalid txn compare request: ${line}`);
-  let operation: RequestOp | undefined;
-  const silent = { writeOut: () => undefined, writeErr: () => undefined };
-  const program = new Command("txn").exitOverride().configureOutput(silent);
-  const add = (name: string): Command => program.command(name).exitOverride().configureOutput(silent);
-  addGetFlags(add("get")).action((args: string[], options: GetOptions) => {
-    operation = { request: { $case: "requestRange", value: getRequest(args, options, bytesFromRaw) } };
-  });
-  addPutFlags(add("put")).action(async (args: string[], options: PutOptions) => {
-    const noValue = (): Promise<Uint8Array> => Promise.resolve(new Uint8Array(0));
-    const value = await putRequest(args, options, bytesFromRaw, noValue);
-    operation = { request: { $case: "requestPut", value } };
-  });
-  addDelFlags(add("del")).action(async (args: string[], options: DelOptions) => {
-    const value = await delRequest(args, options, bytesFromRaw, warn);
-    operation = { request: { $case: "requestDeleteRange", value } };
-  });
+export async function parseOperation(
+  line: string,
+  { warn, parseLine }: Pick<TxnTextDependencies, "warn" | "parseLine">,
+): Promise<RequestOp> {
+  const [name = "", ...words] = splitWords(line);
+  if (words.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   try {
-    await program.parseAsync(words, { from: "user" });
+    if (name === "get") {
+      const { args, flags } = parseLine<GetOptions>(name, words);
+      return { request: { $case: "requestRange", value: getRequest(args, flags, bytesFromRaw) } };
+    }
+    if (name === "put") {
+      const { args, flags } = parseLine<PutOptions>(name, words);
+      const noValue = (): Promise<Uint8Array> => Promise.resolve(new Uint8Array(0));
+      return { request: { $case: "requestPut", value: await putRequest(args, flags, bytesFromRaw, noValue) } };
+    }
+    if (name === "del") {
+      const { args, flags } = parseLine<DelOptions>(name, words);
+      return { request: { $case: "requestDeleteRange", value: await delRequest(args, flags, bytesFromRaw, warn) } };
+    }
   } catch (error) {
-    if (error instanceof CommanderError) throw invalid(`invalid txn request: ${line}`);
-    throw error;
+    if (!(error instanceof CommanderError)) throw error;
   }
-  if (operation === undefined) throw invalid(`invalid txn request: ${line}`);
-  return operation;
+  throw invalid(`invalid txn request: ${line}`);
 }
 
-/** The lines of a stream. An unterminated last line is ignored, as by etcdctl. */
-export async function* rawLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  let rest = ""; // in latin1, since a character may be split between two chunks
-  for await (const chunk of input) {
-    const lines = (rest + latin1FromBytes(chunk)).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) yield textFromRaw(bytesFromLatin1(line));
-  }
-}
+/** `txn` */
+export const txn: Run<{ interactive?: boolean }> = async (context, args, { interactive }) => {
+  const { io, client, printer } = context;
+  rejectArguments(args, "txn command does not accept argument");
+  const lines = rawLines(io.stdin());
+  const request = await readTxn({
+    nextLine: async () => {
+      const { done, value } = await lines.next();
+      return done === true ? undefined : value;
+    },
+    prompt: (text) => {
+      if (interactive === true) io.out(`${text}\n`);
+    },
+    warn: rangeWarning(context),
+    parseLine: context.parseLine,
+  });
+  printer.txn(await client.txn(request));
+};

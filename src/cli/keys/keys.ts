@@ -1,39 +1,21 @@
-/** Creates the requests of get, put and del, for the commands and for the lines of a transaction. */
-import { type Command, InvalidArgumentError, Option } from "commander";
-import { parseGoInteger } from "../../base/go-values.js";
+/** `get`, `put`, `del` and `compaction`. The lines of a transaction make their requests in the same way. */
+import { setTimeout as pause } from "node:timers/promises";
 import {
   DeleteRangeRequest,
   type PutRequest,
   RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
+  RangeResponse,
 } from "../../base/proto/index.js";
-import { EVERYTHING_FROM, prefixEnd } from "../../client/index.js";
+import { EVERYTHING_FROM, prefixEnd, type Client } from "../../client/index.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
-import { quoteText } from "../command-line/go-text.js";
+import { quoteText, goInteger, clampInteger, parseInteger64 } from "../command-line/go-text.js";
+import type { CommandContext, Run } from "../command-line/command.js";
+import { readAll } from "../command-line/command-io.js";
 
 /** Converts an argument to bytes. The command line and the lines of a transaction are encoded differently. */
 export type ToBytes = (text: string) => Uint8Array;
-
-/** Parses a whole number as Go does (decimal, 0x, 0o, 0b). Larger ones are reduced to 2^53-1, which is above every revision. */
-export function parseInteger(text: string): number {
-  const value = goInteger(text);
-  if (value === undefined)
-    throw new InvalidArgumentError(`strconv.ParseInt: parsing ${quoteText(text)}: invalid syntax`);
-  return clampInteger(value);
-}
-
-/** Parses a 64-bit number as Go does; undefined for an invalid one. */
-export function goInteger(text: string): bigint | undefined {
-  const value = parseGoInteger(text);
-  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
-}
-
-/** Converts a number, and limits it to the exact ones. */
-export function clampInteger(value: bigint): number {
-  const max = BigInt(Number.MAX_SAFE_INTEGER);
-  return Number(value > max ? max : value < -max ? -max : value);
-}
 
 // ---- get ------------------------------------------------------------------------------------------------------------
 
@@ -54,38 +36,6 @@ export interface GetOptions {
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;
   readonly printValueOnly?: boolean;
-}
-
-/** Adds the flags of `get`. */
-export function addGetFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <key> [range_end]")
-    .addOption(consistencyOption())
-    .option("--order <value>", "sort order: ASCEND or DESCEND", "")
-    .option("--sort-by <value>", "sort by CREATE, KEY, MODIFY, VALUE or VERSION", "")
-    .option("--limit <count>", "maximum number of keys; 0 disables the limit", parseInteger, 0)
-    .option("--rev <revision>", "read the keys as of this revision; 0 selects the current one", parseInteger, 0)
-    .option("--min-create-rev <revision>", "read only keys created at this revision or later", parseInteger, 0)
-    .option(
-      "--max-create-rev <revision>",
-      "read only keys created up to this revision; 0 disables the limit",
-      parseInteger,
-      0,
-    )
-    .option("--min-mod-rev <revision>", "read only keys last modified at this revision or later", parseInteger, 0)
-    .option(
-      "--max-mod-rev <revision>",
-      "read only keys last modified up to this revision; 0 disables the limit",
-      parseInteger,
-      0,
-    )
-    .option("--stream", "receive the keys in several messages; needs a member of version 3.7")
-    .option("--prefix", "read all keys with this prefix")
-    .option("--from-key", "read all keys from this key on, in byte order")
-    .option("--keys-only", "show only the keys")
-    .option("--count-only", "show only the number of keys; needs -w fields")
-    .option("--print-value-only", "show only the values; needs -w simple");
 }
 
 const SORT_ORDERS = new Map<string, RangeRequest_SortOrder>([
@@ -144,12 +94,6 @@ function revisionBounds(name: string, min: number, max: number): [min: number, m
   return [Math.max(0, min), Math.max(0, max)];
 }
 
-/** `--consistency`, of `get` and `member list`. */
-export function consistencyOption(): Option {
-  const help = "l (linearizable) or s (serializable, answered by one member alone)";
-  return new Option("--consistency <value>", help).default("l");
-}
-
 /** Parses `--consistency`. */
 export function isSerializable(consistency: string): boolean {
   if (consistency === "s" || consistency === "l") return consistency === "s";
@@ -170,17 +114,6 @@ export interface PutOptions {
   readonly prevKv?: boolean;
   readonly ignoreValue?: boolean;
   readonly ignoreLease?: boolean;
-}
-
-/** Adds the flags of `put`. */
-export function addPutFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <key> <value> (<value> can also be given from stdin)")
-    .option("--lease <id>", "ID of a lease to attach to the key, in hexadecimal", "0")
-    .option("--prev-kv", "show the previous key-value pair")
-    .option("--ignore-value", "keep the current value of the key")
-    .option("--ignore-lease", "keep the current lease of the key");
 }
 
 /** The request of `put`. @param fromStdin reads the value where it is not an argument */
@@ -218,16 +151,6 @@ export function parseLease(text: string): bigint {
   throw badArguments(`bad lease ID (${id}), expecting ID in Hex`);
 }
 
-/** Parses a signed 64-bit number as Go's ParseInt does: the number, or the error message. */
-export function parseInteger64(text: string, base: 10 | 16): bigint | string {
-  const fault = (why: string): string => `strconv.ParseInt: parsing ${quoteText(text)}: ${why}`;
-  const pattern = base === 16 ? /^[+-]?[0-9a-fA-F]+$/ : /^[+-]?\d+$/;
-  if (!pattern.test(text)) return fault("invalid syntax");
-  const digits = BigInt(`${base === 16 ? "0x" : ""}${text.replace(/^[+-]/, "")}`);
-  const value = text.startsWith("-") ? -digits : digits;
-  return BigInt.asIntN(64, value) === value ? value : fault("value out of range");
-}
-
 // ---- del ------------------------------------------------------------------------------------------------------------
 
 /** The flags of `del`. */
@@ -236,17 +159,6 @@ export interface DelOptions {
   readonly prevKv?: boolean;
   readonly fromKey?: boolean;
   readonly range?: boolean;
-}
-
-/** Adds the flags of `del`. */
-export function addDelFlags(command: Command): Command {
-  return command
-    .argument("[arguments...]")
-    .usage("[options] <key> [range_end]")
-    .option("--prefix", "delete all keys with this prefix")
-    .option("--prev-kv", "show the deleted key-value pairs")
-    .option("--from-key", "delete all keys from this key on, in byte order")
-    .option("--range", "confirm that a range of keys is deleted; suppresses a warning and its delay");
 }
 
 /** Warns that a range is deleted without `--range`. The request is sent when it resolves. */
@@ -293,3 +205,68 @@ function keyRange(
   if (key.length === 0) return { key: EVERYTHING_FROM, rangeEnd: EVERYTHING_FROM };
   return { key, rangeEnd: options.prefix === true ? prefixEnd(key) : EVERYTHING_FROM };
 }
+
+// ---- the commands ---------------------------------------------------------------------------------------------------
+
+/** `put` */
+export const put: Run<PutOptions> = async ({ io, client, printer }, args, options) => {
+  const request = await putRequest(args, options, io.argumentBytes, () => readAll(io.stdin()));
+  printer.put(await client.put(request));
+};
+
+/** `get` */
+export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
+  const request = getRequest(args, options, io.argumentBytes);
+  const response = await (options.stream === true ? streamedRange(client, request) : client.rangeBytes(request));
+  if (options.countOnly === true && printer.format !== "fields") {
+    throw new CommandFailure(ExitCode.badArguments, "--count-only is only for `--write-out=fields`");
+  }
+  if (options.printValueOnly === true && printer.format !== "simple") {
+    throw new CommandFailure(ExitCode.badArguments, "print-value-only is only for `--write-out=simple`");
+  }
+  printer.getEncoded(response, options.printValueOnly === true);
+};
+
+/** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */
+async function streamedRange(client: Client, request: RangeRequest): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const { rangeResponse } of client.rangeStream(request)) {
+    if (rangeResponse !== undefined) parts.push(RangeResponse.encode(rangeResponse).finish());
+  }
+  return Buffer.concat(parts);
+}
+
+/** `del` */
+export const del: Run<DelOptions> = async (context, args, options) => {
+  const { io, client, printer } = context;
+  const request = await delRequest(args, options, io.argumentBytes, rangeWarning(context));
+  printer.del(await client.deleteRange(request));
+};
+
+export function rangeWarning({ io, globals }: CommandContext): WarnOfRange {
+  const delayMs = globals.behaviour.rangeDeleteDelayMs;
+  return async (key, end) => {
+    if (delayMs === 0) {
+      io.err(
+        "In etcd v3.6, the operation will be suspended for a few seconds to provide the user time to verify range.\n",
+      );
+      return;
+    }
+    io.err(
+      `Warning: Keys between ${quoteText(key)} and ${quoteText(end)} will be deleted. Please interrupt the command within next ` +
+        `${delayMs / 1000} seconds to cancel. You can provide \`--range\` flag to avoid the delay.\n`,
+    );
+    await pause(delayMs);
+  };
+}
+
+/** `compaction` */
+export const compaction: Run<{ physical?: boolean }> = async ({ io, client }, args, { physical }) => {
+  if (args.length !== 1) throw new CommandFailure(ExitCode.badArguments, "compaction command needs 1 argument");
+  const revision = /^[+-]?\d+$/.test(args[0]!) ? goInteger(args[0]!.replace(/^([+-]?)0+(?=\d)/, "$1")) : undefined;
+  if (revision === undefined) {
+    throw new CommandFailure(ExitCode.error, `strconv.ParseInt: parsing ${quoteText(args[0]!)}: invalid syntax`);
+  }
+  await client.compact({ revision: clampInteger(revision), physical: physical === true });
+  io.out(`compacted revision ${revision}\n`);
+};

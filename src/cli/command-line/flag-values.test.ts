@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseTime } from "../print/local-time.js";
-import { parsePoint } from "./point.js";
+import { parsePoint } from "./flag-values.js";
 
 test("a point is an index, a revision or a time", () => {
   assert.deepEqual(parsePoint("1419"), { kind: "index", index: 1419 });

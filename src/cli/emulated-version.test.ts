@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { offlineProgram } from "./program.js";
-import { commandWords } from "./argument-order.js";
-import { runClientCommand, type CommandIo } from "./run.js";
+import { commandWords } from "./command-line/argument-order.js";
+import { runClientCommand } from "./command-line/run-client.js";
+import type { CommandIo } from "./command-line/command-io.js";
+import { runCommand } from "./command-line/dispatch.js";
 
 /** The exit code and the output of a command line that needs no server. */
 async function output(line: string, env: Readonly<Record<string, string>> = {}): Promise<string> {
@@ -20,7 +21,8 @@ test("the flag overrides the variable; without either the version is 3.5", async
   assert.match(await output("version --emulate=3.4"), /^1: .*"3.4" is not one of 3.5, 3.6, 3.7/);
 });
 
-test("commands without the global flags accept it, before and after their name", async () => {
+test("commands without the global flags accept it, before and after their name", async (t) => {
+  const { mock } = t.mock.method(process.stderr, "write", () => true);
   assert.match(await output("completion bash --emulate=3.6"), /^0: # bash/);
   assert.match(await output("completion --emulate=3.6"), /^1: Error: accepts 1 arg/);
   const check = ["db", "check", join(import.meta.dirname, "none")];
@@ -29,9 +31,8 @@ test("commands without the global flags accept it, before and after their name",
     [...check, "--emulate=3.7"],
   ]) {
     assert.equal(commandWords(args)[0], "db");
-    await assert.rejects(offlineProgram(() => undefined).parseAsync(args, { from: "user" }), {
-      code: "INSPECT_NOT_FOUND",
-    });
+    assert.equal(await runCommand(args), 1);
+    assert.match(String(mock.calls.at(-1)?.arguments[0]), /INSPECT_NOT_FOUND/);
   }
 });
 

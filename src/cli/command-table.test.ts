@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Command } from "commander";
-import { offlineProgram } from "./program.js";
-import { describeCommand } from "./descriptions.js";
-import { registerClientCommands, runClientCommand, type CommandIo } from "./run.js";
+import { runClientCommand } from "./command-line/run-client.js";
+import type { CommandIo } from "./command-line/command-io.js";
+import { allCommands } from "./command-line/command-names.js";
+import { flagsOf, listFlags } from "./command-line/command.js";
+import { isFlagName } from "./server/flags.js";
 
 /** Runs a command line that fails before it connects, and returns its exit code and its output. */
 async function output(...args: string[]): Promise<{ code: number; text: string }> {
@@ -14,23 +15,11 @@ async function output(...args: string[]): Promise<{ code: number; text: string }
   return { code, text };
 }
 
-/** Every command by its words. */
-function allCommands(): [path: string, command: Command][] {
-  const client = new Command("walnut");
-  registerClientCommands(client, { env: {} } as unknown as CommandIo);
-  const groups = [...client.commands, ...offlineProgram(() => undefined).commands];
-  return groups.flatMap((group): [string, Command][] =>
-    group.commands.length === 0
-      ? [[group.name(), group]]
-      : group.commands.map((command) => [`${group.name()} ${command.name()}`, command]),
-  );
-}
-
 test("every command has a summary, and examples whose flags exist", () => {
   const commands = allCommands();
   assert.ok(commands.length > 45, `${commands.length} commands`);
   for (const [path, command] of commands) {
-    const { summary, examples } = describeCommand(path);
+    const { summary, examples } = command;
     assert.match(summary, /^[A-Z].*[^.]$/, path);
     assert.ok(examples.length === 1 || examples.length === 2, path);
     const words = path === "status" ? /walnut (endpoint )?status/ : new RegExp(`walnut ${path}( |$|\\))`);
@@ -39,7 +28,7 @@ test("every command has a summary, and examples whose flags exist", () => {
       const own = example.slice(example.indexOf(`walnut ${path}`)).split(/ -- | \| /, 1)[0]!;
       for (const [flag] of own.matchAll(/--[a-z][\w-]*/g)) {
         assert.ok(
-          command.options.some(({ long }) => long === flag),
+          flagsOf(command).some(({ long }) => long === flag),
           `${example}: ${flag}`,
         );
       }
@@ -69,4 +58,24 @@ test("an error in a flag is etcdctl's, followed by the flag that was probably me
     code: 1,
     text: "Error: unknown flag: --nuts\nwalnut: `walnut get --help` lists the flags\n",
   });
+});
+
+test("the code of every command can be loaded, and its flags name only flags that it has", async () => {
+  for (const [path, command] of allCommands()) {
+    assert.equal(typeof (await ("load" in command ? command.load() : command.loadText())), "function", path);
+    const flags = flagsOf(command);
+    for (const other of flags.flatMap(({ conflicts = [] }) => conflicts))
+      assert.ok(
+        flags.some(({ long }) => long === other),
+        `${path}: ${other}`,
+      );
+  }
+});
+
+test("no switch of a command has the name of a server's flag, whose command line is recognized without the table", () => {
+  const switches = allCommands().flatMap(([, { flags }]) => listFlags(flags).filter(({ form }) => !/[<[]/.test(form)));
+  assert.deepEqual(
+    switches.filter(({ long }) => isFlagName(long.slice(2))),
+    [],
+  );
 });

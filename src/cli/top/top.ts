@@ -7,6 +7,7 @@ import { globalsOf } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
 import { screenOf } from "./screen.js";
 import { takeTerminal } from "./terminal.js";
+import type { OwnContext } from "../command-line/command.js";
 
 /** The values of the flags. The parser adds those for the connection. */
 export interface TopFlags {
@@ -22,7 +23,7 @@ const PRINTED = { width: 160, height: 60 };
 const EXIT_INCOMPLETE = 2;
 
 /** Returns the exit code. @throws CommandFailure if no endpoint answers at first; LoginError */
-export async function runTop(flags: TopFlags): Promise<number> {
+export async function showTop(_context: OwnContext, _args: [], flags: TopFlags): Promise<number> {
   const { client } = await globalsOf({ ...flags });
   const reader = new TopReader(client, flags.seconds, flags.cluster);
   try {

@@ -4,19 +4,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Command } from "commander";
-import { complete } from "./completion.js";
+import { complete } from "./complete.js";
 import { commandNames } from "../command-line/command-names.js";
-import { registerClientCommands, runClientCommand, type CommandIo } from "../command-line/run.js";
+import { runClientCommand } from "../command-line/run-client.js";
+import type { CommandIo } from "../command-line/command-io.js";
 
 /** The candidates for a line. */
 function offered(line: string): { texts: string[]; files: boolean } {
-  const program = new Command("walnut");
-  registerClientCommands(
-    program,
-    silent(() => undefined),
-  );
-  const { candidates, files } = complete(program, line.split(" "));
+  const { candidates, files } = complete(line.split(" "));
   return { texts: candidates.map(({ text }) => text), files };
 }
 
@@ -38,6 +33,15 @@ test("the flags of the command and the global ones are offered; without a comman
   assert.deepEqual(offered("--listen-client").texts, ["--listen-client-urls", "--listen-client-http-urls"]);
   assert.deepEqual(offered("--cacer").texts, ["--cacert"]);
   assert.deepEqual(offered("user add --not").texts, []);
+});
+
+test("Walnut's own commands have their flags, values and files, too", () => {
+  assert.deepEqual(offered("doctor --cluster-d").texts, ["--cluster-dir"]);
+  assert.deepEqual(offered("wal dump --j").texts, ["--json"]);
+  assert.deepEqual(offered("export --format ").texts, ["jsonl", "yaml"]);
+  assert.deepEqual(offered("recover -o "), { texts: [], files: true });
+  assert.deepEqual(offered("log "), { texts: [], files: true });
+  assert.deepEqual(offered("log --key "), { texts: [], files: false });
 });
 
 test("values are offered where there are few, files where a file is expected", () => {

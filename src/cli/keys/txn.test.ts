@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { Compare_CompareResult, Compare_CompareTarget } from "../../base/proto/index.js";
 import { CommandFailure } from "../command-line/failure.js";
 import { prefixEnd } from "../../client/index.js";
-import { rawLines, parseCompare, parseOperation, readTxn, splitWords } from "./txn-text.js";
+import { rawLines } from "../command-line/command-io.js";
+import { parseCompare, parseOperation, readTxn, splitWords } from "./txn.js";
+import { parseLine } from "../command-line/run-client.js";
 
 const silent = (): void => undefined;
 
@@ -55,7 +57,7 @@ test("words are split as in a shell, with Go's escape sequences in double quotes
 
 test("letters beyond ASCII are kept in keys, values and messages", async () => {
   // The last byte of à is a non-breaking space in latin1.
-  const operation = await parseOperation('put à "x\\xff é"', silent);
+  const operation = await parseOperation('put à "x\\xff é"', { warn: silent, parseLine });
   assert.equal(operation.request?.$case, "requestPut");
   assert.equal(Buffer.from(operation.request.value.key).toString(), "à");
   assert.deepEqual([...operation.request.value.value], [0x78, 0xff, 0x20, 0xc3, 0xa9]);
@@ -63,23 +65,27 @@ test("letters beyond ASCII are kept in keys, values and messages", async () => {
   assert.throws(() => parseCompare('val("é") = à'), { message });
   const pieces = rawLines(chunks("put \xc3", "\xa0 1\n"));
   assert.equal((await pieces.next()).value, "put à 1", "a letter in two pieces");
-  await assert.rejects(parseOperation("put é 1 --lease=à", silent), {
+  await assert.rejects(parseOperation("put é 1 --lease=à", { warn: silent, parseLine }), {
     message: 'bad lease ID (strconv.ParseInt: parsing "à": invalid syntax), expecting ID in Hex',
   });
 });
 
 test("operations accept the flags of their commands", async () => {
-  const get = await parseOperation("get a --prefix --limit 3", silent);
+  const get = await parseOperation("get a --prefix --limit 3", { warn: silent, parseLine });
   assert.equal(get.request?.$case, "requestRange");
   assert.deepEqual(get.request.value.rangeEnd, Uint8Array.of(0x62));
   assert.equal(get.request.value.limit, 3);
-  const put = await parseOperation("put k v --lease=7 --prev-kv", silent);
+  const put = await parseOperation("put k v --lease=7 --prev-kv", { warn: silent, parseLine });
   assert.equal(put.request?.$case, "requestPut");
   assert.equal(put.request.value.lease, 7n);
-  const del = await parseOperation("del k --from-key", silent);
+  const del = await parseOperation("del k --from-key", { warn: silent, parseLine });
   assert.equal(del.request?.$case, "requestDeleteRange");
-  await assert.rejects(parseOperation("watch k", silent), { message: "invalid txn request: watch k" });
-  await assert.rejects(parseOperation("get", silent), { message: "invalid txn compare request: get" });
+  await assert.rejects(parseOperation("watch k", { warn: silent, parseLine }), {
+    message: "invalid txn request: watch k",
+  });
+  await assert.rejects(parseOperation("get", { warn: silent, parseLine }), {
+    message: "invalid txn compare request: get",
+  });
 });
 
 test("a transaction has three sections, each terminated by an empty line; the input may be split anywhere", async () => {
@@ -92,6 +98,7 @@ test("a transaction has three sections, each terminated by an empty line; the in
     },
     prompt: (text) => prompts.push(text),
     warn: silent,
+    parseLine,
   });
   assert.deepEqual([request.compare.length, request.success.length, request.failure.length], [1, 1, 1]);
   const [put] = request.success;
@@ -106,7 +113,7 @@ test("an incomplete transaction is rejected", async () => {
     const next = await lines.next();
     return next.done === true ? undefined : next.value;
   };
-  await assert.rejects(readTxn({ nextLine, prompt: silent, warn: silent }), { message: "EOF", exitCode: 3 });
+  await assert.rejects(readTxn({ nextLine, prompt: silent, warn: silent, parseLine }), { message: "EOF", exitCode: 3 });
 });
 
 test("the end of a prefix is the next key without it, and the prefix is not modified", () => {

@@ -1,0 +1,88 @@
+/** Decides what a command line asks for, and runs it unless it is that of a server. */
+import { commandVersion, emulateFlagIn, clientVersions } from "../emulated-version.js";
+import { cleanEnvironment } from "../environment.js";
+import { exitDespiteLookups } from "../exit.js";
+import { withoutPasswords } from "../given-passwords.js";
+import { endOnOutputFailure, writeOutput } from "../output.js";
+import { standsInFor } from "../program-name.js";
+import { hasRawBytes } from "../raw-text.js";
+import { ArgumentError } from "../server/arguments.js";
+import { fitThreadPool } from "../thread-limit.js";
+import { arrangeArguments, commandWords, firstLocalFlag, unknownCommand } from "./argument-order.js";
+import { isOwn } from "./command.js";
+import { describeUnknown, entryOf, resolveCommand } from "./command-names.js";
+
+/** Exit codes where the output could not be written: one of Walnut's own commands has failed then, but a client's request was carried out. */
+const EXIT_OUTPUT_LOST = { own: 1, client: 0 } as const;
+/** How long the last output may take where the process is ended although work is pending. */
+const LAST_OUTPUT_MS = 100;
+
+/** Returns false for the command line of a server, and otherwise sets the exit code. @throws ArgumentError */
+export async function dispatch(args: readonly string[]): Promise<boolean> {
+  const [first, ...rest] = commandWords(args);
+  const name = resolveCommand(first ?? "");
+  const isWord = first === "help" || first === "__complete" || unknownCommand(args) !== undefined;
+  if (name === undefined && !isWord && standsInFor() !== "client") return false;
+  endOnOutputFailure(isOwn(entryOf(name)) ? EXIT_OUTPUT_LOST.own : EXIT_OUTPUT_LOST.client);
+  if (name !== undefined) {
+    // Node would replace bytes that are not UTF-8, and so open another path.
+    const bad = isOwn(entryOf(name)) ? args.find(hasRawBytes) : undefined;
+    if (bad !== undefined)
+      throw new ArgumentError("FLAG_INVALID", `"${bad}" is not UTF-8: rename the file or the folder`);
+    process.noDeprecation = true; // Node warns of every TLS connection to an IP address
+    fitThreadPool();
+    process.exitCode = await runCommand(args);
+    exitDespiteLookups();
+    // The page's questions to a member that hangs or is down would keep the process until their timeouts. They only read.
+    if (name === "open") setTimeout(() => process.exit(), LAST_OUTPUT_MS).unref();
+  } else if (first === "help") {
+    await help(rest);
+  } else if (first === "__complete") {
+    const { complete, describeCompletion } = await import("../completion/complete.js");
+    writeOutput(describeCompletion(complete(rest)));
+  } else if (first !== undefined) {
+    fail(describeUnknown(first));
+  } else {
+    await answerWithoutCommand(args);
+  }
+  return true;
+}
+
+/** Runs a command line that names a command, and returns its exit code. Never rejects. */
+export async function runCommand(args: readonly string[]): Promise<number> {
+  if (isOwn(entryOf(commandWords(args)[0])))
+    return (await import("./run-own.js")).runOwnCommand(arrangeArguments(args));
+  return (await import("./run-client.js")).runClientCommand(args);
+}
+
+function fail(text: string): void {
+  process.stderr.write(withoutPasswords(text));
+  process.exitCode = 1;
+}
+
+/** What etcdctl and etcdutl do without a command. */
+async function answerWithoutCommand(args: readonly string[]): Promise<void> {
+  const flag = firstLocalFlag(args);
+  if (flag === undefined || ["--help", "-h", "--"].includes(flag)) return help([]);
+  if (flag === "--version") writeOutput(clientVersions(commandVersion(emulateFlagIn(args), cleanEnvironment())));
+  else
+    fail(
+      `Error: unknown flag: ${flag}\nwalnut: a command is missing; \`walnut --help\` lists them. Only \`walnut\` and \`etcd\` start a server\n`,
+    );
+}
+
+/** The command `help`, with or without the name of a command or a page. */
+async function help(topic: readonly string[]): Promise<void> {
+  const [first] = topic;
+  const { helpPage, isHelpTopic, printHelp } = await import("../help/pages.js");
+  if (first !== undefined && isHelpTopic(first)) {
+    writeOutput(helpPage(first, process.stdout.columns));
+  } else if (first !== undefined && resolveCommand(first) !== undefined) {
+    process.exitCode = await runCommand([...topic, "--help"]);
+  } else {
+    const isKnown = first === undefined || ["help", "--help", "-h"].includes(first);
+    const words = topic.join(" ").replace(/ -.*/s, ""); // the flags may have a password
+    if (!isKnown) process.stderr.write(withoutPasswords(`Unknown help topic [\`${words}\`]\n`));
+    printHelp();
+  }
+}

@@ -1,0 +1,91 @@
+/** Runs one of Walnut's own commands, after the checks and the defaults that all of them share. */
+import { type Command as Parser, CommanderError } from "commander";
+import { escapeLines } from "../../base/control-characters.js";
+import { describeFailure } from "../../base/errors.js";
+import { urlAsPathFault } from "../../base/url-as-path.js";
+import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
+import { cleanEnvironment } from "../environment.js";
+import { withoutPasswords } from "../given-passwords.js";
+import { note } from "../print/print.js";
+import { flagsOf, type OwnCommand, type OwnContext, takesPath } from "./command.js";
+import { commandAt, entryOf } from "./command-names.js";
+import { addEntry, emptyProgram, emulateOption } from "./parser.js";
+import { writeError } from "../output.js";
+import { offlinePlatform } from "../sources/source.js";
+
+const EXIT_FAILED = 1;
+
+const printError = (text: string): void => writeError(escapeLines(withoutPasswords(text)));
+
+/** Returns the exit code. Never rejects. @param words as `arrangeArguments` returns them */
+export async function runOwnCommand(words: readonly string[]): Promise<number> {
+  const { exitCodeOfFailure = EXIT_FAILED } = (commandAt(words) ?? {}) as Partial<OwnCommand>;
+  let exitCode = 0;
+  const program = emptyProgram().addOption(emulateOption()).configureOutput({ outputError: printError });
+  addEntry(program, words[0]!, entryOf(words[0])!, async (command, parser) => {
+    exitCode = (await run(command as OwnCommand, parser)) ?? 0;
+  });
+  try {
+    await program.parseAsync(words, { from: "user" });
+    return exitCode;
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : exitCodeOfFailure;
+    // Errors of a connection and its flags are reported as by the client's commands.
+    const { CommandFailure, failureLines } = await import("./failure.js");
+    const { RpcError, UnreachableError } = await import("../../client/index.js");
+    if ([CommandFailure, RpcError, UnreachableError].some((kind) => error instanceof kind))
+      printError(`${failureLines(error).lines.join("\n")}\n`);
+    else note(describeFailure(error));
+    return exitCodeOfFailure;
+  }
+}
+
+async function run(command: OwnCommand, parser: Parser): Promise<number | void> {
+  const flags = parser.optsWithGlobals();
+  const given = parser.options.filter((option) => parser.getOptionValueSource(option.attributeName()) === "cli");
+  const context: OwnContext = {
+    platform: offlinePlatform(),
+    givenFlags: given.map(({ long }) => long!),
+    reject: (sentence) => parser.error(`error: ${sentence}`),
+    rejectUrl: (where, path, wayOut) => {
+      const fault = urlAsPathFault(path, wayOut);
+      if (fault !== undefined) context.reject(`${where}: ${fault}`);
+    },
+  };
+  for (const { long } of flagsOf(command).filter(takesPath)) {
+    const option = given.find((each) => each.long === long);
+    if (option !== undefined) context.rejectUrl(long, String(flags[option.attributeName()]));
+  }
+  const args = await withClusterDir(command, parser.args, flags, context);
+  const code = await command.load();
+  return code(context, args as never, flags as never);
+}
+
+/** Fills in what the cluster directory stands for: `--endpoints` in the flags, or its backup's URL in the returned arguments. @throws ClusterDirError */
+async function withClusterDir(
+  command: OwnCommand,
+  given: readonly string[],
+  flags: Record<string, unknown>,
+  { reject }: OwnContext,
+): Promise<string[]> {
+  const { withoutSource } = command;
+  const [args, forms, environment] = [[...given], Object.keys(command.arguments), cleanEnvironment()];
+  const hasClusterDir = maybeClusterDir(flags["clusterDir"], environment) !== undefined;
+  if (withoutSource === "backup" && args.length < forms.length) {
+    if (!hasClusterDir) reject(`missing required argument '${forms.at(-1)!.slice(1, -1)}'`);
+    args.push(OWN_BACKUP);
+  } else if (withoutSource !== undefined && hasClusterDir && args.length === 0 && flags["endpoints"] === undefined) {
+    const { globalsOf } = await import("../connection/client-flags.js");
+    const globals = await globalsOf({ clusterDir: flags["clusterDir"] });
+    const { currentEndpoint } = await import("../connection/global-flags.js");
+    flags["endpoints"] = withoutSource === "all members" ? globals.endpoints.join(",") : await currentEndpoint(globals);
+  }
+  if (withoutSource !== "backup" && flagsOf(command).every(({ long }) => long !== "--backup-identity-file"))
+    return args;
+  for (const [at, word] of args.entries()) {
+    if (word !== OWN_BACKUP || forms[at] === "<key>") continue;
+    const { mustBackupUrlIn } = await import("../cluster-dir/configuration.js");
+    args[at] = mustBackupUrlIn(mustClusterDir(flags["clusterDir"], environment));
+  }
+  return args;
+}

@@ -1,0 +1,1282 @@
+/**
+ * Every command, declared once. Dispatch, abbreviations, the help, completion, the manual page and `docs/reference/flags.md` are made from this
+ * table; `command-line/command.ts` explains its fields. The code of a command is loaded when it runs, so this file imports none of it.
+ */
+import { ETCD_VERSIONS } from "../base/versions/index.js";
+import { CHECK_NAMES } from "../tools/doctor/cluster/facts.js";
+import { IDENTITY_VARIABLE, PEER_URL_DEFAULT, PORTS, SECRETS } from "./cluster-dir/layout.js";
+import { asFlags, type Entry, type Flag, type Flags } from "./command-line/command.js";
+import { POINT_HELP, RECOVERY_POINT_HELP } from "./command-line/flag-values.js";
+import { CONNECTION_FLAGS, GLOBAL_FLAGS } from "./connection/global-flag-table.js";
+import * as values from "./command-line/flag-values.js";
+
+// ---- texts and flags that several commands share --------------------------------------------------------------------
+
+/** The help of the argument that says what a command reads. */
+const SOURCE = {
+  log: "a data directory or a part of it, or an archive",
+  files: "a data directory or a part of it, a snapshot file, or an archive",
+  logOrBackup: "a data directory or a part of it, an archive, or the URL of a backup",
+  filesOrBackup: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup",
+  any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup or of a running server",
+};
+const orOwnBackup = (help: string): string => `${help}; by default the backup of --cluster-dir`;
+const LOCK_WAIT_HELP = "time to wait for a member to close the database file; 0 waits without a limit";
+const CHECK_EXIT_CODES = `  1  the command failed
+  2  no problem was found, but something could not be checked
+  3  a warning
+  4  a critical problem`;
+/** For a revision or a count. */
+const integer = (help: string, usual = 0): Flag => ({ help, parse: values.parseInteger, default: usual });
+const SERVER_HEADING = "Flags for a running server:";
+
+const CLUSTER_DIR: Flags = { "--cluster-dir <dir>": GLOBAL_FLAGS.find(({ name }) => name === "cluster-dir")!.help };
+/** Lets one of Walnut's own commands connect, with the names and the variables of etcdctl's flags. */
+const CONNECTION: Flags = { ...asFlags(CONNECTION_FLAGS, SERVER_HEADING), ...CLUSTER_DIR };
+const NO_DESCRIPTIONS: Flags = { "--no-descriptions": "omit the descriptions of the candidates" };
+const OWN_ENDPOINTS: Flags = {
+  "--endpoints <urls>": "comma-separated URLs of the cluster; by default those of --cluster-dir",
+};
+const LOAD_CLEAN_UP: Flags = {
+  "--auto-compact": "compact the history after the keys are deleted",
+  "--auto-defrag": "defragment the endpoints at the end",
+};
+const LOAD: Flags = {
+  "--load <load>": {
+    help: "size of the load: s (small), m (medium), l (large) or xl (xLarge)",
+    default: "s",
+    suggestions: ["s", "m", "l", "xl"],
+  },
+};
+const SHOW_LOG_SECRETS: Flags = {
+  "--show-secrets": "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
+};
+const SHOW_SECRETS: Flags = { "--show-secrets": "print the values of Kubernetes Secrets and other credentials" };
+const FURTHER_SOURCES: Flags = {
+  "--from <source>": {
+    help: "a backup, an archive or the directory of another member, from which lost data is filled in; may be repeated",
+    parse: values.collect,
+  },
+};
+const HASH_REVISION: Flags = {
+  "--rev <revision>": integer("hash the history up to this revision; 0 selects the current one"),
+};
+const NO_LOCK_WAIT: Flags = {
+  "--timeout <duration>": {
+    help: "accepted and ignored: this command does not wait for a file",
+    parse: values.parseTimeout,
+  },
+};
+const LOCK_WAIT: Flags = { "--timeout <duration>": { help: LOCK_WAIT_HELP, parse: values.parseTimeout } };
+const ORDER: Flags = {
+  "--wal-dir <dir>": "the member's --wal-dir, if it has one and is stopped",
+  "-y, --yes": "do not ask for confirmation",
+};
+const KEY_SPAN: Flags = {
+  "--prefix": "apply to all keys with this prefix",
+  "--from-key": "apply to all keys from this key on, in byte order",
+};
+const ASKS_PASSWORD: Flags = {
+  "--interactive": {
+    help: "prompt for the password (default true); --interactive=false reads it from stdin",
+    isOnByDefault: true,
+  },
+};
+const CONSISTENCY: Flags = {
+  "--consistency <value>": {
+    help: "l (linearizable) or s (serializable, answered by one member alone)",
+    default: "l",
+    suggestions: ["l", "s"],
+  },
+};
+const ALL_MEMBERS: Flags = { "--cluster": "use the client URLs of all members as endpoints" };
+const WAL_DIR: Flags = { "--wal-dir <dir>": "the directory of the log, if it is not in the data directory" };
+const BACKUP_KEY: Flags = {
+  "--backup-identity-file <file>": `the private keys of an encrypted backup; by default $${IDENTITY_VARIABLE}`,
+};
+const BACKUP: Flags = {
+  ...BACKUP_KEY,
+  "--timeline <number>": {
+    help: "which timeline of the backup to read (a restore begins a new one); by default the newest, or the one that contains the given time",
+    parse: values.parseTimeline,
+  },
+};
+const REPLAY_SOURCE: Flags = {
+  "--base <file>": "a snapshot from which the log continues, if the log does not begin at entry 1",
+  ...WAL_DIR,
+  ...BACKUP,
+};
+const RESTORE_SOURCE: Flags = {
+  "--skip-hash-check": "do not verify the hash; needed for a file that was copied from a data directory",
+  "--to <point>": { help: `for a backup, an earlier state: ${POINT_HELP}`, parse: values.parsePointOrEnd },
+  ...BACKUP,
+};
+
+// ---- the commands ---------------------------------------------------------------------------------------------------
+
+/** The commands and groups by the task under which the help lists them, in the order of the help. */
+export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
+  "Use keys": {
+    get: {
+      summary: "Read a key or a range of keys",
+      examples: ["walnut get greeting", "walnut get --prefix app/ --keys-only"],
+      usage: "[options] <key> [range_end]",
+      keyArguments: [0, Infinity],
+      flags: {
+        ...CONSISTENCY,
+        "--order <value>": { help: "sort order: ASCEND or DESCEND", default: "", suggestions: ["ASCEND", "DESCEND"] },
+        "--sort-by <value>": {
+          help: "sort by CREATE, KEY, MODIFY, VALUE or VERSION",
+          default: "",
+          suggestions: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
+        },
+        "--limit <count>": integer("maximum number of keys; 0 disables the limit"),
+        "--rev <revision>": integer("read the keys as of this revision; 0 selects the current one"),
+        "--min-create-rev <revision>": integer("read only keys created at this revision or later"),
+        "--max-create-rev <revision>": integer("read only keys created up to this revision; 0 disables the limit"),
+        "--min-mod-rev <revision>": integer("read only keys last modified at this revision or later"),
+        "--max-mod-rev <revision>": integer("read only keys last modified up to this revision; 0 disables the limit"),
+        "--stream": "receive the keys in several messages; needs a member of version 3.7",
+        "--prefix": "read all keys with this prefix",
+        "--from-key": "read all keys from this key on, in byte order",
+        "--keys-only": "show only the keys",
+        "--count-only": "show only the number of keys; needs -w fields",
+        "--print-value-only": "show only the values; needs -w simple",
+      },
+      load: async () => (await import("./keys/keys.js")).get,
+    },
+    put: {
+      summary: "Store a value under a key",
+      examples: ["walnut put greeting hello", "walnut put config < config.json"],
+      usage: "[options] <key> <value> (<value> can also be given from stdin)",
+      keyArguments: [0, Infinity],
+      flags: {
+        "--lease <id>": { help: "ID of a lease to attach to the key, in hexadecimal", default: "0" },
+        "--prev-kv": "show the previous key-value pair",
+        "--ignore-value": "keep the current value of the key",
+        "--ignore-lease": "keep the current lease of the key",
+      },
+      load: async () => (await import("./keys/keys.js")).put,
+    },
+    del: {
+      summary: "Delete a key or a range of keys",
+      examples: ["walnut del greeting", "walnut del --prefix app/"],
+      usage: "[options] <key> [range_end]",
+      keyArguments: [0, Infinity],
+      flags: {
+        "--prefix": "delete all keys with this prefix",
+        "--prev-kv": "show the deleted key-value pairs",
+        "--from-key": "delete all keys from this key on, in byte order",
+        "--range": "confirm that a range of keys is deleted; suppresses a warning and its delay",
+      },
+      load: async () => (await import("./keys/keys.js")).del,
+    },
+    txn: {
+      summary: "Run a transaction that is read from standard input",
+      examples: ["walnut txn --interactive", "walnut txn < transaction.txt"],
+      usage: "[options]",
+      flags: { "-i, --interactive": "prompt for each part of the transaction" },
+      load: async () => (await import("./keys/txn.js")).txn,
+    },
+    watch: {
+      summary: "Watch keys for changes",
+      examples: [
+        "walnut watch greeting",
+        "walnut watch --prefix app/ -- sh -c 'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY'",
+      ],
+      usage: "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
+      keyArguments: [0, Infinity],
+      flags: {
+        "-i, --interactive": "read watch commands from standard input",
+        "--prefix": "watch all keys with this prefix",
+        "--rev <revision>": integer("show events from this revision on; 0 selects new events only"),
+        "--prev-kv": "show the previous key-value pair of each event",
+        "--progress-notify": "show the server's progress notifications",
+      },
+      load: async () => (await import("./keys/watch.js")).watch,
+    },
+    lease: {
+      summary: "Grant, renew, revoke or list leases",
+      commands: {
+        grant: {
+          summary: "Grant a lease with a time to live in seconds",
+          examples: ["walnut lease grant 60"],
+          usage: "<ttl> [options]",
+          load: async () => (await import("./lease/lease.js")).leaseGrant,
+        },
+        revoke: {
+          summary: "Revoke a lease and delete its keys",
+          examples: ["walnut lease revoke 32695410dcc0ca06"],
+          usage: "<leaseID> [options]",
+          load: async () => (await import("./lease/lease.js")).leaseRevoke,
+        },
+        timetolive: {
+          summary: "Show the remaining time of a lease",
+          examples: ["walnut lease timetolive 32695410dcc0ca06", "walnut lease timetolive --keys 32695410dcc0ca06"],
+          usage: "<leaseID> [options]",
+          flags: { "--keys": "show the keys that are attached to the lease" },
+          load: async () => (await import("./lease/lease.js")).leaseTimeToLive,
+        },
+        list: {
+          summary: "List all active leases",
+          examples: ["walnut lease list"],
+          usage: "[options]",
+          load: async () => (await import("./lease/lease.js")).leaseList,
+        },
+        "keep-alive": {
+          summary: "Renew a lease until interrupted",
+          examples: ["walnut lease keep-alive 32695410dcc0ca06", "walnut lease keep-alive --once 32695410dcc0ca06"],
+          usage: "<leaseID> [options]",
+          flags: { "--once": "renew the lease once and exit" },
+          load: async () => (await import("./lease/lease.js")).leaseKeepAlive,
+        },
+      },
+    },
+    lock: {
+      summary: "Hold a lock until interrupted, or while a command runs",
+      examples: ["walnut lock nightly", "walnut lock nightly -- ./job.sh"],
+      usage: "[options] <lockname> [--] [exec-command arg1 arg2 ...]",
+      keyArguments: [0, 1],
+      flags: {
+        "--ttl <seconds>": integer(
+          "time after which the lock is released if this process ends without releasing it",
+          10,
+        ),
+      },
+      load: async () => (await import("./lock/lock.js")).lock,
+    },
+    elect: {
+      summary: "Take part in an application's leader election, or observe it",
+      examples: ['walnut elect scheduler "$(hostname)"', "walnut elect --listen scheduler"],
+      usage: "[options] <election-name> [proposal]",
+      keyArguments: [0, Infinity],
+      flags: { "-l, --listen": "observe the election without taking part" },
+      load: async () => (await import("./lock/lock.js")).elect,
+    },
+  },
+  Secure: {
+    init: {
+      summary: "Create the certificate authorities and settings for a secure cluster, in one folder",
+      examples: [
+        "walnut init prod m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --backup-url s3://bucket/prod",
+        "walnut init trial m1=localhost m2=localhost:22379:22380 m3=localhost:32379:32380",
+      ],
+      arguments: {
+        "<dir>": "the folder to write; it must be new or empty",
+        "<members...>": "NAME=HOST for each member, or NAME=HOST:CLIENT_PORT:PEER_PORT",
+      },
+      flags: {
+        "--backup-url <url>": "back the cluster up continuously, encrypted, to s3://bucket/prefix or file:///path",
+      },
+      load: async () => (await import("./cluster-dir/init.js")).init,
+    },
+    certificate: {
+      summary: "Add a user with its permissions, and write its certificate",
+      examples: [
+        "walnut certificate shop --cluster-dir prod --readwrite /shop/ -o shop",
+        "walnut certificate kube-apiserver --cluster-dir prod --role root",
+      ],
+      arguments: { "<name>": "the user, which is added if it does not exist; with --etcd-member, a member" },
+      flags: {
+        "-o, --output <dir>": "the folder for ca.pem, cert.pem and key.pem; by default it has the name of the user",
+        "--readwrite <prefix>": {
+          help: "let the user read and write the keys with this prefix; can be repeated",
+          parse: values.collectNames,
+        },
+        "--read <prefix>": {
+          help: "let the user read the keys with this prefix; can be repeated",
+          parse: values.collectNames,
+        },
+        "--role <name>": {
+          help: "give the user an existing role, such as root for kube-apiserver; can be repeated",
+          parse: values.collectNames,
+        },
+        "--gateway": "for clients of the JSON gateway, such as Patroni, APISIX and curl: also write a password",
+        "--valid-for <time>": {
+          help: "validity period of the certificate, such as 90d (default ten years)",
+          parse: values.parseLife,
+        },
+        "--force": "replace the files in the output folder, to renew a certificate",
+        "--secret <name>": { help: "print a Kubernetes Secret instead of writing files", conflicts: ["--output"] },
+        "--etcd-member": {
+          help: "write the certificates and settings with which etcd can replace this member",
+          conflicts: ["--read", "--readwrite", "--role", "--gateway", "--secret"],
+        },
+        ...OWN_ENDPOINTS,
+        ...CONNECTION,
+      },
+      load: async () => (await import("./cluster-dir/certificate.js")).certificate,
+    },
+    authority: {
+      summary: "Replace the authorities of a cluster directory, or all its secrets, in three steps",
+      commands: {
+        add: {
+          summary: "Step 1: add new authorities beside the old ones",
+          examples: ["walnut authority add --cluster-dir prod"],
+          arguments: {},
+          flags: {
+            "--all": "also replace the backup's key and root's password, as after a leak of the folder",
+            "--only <what>": {
+              help: "replace only the authority of one port, the backup's key or root's password",
+              choices: [...PORTS, ...SECRETS],
+              conflicts: ["--all"],
+            },
+            ...OWN_ENDPOINTS,
+            ...CONNECTION,
+          },
+          load: async () => (await import("./cluster-dir/authority.js")).authorityAdd,
+        },
+        switch: {
+          summary: "Step 2: let the new authorities sign the members' certificates",
+          examples: ["walnut authority switch --cluster-dir prod"],
+          arguments: {},
+          flags: { "--force": "do not ask the members whether the step is safe", ...OWN_ENDPOINTS, ...CONNECTION },
+          load: async () => (await import("./cluster-dir/authority.js")).authoritySwitch,
+        },
+        remove: {
+          summary: "Step 3: stop trusting the old authorities",
+          examples: ["walnut authority remove --cluster-dir prod"],
+          arguments: {},
+          flags: { "--force": "do not ask the members whether the step is safe", ...OWN_ENDPOINTS, ...CONNECTION },
+          load: async () => (await import("./cluster-dir/authority.js")).authorityRemove,
+        },
+      },
+    },
+    auth: {
+      summary: "Enable or disable authentication",
+      commands: {
+        enable: {
+          summary: "Enable authentication",
+          examples: ["walnut user add root && walnut auth enable"],
+          usage: "[options]",
+          load: async () => (await import("./auth/auth.js")).authEnable,
+        },
+        disable: {
+          summary: "Disable authentication",
+          examples: ["walnut auth disable --user=root"],
+          usage: "[options]",
+          load: async () => (await import("./auth/auth.js")).authDisable,
+        },
+        status: {
+          summary: "Show whether authentication is enabled",
+          examples: ["walnut auth status"],
+          usage: "[options]",
+          load: async () => (await import("./auth/auth.js")).authStatus,
+        },
+      },
+    },
+    user: {
+      summary: "Manage users and their roles",
+      commands: {
+        add: {
+          summary: "Add a user",
+          examples: ["walnut user add alice", "walnut user add alice --no-password"],
+          usage: "<user name or user:password> [options]",
+          flags: {
+            ...ASKS_PASSWORD,
+            "--new-user-password <password>": { help: "the password, instead of a prompt", default: "" },
+            "--no-password": "create a user without a password, who can only log in with a client certificate",
+          },
+          load: async () => (await import("./auth/auth.js")).userAdd,
+        },
+        delete: {
+          summary: "Delete a user",
+          examples: ["walnut user delete alice"],
+          usage: "<user name> [options]",
+          load: async () => (await import("./auth/auth.js")).userDelete,
+        },
+        get: {
+          summary: "Show the roles of a user",
+          examples: ["walnut user get alice", "walnut user get alice --detail"],
+          usage: "<user name> [options]",
+          flags: { "--detail": "show the permissions of the user's roles" },
+          load: async () => (await import("./auth/auth.js")).userGet,
+        },
+        list: {
+          summary: "List all users",
+          examples: ["walnut user list"],
+          usage: "[options]",
+          load: async () => (await import("./auth/auth.js")).userList,
+        },
+        passwd: {
+          summary: "Change the password of a user",
+          examples: ["walnut user passwd alice"],
+          usage: "<user name> [options]",
+          flags: ASKS_PASSWORD,
+          load: async () => (await import("./auth/auth.js")).userPasswd,
+        },
+        "grant-role": {
+          summary: "Grant a role to a user",
+          examples: ["walnut user grant-role alice reader"],
+          usage: "<user name> <role name> [options]",
+          load: async () => (await import("./auth/auth.js")).userGrantRole,
+        },
+        "revoke-role": {
+          summary: "Revoke a role from a user",
+          examples: ["walnut user revoke-role alice reader"],
+          usage: "<user name> <role name> [options]",
+          load: async () => (await import("./auth/auth.js")).userRevokeRole,
+        },
+      },
+    },
+    role: {
+      summary: "Manage roles and their permissions",
+      commands: {
+        add: {
+          summary: "Add a role",
+          examples: ["walnut role add reader"],
+          usage: "<role name> [options]",
+          load: async () => (await import("./auth/auth.js")).roleAdd,
+        },
+        delete: {
+          summary: "Delete a role",
+          examples: ["walnut role delete reader"],
+          usage: "<role name> [options]",
+          load: async () => (await import("./auth/auth.js")).roleDelete,
+        },
+        get: {
+          summary: "Show the permissions of a role",
+          examples: ["walnut role get reader"],
+          usage: "<role name> [options]",
+          load: async () => (await import("./auth/auth.js")).roleGet,
+        },
+        list: {
+          summary: "List all roles",
+          examples: ["walnut role list"],
+          usage: "[options]",
+          load: async () => (await import("./auth/auth.js")).roleList,
+        },
+        "grant-permission": {
+          summary: "Grant a role a permission on a key or a range of keys",
+          examples: [
+            "walnut role grant-permission reader read greeting",
+            "walnut role grant-permission --prefix reader readwrite app/",
+          ],
+          usage: "[options] <role name> <permission type> <key> [endkey]",
+          keyArguments: [2, Infinity],
+          flags: KEY_SPAN,
+          load: async () => (await import("./auth/auth.js")).roleGrantPermission,
+        },
+        "revoke-permission": {
+          summary: "Revoke a role's permission on a key or a range of keys",
+          examples: [
+            "walnut role revoke-permission reader greeting",
+            "walnut role revoke-permission --prefix reader app/",
+          ],
+          usage: "<role name> <key> [endkey] [options]",
+          keyArguments: [1, Infinity],
+          flags: KEY_SPAN,
+          load: async () => (await import("./auth/auth.js")).roleRevokePermission,
+        },
+      },
+    },
+  },
+  Monitor: {
+    open: {
+      summary: "Browse a data directory or a running server in a local web browser",
+      examples: ["walnut open default.etcd", "walnut open --endpoints=http://127.0.0.1:2379 --browser"],
+      arguments: { "[path]": SOURCE.any },
+      withoutSource: "all members",
+      flags: {
+        "--endpoints <url>": "open this running server instead",
+        "--wal-dir <dir>": "the separate directory of the write-ahead log, if the server has one",
+        "--port <port>": {
+          help: "port of 127.0.0.1 to listen on; 0 for any free one",
+          parse: values.parsePort,
+          default: 0,
+        },
+        "--browser": "open the page in the default browser",
+        ...BACKUP,
+        ...CONNECTION,
+      },
+      load: async () => (await import("./open/open.js")).open,
+    },
+    top: {
+      summary: "Show which clients load a running server",
+      examples: ["walnut top --endpoints=http://127.0.0.1:2379 --cluster"],
+      arguments: {},
+      flags: {
+        "--endpoints <urls>": "comma-separated URLs of the members to ask (default 127.0.0.1:2379)",
+        "--cluster": "also ask all other members; each member counts only its own clients",
+        "--seconds <number>": {
+          help: "number of seconds over which the rates are averaged, 1 to 60",
+          parse: values.parseUsageSeconds,
+          default: 2,
+        },
+        "--json": "print one JSON object, and exit",
+        ...CONNECTION,
+      },
+      load: async () => (await import("./top/top.js")).showTop,
+    },
+    doctor: {
+      summary: "Check a data directory or a running cluster; show what is wrong, what is lost and how to repair it",
+      examples: ["walnut doctor default.etcd", "walnut doctor --endpoints http://127.0.0.1:2379"],
+      arguments: { "[dir...]": "data directories of stopped members, of etcd or Walnut, or parts of them" },
+      withoutSource: "all members",
+      flags: {
+        "--wal-dir <dir>": "the separate directory of the write-ahead log, if the server has one",
+        "--no-search": "do not look for missing files near the directory",
+        "--json": "print a JSON object for each directory",
+        "--fix": "repair the directory if nothing is lost by it; the old files are kept",
+        "--accept-loss": "with --fix: also repair a directory that has lost data",
+        ...FURTHER_SOURCES,
+        "--endpoints <urls>": {
+          help: "check the running cluster of these comma-separated URLs instead",
+          conflicts: ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"],
+          heading: SERVER_HEADING,
+        },
+        "--skip <checks>": {
+          help: `comma-separated checks to leave out: ${CHECK_NAMES.join(", ")}`,
+          parse: values.parseChecks,
+          heading: SERVER_HEADING,
+        },
+        ...CONNECTION,
+      },
+      notes: `Exit codes with --endpoints:
+  0  healthy
+${CHECK_EXIT_CODES}`,
+      load: async () => (await import("./doctor/doctor.js")).doctor,
+    },
+    endpoint: {
+      summary: "Show the health, the status or the hash of endpoints",
+      commands: {
+        health: {
+          summary: "Check whether endpoints are healthy",
+          examples: [
+            "walnut endpoint health --cluster",
+            "walnut endpoint health --endpoints=10.0.0.1:2379,10.0.0.2:2379",
+          ],
+          usage: "[options]",
+          flags: ALL_MEMBERS,
+          load: async () => (await import("./cluster/cluster.js")).endpointHealth,
+        },
+        status: {
+          summary: "Show the status of endpoints",
+          examples: ["walnut endpoint status --cluster -w table"],
+          usage: "[options]",
+          flags: ALL_MEMBERS,
+          load: async () => (await import("./cluster/cluster.js")).endpointStatus,
+        },
+        hashkv: {
+          summary: "Show the hash of the key history on each endpoint",
+          examples: ["walnut endpoint hashkv --cluster", "walnut endpoint hashkv --cluster --rev=1000"],
+          usage: "[options]",
+          flags: { ...ALL_MEMBERS, ...HASH_REVISION },
+          load: async () => (await import("./cluster/cluster.js")).endpointHashKv,
+        },
+      },
+    },
+    status: {
+      summary: "Show the status of endpoints; short for `endpoint status`",
+      examples: ["walnut status -w table"],
+      isShortName: true,
+      usage: "[options]",
+      flags: ALL_MEMBERS,
+      load: async () => (await import("./cluster/cluster.js")).endpointStatus,
+    },
+    sizes: {
+      summary: "Show what fills a database, and what to do about it",
+      examples: ["walnut sizes default.etcd", "walnut sizes --endpoints=http://127.0.0.1:2379 --prefix=/registry/"],
+      arguments: { "[path]": SOURCE.any },
+      withoutSource: "one member",
+      flags: {
+        "--endpoints <url>": "read the database of this running server instead",
+        "--prefix <prefix>": "list only keys that begin with it",
+        "--depth <number>": {
+          help: "group keys by this many levels of their path; by default the levels are chosen by size",
+          parse: values.parseDepth,
+        },
+        "--json": "print a JSON object for each line, with keys in base64",
+        ...BACKUP,
+        ...CONNECTION,
+      },
+      load: async () => (await import("./sizes/sizes.js")).sizes,
+    },
+    alarm: {
+      summary: "List or clear alarms",
+      commands: {
+        list: {
+          summary: "List active alarms",
+          examples: ["walnut alarm list"],
+          usage: "[options]",
+          load: async () => (await import("./cluster/cluster.js")).alarmList,
+        },
+        disarm: {
+          summary: "Clear all alarms",
+          examples: ["walnut alarm disarm"],
+          usage: "[options]",
+          load: async () => (await import("./cluster/cluster.js")).alarmDisarm,
+        },
+      },
+    },
+    check: {
+      summary: "Check the cluster's performance or memory use, a data directory for v2 data, or etcd before a switch",
+      commands: {
+        perf: {
+          summary: "Write for a minute and check throughput and latency",
+          examples: ["walnut check perf", "walnut check perf --load=m --auto-compact --auto-defrag"],
+          usage: "[options]",
+          flags: {
+            ...LOAD,
+            "--prefix <prefix>": {
+              help: "prefix of the keys that are written; no key may have it yet",
+              default: "/etcdctl-check-perf/",
+            },
+            ...LOAD_CLEAN_UP,
+          },
+          load: async () => (await import("./check/check.js")).checkPerf,
+        },
+        datascale: {
+          summary: "Write keys and measure the memory that they take on the first endpoint",
+          examples: ["walnut check datascale --load=s --auto-compact"],
+          usage: "[options]",
+          flags: {
+            ...LOAD,
+            "--prefix <prefix>": {
+              help: "prefix of the keys that are written; no key may have it yet",
+              default: "/etcdctl-check-datascale/",
+            },
+            ...LOAD_CLEAN_UP,
+          },
+          load: async () => (await import("./check/check.js")).checkDatascale,
+        },
+        v2store: {
+          summary: "Check that a data directory has no data of the v2 API, before an upgrade to etcd 3.6",
+          examples: ["walnut check v2store --data-dir=default.etcd"],
+          usage: "--data-dir <dir> [options]",
+          flags: {
+            "--data-dir <dir>": "path of the data directory",
+            "--wal-dir <dir>": "path of a separate directory of the write-ahead log",
+          },
+          load: async () => (await import("./migrate/migrate.js")).checkV2Store,
+        },
+        switch: {
+          summary: "Check whether Walnut can replace the etcd that runs on this machine, and print the commands",
+          examples: ["walnut check switch", "walnut check switch --unit=etcd --user=root --json"],
+          usage: "[options]",
+          flags: {
+            "--pid <number>": {
+              help: "the process of etcd; by default the only one on this machine",
+              parse: values.parsePid,
+              conflicts: ["--unit"],
+            },
+            "--unit <name>": "the systemd unit that runs etcd",
+            "--base <file>": "an earlier snapshot from which to replay a log that has lost its beginning",
+            "--json": "print a JSON object",
+          },
+          notes: `The endpoint and the certificates are those of etcd's own settings, unless you give others.
+
+Exit codes:
+  0  ready
+${CHECK_EXIT_CODES}`,
+          printsData: () => true,
+          load: async () => (await import("./switch/run.js")).checkSwitch,
+        },
+      },
+    },
+  },
+  Maintain: {
+    member: {
+      summary: "List, add, remove, update or promote members",
+      commands: {
+        list: {
+          summary: "List all members of the cluster",
+          examples: ["walnut member list -w table"],
+          usage: "[options]",
+          flags: CONSISTENCY,
+          load: async () => (await import("./cluster/cluster.js")).memberList,
+        },
+        add: {
+          summary: "Add a member to the cluster",
+          examples: [
+            "walnut member add m4 --peer-urls=http://10.0.0.4:2380",
+            "walnut member add m4 --peer-urls=http://10.0.0.4:2380 --learner",
+          ],
+          usage: "<memberName> [options]",
+          flags: {
+            "--peer-urls <urls>": "comma-separated peer URLs of the member",
+            "--learner": "add the member as a learner, which has no vote",
+          },
+          load: async () => (await import("./cluster/cluster.js")).memberAdd,
+        },
+        remove: {
+          summary: "Remove a member from the cluster",
+          examples: ["walnut member remove 8e9e05c52164694d"],
+          usage: "<memberID> [options]",
+          load: async () => (await import("./cluster/cluster.js")).memberRemove,
+        },
+        update: {
+          summary: "Change the peer URLs of a member",
+          examples: ["walnut member update 8e9e05c52164694d --peer-urls=http://10.0.0.9:2380"],
+          usage: "<memberID> [options]",
+          flags: { "--peer-urls <urls>": "comma-separated peer URLs of the member" },
+          load: async () => (await import("./cluster/cluster.js")).memberUpdate,
+        },
+        promote: {
+          summary: "Promote a learner to a voting member",
+          examples: ["walnut member promote 8e9e05c52164694d"],
+          usage: "<memberID> [options]",
+          load: async () => (await import("./cluster/cluster.js")).memberPromote,
+        },
+      },
+    },
+    "move-leader": {
+      summary: "Transfer leadership to another member",
+      examples: ["walnut move-leader 8e9e05c52164694d"],
+      usage: "<transferee-member-id> [options]",
+      load: async () => (await import("./cluster/cluster.js")).moveLeader,
+    },
+    compaction: {
+      summary: "Delete the history of keys up to a revision",
+      examples: ["walnut compaction 1000", "walnut compaction --physical 1000"],
+      alias: "compact",
+      usage: "[options] <revision>",
+      flags: { "--physical": "wait until the old revisions are removed from the database file" },
+      load: async () => (await import("./keys/keys.js")).compaction,
+    },
+    defrag: {
+      summary: "Return the free space of database files to the file system",
+      examples: ["walnut defrag --cluster", "walnut defrag --data-dir=default.etcd"],
+      usage: "[options]",
+      flags: {
+        ...ALL_MEMBERS,
+        "--timeout <duration>": { help: `with --data-dir: ${LOCK_WAIT_HELP}`, parse: values.parseTimeout },
+        "--data-dir <dir>": { help: "defragment the database file of a stopped member instead", default: "" },
+      },
+      load: async () => (await import("./defrag/defrag.js")).defrag,
+    },
+    downgrade: {
+      summary: "Lower the version of the cluster by one minor version",
+      commands: {
+        validate: {
+          summary: "Check whether the cluster can be downgraded to a version",
+          examples: ["walnut downgrade validate 3.5"],
+          usage: "<TARGET_VERSION> [options]",
+          load: async () => (await import("./cluster/cluster.js")).downgradeValidate,
+        },
+        enable: {
+          summary: "Start a downgrade, after which older members may join",
+          examples: ["walnut downgrade enable 3.5"],
+          usage: "<TARGET_VERSION> [options]",
+          load: async () => (await import("./cluster/cluster.js")).downgradeEnable,
+        },
+        cancel: {
+          summary: "Cancel the downgrade that is in progress",
+          examples: ["walnut downgrade cancel"],
+          usage: "[options]",
+          load: async () => (await import("./cluster/cluster.js")).downgradeCancel,
+        },
+      },
+    },
+    migrate: {
+      summary: "Change the storage version in the data directory of a stopped member",
+      examples: ["walnut migrate --data-dir=default.etcd --target-version=3.5"],
+      usage: "--data-dir <dir> --target-version <X.Y> [options]",
+      flags: {
+        ...LOCK_WAIT,
+        "--data-dir <dir>": "path of the data directory of a stopped member",
+        "--target-version <X.Y>": { help: "storage version to convert to: 3.5 or later", suggestions: ETCD_VERSIONS },
+        "--force": "store the version even if the conversion is refused; a member may then fail to start",
+      },
+      load: async () => (await import("./migrate/migrate.js")).migrate,
+    },
+  },
+  "Back up": {
+    snapshot: {
+      summary: "Save, restore or describe snapshots",
+      commands: {
+        save: {
+          summary: "Save a snapshot of a member's database to a file, or with - to standard output",
+          examples: ["walnut snapshot save backup.db"],
+          usage: "[options] <filename>",
+          printsData: ([path]) => path === "-",
+          load: async () => (await import("./snapshot/save.js")).snapshotSave,
+        },
+        restore: {
+          summary: "Create the data directory of a new member from a snapshot or a backup",
+          examples: [
+            "walnut snapshot restore backup.db --data-dir=restored.etcd",
+            "walnut snapshot restore s3://bucket/prod --to=14:02 --data-dir=restored.etcd",
+          ],
+          usage: "<filename or backup URL> --data-dir {output dir} [options]",
+          flags: {
+            "--data-dir <dir>": "path of the data directory to create",
+            "--wal-dir <dir>": "path of a separate directory for the write-ahead log",
+            "--name <name>": { help: "name of the member", default: "default" },
+            "--initial-cluster <cluster>": {
+              help: "all members of the new cluster with their peer URLs",
+              default: `default=${PEER_URL_DEFAULT}`,
+            },
+            "--initial-cluster-token <token>": { help: "token of the new cluster", default: "etcd-cluster" },
+            "--initial-advertise-peer-urls <urls>": { help: "peer URLs of this member", default: PEER_URL_DEFAULT },
+            "--bump-revision <count>": {
+              help: "increase the revision by this number; for a backup, by at least 1000000000",
+              default: "0",
+            },
+            "--mark-compacted": "mark the history up to the new revision as compacted; needed with --bump-revision",
+            "--copy":
+              "make a copy for a drill or for staging: a cluster of one member with its own ID, which never writes to the source's backup",
+            "--initial-memory-map-size <bytes>": "accepted and ignored: files are not mapped into memory",
+            ...RESTORE_SOURCE,
+            ...NO_LOCK_WAIT,
+          },
+          load: async () => (await import("./snapshot/snapshot.js")).snapshotRestore,
+        },
+        status: {
+          summary: "Show the hash, revision and size of a snapshot file",
+          examples: ["walnut snapshot status backup.db -w table"],
+          usage: "<filename> [options]",
+          flags: NO_LOCK_WAIT,
+          load: async () => (await import("./snapshot/snapshot.js")).snapshotStatusOf,
+        },
+      },
+    },
+    archive: {
+      summary: "Back up a running etcd or Walnut continuously, or verify a backup",
+      defaultCommand: "run",
+      commands: {
+        run: {
+          summary: "Back up a running server continuously: upload its log as it grows, and regular snapshots",
+          examples: [
+            "walnut archive run /var/lib/etcd --to s3://bucket/prod",
+            "walnut archive run /var/lib/etcd --to file:///backup/etcd",
+          ],
+          arguments: {
+            "<data-dir>": "the data directory of a running etcd or Walnut, a part of it, or the folder of its log",
+          },
+          flags: {
+            "--to <url>": {
+              help: "the backup's URL: s3://bucket/prefix or file:///path. A path without file:// selects the older archive format, which is not encrypted and which autopilot cannot restore",
+              isRequired: true,
+            },
+            "--endpoints <urls>": "comma-separated endpoints of the server (default 127.0.0.1:2379)",
+            "--snapshot-interval <time>": {
+              help: "time between two snapshots (default 24h; 1h in the older format)",
+              parse: values.checkTime,
+            },
+            "--copy-interval <time>": {
+              help: "interval between checks for new log entries",
+              parse: values.checkInterval,
+              default: "1s",
+            },
+            "--keep <time>": {
+              help: "how long the backup keeps history, such as 30d, or forever",
+              parse: values.checkTime,
+              default: "7d",
+            },
+            "--max-read-rate <MB/s>": {
+              help: "maximum rate at which the log and snapshots are read",
+              parse: values.checkRate,
+              default: "50",
+            },
+            "--archive-command <command>":
+              "older format only: shell command that uploads each finished file; %p is its path, %f its name",
+            "--archive-timeout <time>": {
+              help: "older format only: interval between uploads of the unfinished log file; 0 disables them",
+              parse: values.checkTimeout,
+              default: "1m",
+            },
+            "--listen-metrics-url <url>": "serve metrics on this address, such as http://127.0.0.1:9109",
+            "--backup-recipient <key>": {
+              help: "encrypt the backup for this age public key; can be repeated",
+              parse: values.collectRecipients,
+            },
+            "--backup-rehearsal-interval <time>": {
+              help: "interval between rehearsals, which are test restores; 0 disables them",
+              parse: values.checkTimeout,
+              default: "24h",
+            },
+            "--scratch <folder>":
+              "a folder with space for one database; by default the system's folder for temporary files",
+            ...BACKUP_KEY,
+            ...CONNECTION,
+          },
+          load: async () => (await import("./archive/archive.js")).archiveRun,
+        },
+        "hand-over": {
+          summary: "Let a new cluster take over the backup URL of the cluster that it replaces",
+          examples: ["walnut archive hand-over s3://bucket/prod --cluster-id cdf818194e3a8c32"],
+          arguments: { "[url]": orOwnBackup("the URL of the backup") },
+          withoutSource: "backup",
+          flags: {
+            "--cluster-id <id>": {
+              help: "ID of the cluster that writes to this backup from now on",
+              parse: values.parseClusterId,
+              isRequired: true,
+            },
+            ...CLUSTER_DIR,
+          },
+          load: async () => (await import("./archive/archive.js")).archiveHandOver,
+        },
+        verify: {
+          summary: "Check a backup with a test restore, and list the states that can be recovered",
+          examples: ["walnut archive verify s3://bucket/prod", "walnut archive verify file:///backup/etcd"],
+          arguments: { "[url]": orOwnBackup("the URL of a backup, or the folder of an archive in the older format") },
+          withoutSource: "backup",
+          flags: {
+            ...BACKUP_KEY,
+            "--scratch <folder>":
+              "a folder with space for two databases; by default the system's folder for temporary files",
+            "--json": "print one JSON object per line",
+            ...CLUSTER_DIR,
+          },
+          load: async () => (await import("./archive/verify.js")).archiveVerify,
+        },
+        fetch: {
+          summary: "Download the files that --archive-command has uploaded (older archive format only)",
+          examples: ["walnut archive fetch /backup/etcd --restore-command 'rclone copyto remote:etcd/%f %p'"],
+          arguments: { "<folder>": "the archive's folder; created if it does not exist" },
+          flags: {
+            "--restore-command <command>": {
+              help: "shell command that downloads a file: %f is its name, %p the path to write it to",
+              isRequired: true,
+            },
+            "--all": "also fetch the files that are needed to recover states before the newest snapshot",
+            "--index <index>": {
+              help: "fetch what is needed to recover the state after this entry, and later ones",
+              parse: values.parseIndex,
+            },
+          },
+          load: async () => (await import("./archive/archive.js")).archiveFetch,
+        },
+      },
+    },
+    export: {
+      summary: "Print keys and values; decode Kubernetes objects to YAML",
+      examples: [
+        "walnut export default.etcd --format=yaml --prefix=/registry/deployments/",
+        "walnut export backup.db > keys.jsonl",
+      ],
+      arguments: { "[path]": SOURCE.any },
+      withoutSource: "one member",
+      flags: {
+        "--endpoints <url>": "read the keys of this running server instead",
+        "--prefix <prefix>": "export only keys that begin with it",
+        "--revision <number>": { help: "export the keys as they were at this revision", parse: values.parseRevision },
+        "--format <format>": { help: "JSON lines or YAML", default: "jsonl", choices: ["jsonl", "yaml"] },
+        "--json": "the same as --format=jsonl",
+        ...SHOW_SECRETS,
+        ...BACKUP,
+        ...CONNECTION,
+      },
+      load: async () => (await import("./export/export.js")).exportKeys,
+    },
+    "make-mirror": {
+      summary: "Copy keys to another cluster and keep them up to date",
+      examples: [
+        "walnut make-mirror other.example.com:2379 --prefix=app/",
+        "walnut make-mirror other.example.com:2379 --prefix=app/ --dest-prefix=copy/",
+      ],
+      usage: "[options] <destination>",
+      flags: {
+        "--prefix <prefix>": { help: "copy only the keys with this prefix", default: "" },
+        "--dest-prefix <prefix>": { help: "replace the prefix with this one at the destination", default: "" },
+        "--no-dest-prefix": "remove the prefix at the destination",
+        "--rev <revision>": integer("copy only the changes from this revision on; 0 copies all keys first"),
+        "--max-txn-ops <count>": integer("maximum number of changes in a transaction at the destination", 128),
+        "--dest-cert <file>": { help: "path of the client certificate for the destination", default: "" },
+        "--dest-key <file>": { help: "path of the private key of --dest-cert", default: "" },
+        "--dest-cacert <file>": {
+          help: "path of the CA certificates that the destination is verified against",
+          default: "",
+        },
+        "--dest-insecure-transport": {
+          help: "do not use TLS for a destination without https:// (default true)",
+          isOnByDefault: true,
+        },
+        "--dest-user <user>": { help: "user name at the destination, or USER:PASSWORD", default: "" },
+        "--dest-password <password>": {
+          help: "password at the destination, if --dest-user contains none",
+          default: "",
+        },
+      },
+      load: async () => (await import("./make-mirror/mirror.js")).makeMirror,
+    },
+  },
+  Recover: {
+    undo: {
+      summary: "List the keys that requests deleted or overwrote, and restore them in a running cluster",
+      examples: [
+        "walnut undo default.etcd --from=rev:880 --to=rev:957 --endpoints=127.0.0.1:2379",
+        "walnut undo /var/lib/etcd --namespace=shop    # only lists what a deleted Kubernetes namespace had",
+      ],
+      arguments: { "[dir]": orOwnBackup(SOURCE.filesOrBackup) },
+      withoutSource: "backup",
+      flags: {
+        ...REPLAY_SOURCE,
+        "--index <index>": { help: "index of the request's entry in the log", parse: values.parseIndex },
+        "--revision <revision>": {
+          help: "the revision that the request made, instead of --index",
+          parse: values.parseIndex,
+        },
+        "--from <point>": { help: `the first of several requests: ${POINT_HELP}`, parse: values.parsePoint },
+        "--to <point>": {
+          help: "the last request, in the same forms as --from, or end for the end of the log",
+          parse: values.parsePointOrEnd,
+        },
+        "--prefix <prefix>": "only keys with this prefix",
+        "--namespace <name>": {
+          help: "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
+          parse: values.parseNamespace,
+        },
+        "--endpoints <urls>": "put the old values back into this cluster; without it nothing is written",
+        "--force": "overwrite keys that were changed again later, too",
+        "--skip-expired": "leave out keys whose lease is gone, instead of restoring them without it",
+        "--show-values": "include the old values, which may be secrets, in the JSON output",
+        "--json": "print a JSON object for each key, and one for the requests",
+        ...CONNECTION,
+      },
+      load: async () => (await import("./undo/undo.js")).undo,
+    },
+    recover: {
+      summary: "Write a snapshot of the database as it was at an earlier point, from a backup or a data directory",
+      examples: [
+        'walnut recover s3://bucket/prod --to="2026-12-21 14:02" -o before.db',
+        "walnut recover default.etcd --before=1419 -o before.db         # the state before the request of entry 1419",
+      ],
+      arguments: { "[dir]": orOwnBackup(SOURCE.filesOrBackup) },
+      withoutSource: "backup",
+      flags: {
+        ...REPLAY_SOURCE,
+        "--to <point>": { help: `the point to recover: ${RECOVERY_POINT_HELP}`, parse: values.parseRecoveryPoint },
+        "--before <index>": {
+          help: "recover the state just before the entry with this index",
+          parse: values.parseIndex,
+        },
+        "-o, --output <file>": { help: "path of the snapshot file to write", isRequired: true },
+        "--json": "print a JSON object",
+        ...CLUSTER_DIR,
+      },
+      load: async () => (await import("./recover/recover.js")).recoverPoint,
+    },
+    autopilot: {
+      summary: "Tell autopilot how to recover when it waits for a decision, as after a lost quorum",
+      examples: ["walnut autopilot continue /var/lib/etcd", "walnut autopilot restore /var/lib/etcd backup.db"],
+      commands: {
+        continue: {
+          summary: "Recover from a lost quorum: make this member the only voter, so that the others join it",
+          examples: ["walnut autopilot continue /var/lib/etcd"],
+          arguments: { "<dir>": "the member's --data-dir; the member may be waiting or stopped" },
+          flags: ORDER,
+          load: async () => (await import("./autopilot/autopilot.js")).autopilotContinue,
+        },
+        "set-aside": {
+          summary: "Move this member's data aside, so that it joins the others or restores the backup",
+          examples: ["walnut autopilot set-aside /var/lib/etcd"],
+          arguments: { "<dir>": "the member's --data-dir; the member may be waiting or stopped" },
+          flags: ORDER,
+          load: async () => (await import("./autopilot/autopilot.js")).autopilotSetAside,
+        },
+        restore: {
+          summary: "Start a cluster of empty, waiting members from a snapshot or from another cluster's backup",
+          examples: ["walnut autopilot restore /var/lib/etcd backup.db"],
+          arguments: {
+            "<dir>": "the --data-dir of the first member of the list, which runs and is empty",
+            "[source]": orOwnBackup("a snapshot, - for one on standard input, or the URL of a backup"),
+          },
+          withoutSource: "backup",
+          flags: {
+            "--wait <seconds>": {
+              help: "how long to wait for all members to confirm that they have no data",
+              parse: values.parseSeconds,
+              default: 60,
+            },
+            ...RESTORE_SOURCE,
+            ...CLUSTER_DIR,
+          },
+          load: async () => (await import("./autopilot/restore.js")).autopilotRestore,
+        },
+      },
+    },
+  },
+  Inspect: {
+    log: {
+      summary: "List the write requests in a data directory, with time and user",
+      examples: ["walnut log default.etcd --prefix app/ --from 14:00 --to 14:05", "walnut log default.etcd --follow"],
+      arguments: { "[dir]": orOwnBackup(SOURCE.logOrBackup) },
+      withoutSource: "backup",
+      flags: {
+        ...WAL_DIR,
+        "--key <key>": "only requests that can change this key",
+        "--prefix <prefix>": "only requests that can change a key with this prefix",
+        "--user <name>": "only requests of this user",
+        "--lease <id>": { help: "only requests that concern this lease", parse: values.parseLeaseId },
+        "--member <name>": "only requests that this member received; its name or ID",
+        "--from <point>": { help: `where to begin: ${POINT_HELP}`, parse: values.parsePoint },
+        "--to <point>": { help: "where to end, in the same forms as --from", parse: values.parsePoint },
+        "--revisions": "print the revision that each request made; replays the log",
+        "--base <file>": "for revisions: a snapshot from which the log continues, if it does not begin at entry 1",
+        "--follow": "continue with what a running member appends",
+        "--json": "print a JSON object for each request",
+        ...SHOW_LOG_SECRETS,
+        ...BACKUP,
+        ...CLUSTER_DIR,
+      },
+      load: async () => (await import("./log/log.js")).log,
+    },
+    history: {
+      summary: "Show each retained version of a key, and who wrote it",
+      examples: ["walnut history default.etcd app/config"],
+      arguments: { "<dir>": SOURCE.filesOrBackup, "<key>": "the key" },
+      flags: {
+        ...WAL_DIR,
+        "--json": "print a JSON object for each version",
+        ...SHOW_SECRETS,
+        ...BACKUP,
+        ...CLUSTER_DIR,
+      },
+      load: async () => (await import("./history/history.js")).history,
+    },
+    diff: {
+      summary: "Show where two members or backups differ",
+      examples: [
+        "walnut diff backup.db default.etcd",
+        "walnut diff http://10.0.0.1:2379 http://10.0.0.2:2379 --prefix=/registry/",
+      ],
+      arguments: { "<a>": SOURCE.any, "<b>": SOURCE.any },
+      flags: {
+        "--prefix <prefix>": "compare only keys that begin with it",
+        "--json": "print a JSON object for each line, with keys in base64",
+        ...BACKUP,
+        ...CONNECTION,
+      },
+      notes: `Exit codes, as for diff(1):
+  0  no difference
+  1  the keys or the histories differ
+  2  the command failed`,
+      exitCodeOfFailure: 2,
+      load: async () => (await import("./diff/diff.js")).diff,
+    },
+    hashkv: {
+      summary: "Show the hash of the key history in a snapshot or a database file; changes nothing",
+      examples: ["walnut hashkv backup.db", "walnut hashkv default.etcd/member/snap/db --rev=1000"],
+      usage: "<filename> [options]",
+      flags: { ...LOCK_WAIT, ...HASH_REVISION },
+      load: async () => (await import("./snapshot/snapshot.js")).hashKv,
+    },
+    db: {
+      summary: "Check or describe the database file of a stopped server",
+      examples: ["walnut db check default.etcd", "walnut db salvage backup.db -o salvaged.db"],
+      commands: {
+        check: {
+          summary: "Check the consistency of a database file; changes nothing",
+          examples: ["walnut db check default.etcd"],
+          arguments: { "<path>": SOURCE.files },
+          load: async () => (await import("./db/db.js")).dbCheck,
+        },
+        stats: {
+          summary: "Show the size of a database file and of each bucket",
+          examples: ["walnut db stats default.etcd"],
+          arguments: { "<path>": SOURCE.files },
+          load: async () => (await import("./db/db.js")).dbStats,
+        },
+        salvage: {
+          summary: "Write what is left of a damaged snapshot or database file to a new snapshot",
+          examples: [
+            "walnut db salvage backup.db -o salvaged.db",
+            "walnut db salvage default.etcd -o salvaged.db --from backup.db --accept-loss",
+          ],
+          arguments: { "<path>": SOURCE.files },
+          flags: {
+            ...FURTHER_SOURCES,
+            "-o, --output <file>": { help: "path of the snapshot file to write", isRequired: true },
+            ...WAL_DIR,
+            "--accept-loss": "write the file even if data is lost",
+            "--json": "print a JSON object",
+          },
+          load: async () => (await import("./db/salvage.js")).dbSalvage,
+        },
+      },
+    },
+    wal: {
+      summary: "Verify, print or repair the write-ahead log in a data directory",
+      commands: {
+        verify: {
+          summary: "Check a whole log as strictly as a server does; changes nothing",
+          examples: ["walnut wal verify default.etcd"],
+          arguments: { "<dir>": SOURCE.log },
+          load: async () => (await import("./wal/wal.js")).walVerify,
+        },
+        dump: {
+          summary: "Print a line for each record: segment, offset, kind, term, index, request",
+          examples: ["walnut wal dump default.etcd", "walnut wal dump default.etcd --from=100 --to=120 --json"],
+          arguments: { "<dir>": SOURCE.log },
+          flags: {
+            "--from <index>": { help: "index of the first entry to print", parse: values.parseIndex },
+            "--to <index>": { help: "index of the last entry to print", parse: values.parseIndex },
+            "--json": "print a JSON object for each record, with all bytes in base64",
+            ...SHOW_LOG_SECRETS,
+          },
+          load: async () => (await import("./wal/wal.js")).walDump,
+        },
+        repair: {
+          summary:
+            "Remove a torn record from the end of a log, as the next start would; keeps a copy of the segment as NAME.wal.broken",
+          examples: ["walnut wal repair default.etcd"],
+          arguments: { "<dir>": SOURCE.log },
+          load: async () => (await import("./wal/wal.js")).walRepair,
+        },
+      },
+    },
+  },
+  Other: {
+    version: {
+      summary: "Show the version of Walnut and of the etcd API",
+      examples: ["walnut version", "walnut version --cluster"],
+      usage: "[options]",
+      flags: { "--cluster": "also show the version of each member" },
+      load: async () => (await import("./cluster/version.js")).printVersion,
+    },
+    options: {
+      summary: "Show the flags shared by all commands that connect to a server",
+      examples: ["walnut options"],
+      usage: "[options]",
+      load: async () => (await import("./command-line/parser.js")).printGlobalFlags,
+    },
+    completion: {
+      summary: "Print the completion script for a shell",
+      commands: {
+        bash: {
+          summary: "Print the completion script for bash",
+          examples: [
+            "source <(walnut completion bash)                              # for this shell",
+            "walnut completion bash > /etc/bash_completion.d/walnut        # for every shell",
+          ],
+          usage: "[options]",
+          flags: NO_DESCRIPTIONS,
+          loadText: async () => (await import("./completion/scripts.js")).bash,
+        },
+        zsh: {
+          summary: "Print the completion script for zsh",
+          examples: [
+            "source <(walnut completion zsh)                               # for this shell",
+            'walnut completion zsh > "${fpath[1]}/_walnut"                 # for every shell',
+          ],
+          usage: "[options]",
+          flags: NO_DESCRIPTIONS,
+          loadText: async () => (await import("./completion/scripts.js")).zsh,
+        },
+        fish: {
+          summary: "Print the completion script for fish",
+          examples: [
+            "walnut completion fish | source                               # for this shell",
+            "walnut completion fish > ~/.config/fish/completions/walnut.fish",
+          ],
+          usage: "[options]",
+          flags: NO_DESCRIPTIONS,
+          loadText: async () => (await import("./completion/scripts.js")).fish,
+        },
+        powershell: {
+          summary: "Print the completion script for PowerShell",
+          examples: [
+            "walnut completion powershell | Out-String | Invoke-Expression # add it to the profile for every shell",
+          ],
+          usage: "[options]",
+          flags: NO_DESCRIPTIONS,
+          loadText: async () => (await import("./completion/scripts.js")).powershell,
+        },
+      },
+    },
+    help: { summary: "Show the help of a command" },
+  },
+};

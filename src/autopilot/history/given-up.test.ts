@@ -11,18 +11,27 @@ import { maybeGivenUp, mustYield, noteGivenUp } from "./given-up.js";
 const forks = [{ index: 8, term: 2, removed: ["1", "2"] }];
 const [forced, majority] = [historyOf(3, 12, { forks }), historyOf(1, 20)];
 
-const CASES: [title: string, led: MemberHistory[], relation: Relation, index: number, yields: boolean][] = [
+const CASES: [
+  title: string,
+  led: MemberHistory[],
+  relation: Relation,
+  index: number,
+  yields: boolean,
+  isDecided?: boolean,
+][] = [
   ["the backup has its history", [majority], "same", 12, true],
   ["the backup has the other history", [majority], "forked", 20, false],
   ["the backup ends at the fork", [majority], "ahead", 8, false],
   ["no member has a leader", [], "same", 12, false],
+  ["a person has kept the other side, which still waits", [], "same", 12, true, true],
+  ["the kept side waits, and the backup ends at the fork", [], "ahead", 8, false, true],
   ["its own side still serves", [majority, historyOf(4, 12, { forks })], "same", 12, false],
 ];
 
-for (const [title, led, relation, index, yields] of CASES) {
+for (const [title, led, relation, index, yields, isDecided] of CASES) {
   test(`a member that is set aside ${yields ? "hands over" : "leaves"} the backup if ${title}`, () => {
     const end = { clusterId: forced.clusterId, index, at: 0, voters: [] };
-    assert.equal(mustYield(forced, led, { relation, end, replaced: [] }), yields);
+    assert.equal(mustYield(forced, led, { relation, end, replaced: [] }, isDecided), yields);
   });
 }
 

@@ -13,6 +13,7 @@ import { foldersAside } from "../set-aside.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import { maybeHistoryOf } from "../survey.js";
 import { STORE_TIMEOUT_MS } from "./backup-check.js";
+import { maybeDecider } from "./rivals.js";
 
 const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
 
@@ -34,15 +35,17 @@ export async function maybeGivenUp(disk: Disk, layout: Layout): Promise<GivenUp 
  * Whether all members with a leader have another history of this cluster, and the backup has this member's history beyond the fork.
  *
  * @param led the histories of the members that have a leader
+ * @param isDecided whether a person has kept the other history on one of its members. That side may still wait, because this one has removed it.
  */
 export function mustYield(
   own: MemberHistory,
   led: readonly (MemberHistory | undefined)[],
   { relation, end }: BackupComparison,
+  isDecided = false,
 ): boolean {
   const [other] = led;
-  if (other === undefined || led.some((each) => relate(own, each) !== "forked")) return false;
-  const fork = maybeForkFrom(own, other) ?? maybeForkFrom(other, own);
+  if ((other === undefined && !isDecided) || led.some((each) => relate(own, each) !== "forked")) return false;
+  const fork = other === undefined ? own.forks?.at(-1) : (maybeForkFrom(own, other) ?? maybeForkFrom(other, own));
   const isOwn = (relation === "same" || relation === "ahead") && end?.clusterId === own.clusterId;
   return isOwn && end.index > (fork?.index ?? Infinity) && end.index <= own.last.index;
 }
@@ -53,15 +56,17 @@ export function mustYield(
  * @throws the cause of the run's end
  */
 export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
-  const { backup, lists, options, journal } = run.context;
+  const { backup, lists, options, journal, orders } = run.context;
   if (backup === undefined) return;
   const others = lists.list.addresses.filter(({ name }) => name !== options.name);
-  const led = (await run.ask(others, () => ({ id: run.self.process }))).filter(hasLeader).map(maybeHistoryOf);
-  if (led.length === 0) return;
+  const answers = await run.ask(others, () => ({ id: run.self.process }));
+  const led = answers.filter(hasLeader).map(maybeHistoryOf);
+  const isDecided = maybeDecider(own, orders.decision, answers) !== undefined;
+  if (led.length === 0 && !isDecided) return;
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   const handOver = async (): Promise<boolean> => {
     const compared = await backup.compare({ walDir, memberDir, clusterId: own.clusterId, last: own.last });
-    if (!mustYield(own, led, compared)) return false;
+    if (!mustYield(own, led, compared, isDecided)) return false;
     await backup.handOver(own.clusterId);
     return true;
   };

@@ -94,11 +94,12 @@ export async function compareLog(
     const upTo = Math.min(index, status.appliedIndex);
     const own = await readAll(log, { ...status, appliedIndex: upTo }, mark.index);
     const differs = own !== "missing" && own.length > 0 && maybeMarkOf(own.slice(0, 1))?.request !== mark.request;
-    if (own !== "missing" && !differs && own.at(-1)?.index === index) return { comparison: "continues", log };
     await log.close();
-    if (own !== "missing") return { comparison: differs ? "differs" : "behind" };
+    if (differs) return { comparison: "differs" };
+    if (own !== "missing" && own.at(-1)?.index !== index) return { comparison: "behind" };
   }
   if (index > status.appliedIndex) return { comparison: "behind" };
+  // A log with the mark may still lack the next entry, if a leader's snapshot has followed.
   const trial = new CommittedLog(disk, walDir, index + 1);
   const next = await trial.read(status, 1); // the reader closes its file after an error
   await trial.close();

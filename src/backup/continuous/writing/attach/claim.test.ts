@@ -5,13 +5,14 @@ import { DATA_DIR, machineOf, timePassesUntil } from "../../../../server/member/
 import { layoutOf } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
 import type { Weights } from "../../../service/index.js";
+import type { Codec } from "../../codec.js";
 import { ANSWER_KEY, QUESTION_KEY } from "../../format/keys.js";
 import { REFUSAL_FILE } from "../../format/records.js";
 import { handOver } from "../../hand-over.js";
 import { Catalog } from "../../reading/catalog.js";
 import { restoreBackup } from "../../restore.js";
 import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
-import { MemoryStore } from "../../testing/memory-store.js";
+import { fakeCodec, MemoryStore } from "../../testing/memory-store.js";
 
 const ELSEWHERE = { initialAdvertisePeerUrls: ["http://10.0.0.9:2380"] };
 const REJECTED = ["BACKUP_OTHER_CLUSTER"];
@@ -103,6 +104,23 @@ for (const [title, copyOf] of [
     await Promise.all([owner.stop(), copy.stop()]);
   });
 }
+
+test("the writes of both sides are counted although the entries before the fork have a key that was replaced", async () => {
+  const [former, codec] = [1, 2].map((key) => fakeCodec({ recipient: key, identity: key })) as [Codec, Codec];
+  const first = await BackupFixture.start({ codec: former });
+  await first.write(3);
+  await first.stop();
+  const { objects } = first.store;
+  const owner = await BackupFixture.start({ machine: first.running, objects, codec });
+  await owner.write(2);
+  const machine = machineOf(owner.running.disk.copy(), 2);
+  const copy = await BackupFixture.start({ machine, objects, codec, member: ELSEWHERE });
+  await copy.pass(14);
+  await copy.write(1);
+  await owner.put(2);
+  assert.deepEqual(await weightsOf(owner), { own: 2, backup: 1, taker: "elsewhere" });
+  await Promise.all([owner.stop(), copy.stop()]);
+});
 
 test("an ordinary restart uploads without waiting for an answer", async () => {
   const first = await production();

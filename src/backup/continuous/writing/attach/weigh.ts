@@ -53,8 +53,10 @@ async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Pr
   const oldest = (await newest.timeline.snapshots())[0]?.index ?? Infinity;
   const top = Math.min(own.appliedIndex, position.index);
   if (oldest > top) return undefined;
-  for (let window = WINDOW_MIN; ; window *= 4) {
-    const from = Math.max(oldest, top - window);
+  const keyIndex = position.recipients?.sinceIndex ?? 0;
+  for (let [window, from] = [WINDOW_MIN, top]; ; window *= 4) {
+    // Entries from before the last change of the key may be unreadable, so the later ones are searched first.
+    from = Math.max(oldest, top - window, from > keyIndex ? keyIndex : 0);
     const fork = await findFork(d, own, newest, from);
     if (fork === "earlier" && from > oldest) continue;
     if (typeof fork === "string") return undefined;

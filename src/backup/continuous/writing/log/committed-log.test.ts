@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { recordingLog, SimClock, SimDisk } from "../../../../../sim/index.js";
-import { EntryType, type Entry } from "../../../../base/proto/raft.js";
+import { encodeConfChange, EntryType, type Entry } from "../../../../base/proto/raft.js";
 import { createWal, listSegments, type WalWriter } from "../../../../storage/wal/index.js";
+import { compareLog } from "../attach/attach-facts.js";
 import { CommittedLog } from "./committed-log.js";
 
 const FOLDER = "/data/wal";
@@ -136,4 +137,13 @@ test("reading begins at the newest known end of the log before the entry", async
   await file.close();
   const entries = await log.read({ appliedIndex: 6, term: 2, logEnds }, 1000);
   assert.equal(entries !== "missing" && entries.map(({ index, term }) => `${index}@${term}`).join(), "5@2,6@2");
+});
+
+test("a log that has the end of the backup does not continue it if a leader's snapshot follows", async (t) => {
+  const { disk, wal } = await fixture(t, 1);
+  const data = encodeConfChange({ id: 7n, type: 0, nodeId: 1n, context: new Uint8Array(0) });
+  await wal.save({ term: 1, vote: 0n, commit: 1 }, [{ type: EntryType.confChange, index: 1, term: 1, data }]);
+  await write(wal, "snapshot 9@2, commit 9, 10-10@2");
+  const end = { index: 1, mark: { index: 1, request: "7" } };
+  assert.equal((await compareLog(disk, FOLDER, { appliedIndex: 10, term: 2 }, end)).comparison, "missing");
 });

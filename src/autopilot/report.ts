@@ -116,7 +116,10 @@ export interface BackupReport {
 }
 
 /** Identifies the member whose files a person has set aside. */
-export type GivenUp = Pick<MemberHistory, "clusterId" | "memberId">;
+export interface GivenUp extends Pick<MemberHistory, "clusterId" | "memberId"> {
+  /** The number of forced starts in its history; undefined if that is unknown. */
+  readonly forkCount?: number | undefined;
+}
 
 /** A person's choice between two histories of one cluster. Each is given as its `sideOf`. */
 export interface Decision {
@@ -206,7 +209,7 @@ const standing: Reader<ProcessState> = (value, where) => {
     : { kind: "starting" };
 };
 
-export const givenUp = object<GivenUp>({ clusterId: text, memberId: text });
+export const givenUp = object<GivenUp>({ clusterId: text, memberId: text, forkCount: optional(count) });
 
 const report = object<Report>({
   process: id,

@@ -42,6 +42,8 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
+  /** Set by `catchUp`: a client's write at the end of the log, not known to be committed, in whose place the backup has other entries. */
+  readonly replacedWrite?: LogPoint | undefined;
   /** Set by `investigate`, if each side has entries that the other one lacks. */
   readonly weights?: Weights | undefined;
   /** Set by `investigate`, before a forced start. `open`: the owner still has time to answer. `unasked`: `failure` has prevented the question. */
@@ -84,7 +86,8 @@ export class BackupCheck {
   async investigate(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
     const { relation, end } = facts;
     if (end === undefined) return facts;
-    if (relation === "forked" || relation === "replaced") return { ...facts, weights: await this.#weigh() };
+    if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined)
+      return { ...facts, weights: await this.#weigh() };
     const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
     if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;
     const owner = await this.#askOwner(to);
@@ -103,7 +106,8 @@ export class BackupCheck {
   }
 
   /**
-   * Appends the entries up to the end in `facts`. If it has appended any, this start must end.
+   * Appends the entries up to the end in `facts`. If it has appended any, this start must end. It replaces a client's write only if
+   * `facts` already names that write.
    *
    * @returns the last index of the log, or the facts that have prevented any change
    * @throws WalError, DiskError; the cause of the run's end
@@ -118,6 +122,8 @@ export class BackupCheck {
       return failure === undefined
         ? { ...facts, relation: "same" }
         : { ...facts, failure: await this.#explain(failure, facts) };
+    if (decision.replacedWrite !== undefined && facts.replacedWrite === undefined)
+      return { ...facts, replacedWrite: decision.replacedWrite };
     await log.appendCommitted(decision.entries);
     return decision.entries.at(-1)!.index;
   }

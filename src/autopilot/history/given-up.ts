@@ -18,10 +18,9 @@ import { maybeDecider } from "./rivals.js";
 const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
 
 /** Records whose files were given up; call it after the move. The note only orders choices, so its I/O errors are ignored. */
-export async function noteGivenUp(disk: Disk, layout: Layout, suffix: string, own: GivenUp): Promise<void> {
-  await writeJson(disk, pathOf(layout, suffix), { clusterId: own.clusterId, memberId: own.memberId }).catch(
-    ignoreFailure,
-  );
+export async function noteGivenUp(disk: Disk, layout: Layout, suffix: string, own: MemberHistory): Promise<void> {
+  const note: GivenUp = { clusterId: own.clusterId, memberId: own.memberId, forkCount: own.forks?.length };
+  await writeJson(disk, pathOf(layout, suffix), note).catch(ignoreFailure);
 }
 
 /** See `Report.givenUp`. */

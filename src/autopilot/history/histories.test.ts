@@ -78,6 +78,16 @@ for (const [title, backup, outcome] of CATCH_UPS) {
   });
 }
 
+test("a catch-up names the first write that it would replace, and passes over the entry of an election", () => {
+  const replacedIn = (log: Entry[]): unknown => {
+    const decided = decideCatchUp({ maybeEntry: (index) => log[index - 4] }, 4, entriesOf(4, "2b 4x"));
+    return decided.kind === "append" ? decided.replacedWrite : decided.kind;
+  };
+  const [committed, election, write] = entriesOf(4, "2b 3c 3d") as [Entry, Entry, Entry];
+  const log = [committed, { ...election, data: new Uint8Array(0) }];
+  assert.deepEqual([replacedIn(log), replacedIn([...log, write])], [undefined, { index: 6, term: 3 }]);
+});
+
 test("the first entries of a founder of 3.7 and of an older one are the same history", () => {
   const logOf = (id: bigint, omitsId: boolean): Entry[] =>
     foundingEntries([{ id, context: Uint8Array.of(1) }], omitsId);

@@ -46,6 +46,12 @@ const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
 const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clusterId: "5", replaced: ["4d"] }) });
 
+const replacing = backup("behind", {
+  replacedWrite: { index: 10, term: 2 },
+  weights: { own: 1, backup: 0, taker: "twin" },
+});
+const forcedFromIt = backup("behind", { end: { ...END, memberIds: ["3"] } });
+
 const FORK = { index: 10, term: 2, removed: ["2"] };
 const named = (historyName: string, n: number, more = {}): Answer =>
   running(n, more, { history: historyOf(n, 20, { historyName, forks: [FORK] }) });
@@ -163,6 +169,49 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     [silent(1), gaveUp(2)],
     "wait forked! set-aside continue",
     weighed(20, 1),
+  ],
+  [
+    "the backup replaces a write that a majority has",
+    [returning(1), silent(2)],
+    "wait forked! continue set-aside",
+    replacing,
+  ],
+  [
+    "the backup replaces a write that only it has",
+    [returning(1, 9), empty(2)],
+    "catch-up",
+    { ...replacing, waitedMs: 0 },
+  ],
+  [
+    "the backup replaces a write, and a voter is late",
+    [returning(1, 9), silent(2)],
+    "wait behind-backup",
+    { ...replacing, waitedMs: 0 },
+  ],
+  ["the backup replaces a write, and a voter stays down", [leaderless(1, 9), silent(2)], "catch-up", replacing],
+  [
+    "the backup was forced from it, and a voter has its files",
+    [returning(1), empty(2)],
+    "wait behind-backup! set-aside continue",
+    forcedFromIt,
+  ],
+  [
+    "the backup was forced from it, and the voters are silent",
+    gone,
+    "wait behind-backup! set-aside continue",
+    forcedFromIt,
+  ],
+  [
+    "the backup was forced from it, and the voters have lost their files",
+    [empty(1), returning(2, 20, { memberId: "7" })],
+    "catch-up",
+    forcedFromIt,
+  ],
+  [
+    "the backup has more writes from a copy of a member that was set aside",
+    [empty(1, 0n, { givenUp: { clusterId: "4d", memberId: "1", forkCount: 0 } }), silent(2)],
+    "wait forked! set-aside continue",
+    weighed(1, 20),
   ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
   ["the store stays down", gone, "start", backup("unknown")],

@@ -47,6 +47,8 @@ export type Return =
 /** The cause of the wait that `walnut autopilot continue` answers with a forced start without the backup. */
 export const BACKUP_UNREAD = "backup-unread";
 
+const FORKED = "has another history than this member";
+
 /** Returns the removal if a member of this cluster has answered that this member was removed. */
 export function removalAmong(
   answers: readonly Answer[],
@@ -236,7 +238,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
       return whenBehind(facts, backup);
     // This holds even if the backup has no writes: its cluster may be cut off from the store, and have acknowledged some.
     case "forked":
-      return backupWait(facts, backup, "forked", "has another history than this member");
+      return backupWait(facts, backup, "forked", FORKED);
     case "replaced":
       return backupWait(
         facts,
@@ -281,7 +283,15 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
   if (isMember && end!.memberIds?.includes(own.memberId) === false)
     return backupWait(facts, backup, "behind-backup", "shows that the cluster has gone on without this member");
-  if (caughtUpTo === undefined && failure === undefined) return { kind: "catch-up" };
+  if (mayBeForcedCopy(facts, end!.memberIds))
+    return backupWait(
+      facts,
+      backup,
+      "behind-backup",
+      "shows that the cluster has gone on without a majority of its voters",
+    );
+  if (caughtUpTo === undefined && failure === undefined)
+    return replacedWriteWait(facts, backup) ?? { kind: "catch-up" };
   const hasGrown = caughtUpTo !== undefined && end!.index > caughtUpTo;
   if (hasGrown && force !== undefined)
     return {
@@ -293,6 +303,49 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
   const why = hasGrown ? "another process is writing to it" : (failure?.detail ?? "a part of them cannot be read");
   return backupWait(facts, backup, "behind-backup", `has newer entries, which this member cannot take (${why})`);
+}
+
+/**
+ * Whether the backup lacks a majority of this member's voters, and one of those may still have its files. Either this directory is a copy from
+ * before a forced start, or a copy of it was forced while the cluster was down. The entries of such a copy would remove working voters.
+ */
+function mayBeForcedCopy(facts: ReturnFacts, memberIds: readonly string[] | undefined): boolean {
+  const voters = facts.members.filter(({ isLearner }) => !isLearner);
+  const dropped = voters.filter(({ id }) => memberIds?.includes(memberIdText(id)) === false);
+  const isReplacedBy = (answer: Answer, id: bigint): boolean =>
+    isEmpty(answer) || (maybeHistoryOf(answer)?.memberId ?? memberIdText(id)) !== memberIdText(id);
+  return (
+    voters.length - dropped.length < majorityOf(voters.length) &&
+    dropped.some((voter) => !facts.answers.some((each) => sharesUrl(voter, each) && isReplacedBy(each, voter.id)))
+  );
+}
+
+/**
+ * Returns a wait if the backup would replace a write that a majority has. Only a deposed leader's entries are replaced within one history, so
+ * the backup then comes from a copy of the cluster, and the write may have been acknowledged.
+ */
+function replacedWriteWait(facts: ReturnFacts, backup: BackupFacts): Wait | undefined {
+  const { own, members, answers, waitedMs, timing } = facts;
+  const write = backup.replacedWrite;
+  if (write === undefined) return undefined;
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const histories = [own, ...answers.flatMap((answer) => maybeHistoryOf(answer) ?? [])];
+  const holders = voters.filter(({ id }) =>
+    histories.some(
+      ({ clusterId, memberId, last }) =>
+        clusterId === own.clusterId &&
+        memberId === memberIdText(id) &&
+        last.term === write.term &&
+        last.index >= write.index,
+    ),
+  );
+  const majority = majorityOf(voters.length);
+  if (holders.length >= majority) return backupWait(facts, backup, "forked", FORKED);
+  if (holders.length + silentVoters(facts).length < majority || waitedMs >= timing.givenUpMs / 2) return undefined;
+  return waitFor(
+    "behind-backup",
+    `the backup at ${backup.url} replaces this member's write at entry ${write.index}. This member is asking the other members whether they have that write`,
+  );
 }
 
 function backupWait(
@@ -345,11 +398,16 @@ function maybeDecided(
   if (cause === "behind-backup" && memberIds.includes(own.memberId)) return undefined; // there is only one history
   const gaveUp = (cluster: string, ids: readonly string[]): Answer[] =>
     answers.filter(({ report }) => report?.givenUp?.clusterId === cluster && ids.includes(report.givenUp.memberId));
-  const theirs = gaveUp(clusterId, memberIds);
-  const ours = gaveUp(
+  const listed = gaveUp(clusterId, memberIds);
+  const fellows = gaveUp(
     own.clusterId,
     members.map(({ id }) => memberIdText(id)),
-  ).filter((each) => !theirs.includes(each));
+  );
+  // Both histories list the member that a copy was made of. Only a forced start shows that its files had the other history.
+  const theirs = listed.filter(
+    (each) => !fellows.includes(each) || each.report!.givenUp!.forkCount !== (own.forks?.length ?? 0),
+  );
+  const ours = fellows.filter((each) => !listed.includes(each));
   if (theirs.length >= majorityOf(voters.length) && ours.length === 0)
     return {
       kind: "continue",
@@ -359,15 +417,17 @@ function maybeDecided(
   return { kind: "set-aside", sentence: `An operator has already set this member's history aside on ${namesOf(ours)}` };
 }
 
+/** The other voters that have answered neither with their data nor as empty. */
+function silentVoters(facts: ReturnFacts): ReturnFacts["members"] {
+  return missingVoters(facts).filter((voter) => !facts.answers.some((each) => isEmpty(each) && sharesUrl(voter, each)));
+}
+
 function goOn(facts: ReturnFacts): Return {
-  const { force, answers, waitedMs, timing } = facts;
+  const { force, waitedMs, timing } = facts;
   if (force === undefined) return { kind: "start" };
   if (facts.isOnlyVoter) return { kind: "force" };
   // After a power cut the others may only be slower to boot. A command comes from a person who has looked at them.
-  const silent = missingVoters(facts).filter(
-    (voter) => !answers.some((each) => isEmpty(each) && sharesUrl(voter, each)),
-  );
-  if (waitedMs >= (force === "flag" && silent.length > 0 ? timing.givenUpMs : timing.silentMs))
+  if (waitedMs >= (force === "flag" && silentVoters(facts).length > 0 ? timing.givenUpMs : timing.silentMs))
     return { kind: "force" };
   return waitFor(
     "before-force",

@@ -3,7 +3,7 @@ import type { Disk, Platform } from "../../base/platform/index.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
 import { noteGivenUp } from "../history/given-up.js";
-import type { GivenUp } from "../report.js";
+import type { MemberHistory } from "../report.js";
 import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
@@ -97,7 +97,7 @@ async function handIn({ disk, clock }: Dependencies, dataDir: string, choice: Ch
   return LEFT;
 }
 
-async function moveAside({ disk, clock }: Dependencies, layout: Layout, own: GivenUp): Promise<string> {
+async function moveAside({ disk, clock }: Dependencies, layout: Layout, own: MemberHistory): Promise<string> {
   await mustBeStopped(disk, layout, "set-aside");
   const suffix = nextSuffix("kept", clock.wallNow(), await foldersAside(disk, layout));
   await writeOffer(disk, layout.dataDir, undefined);

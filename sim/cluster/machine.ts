@@ -10,7 +10,7 @@ import { SECTOR_BYTES } from "../../src/base/limits.js";
 import type { LogFields, Network, Platform } from "../../src/base/platform/index.js";
 import { Member, type MemberDependencies, type MemberOptions } from "../../src/server/member/index.js";
 import { layoutOf } from "../../src/storage/data-directory/index.js";
-import { SimDisk } from "../disk.js";
+import { SimDisk, type SimDiskOptions } from "../disk.js";
 import type { FaultKind } from "../faults.js";
 import type { CrashMode, DiskOperation } from "../disk-state.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
@@ -278,6 +278,12 @@ export class Machine implements NetworkMachine {
     this.disk = this.disk.kill();
   }
 
+  /** Replaces the disk with a copy of another machine's disk. The copy follows this machine's pace and faults. */
+  mountCopyOf(disk: SimDisk): void {
+    invariant(this.process === undefined, () => `${this.name} runs`);
+    this.disk = disk.copy(this.#diskOptions());
+  }
+
   /** Replaces the disk, without any data of this machine. */
   wipe(): void {
     invariant(this.process === undefined, () => `${this.name} runs`);
@@ -391,14 +397,17 @@ export class Machine implements NetworkMachine {
   // ---- the disk ----------------------------------------------------------------------------------------------------
 
   #freshDisk(): SimDisk {
-    return new SimDisk({
-      folders: ["/data"],
+    return new SimDisk({ folders: ["/data"], ...this.#diskOptions() });
+  }
+
+  #diskOptions(): SimDiskOptions {
+    return {
       keepsJournal: false,
       seed: this.#random.next(),
       pace: (kind, bytes, path) => this.#pace(kind, bytes, path),
       mayHoldLoop: (bytes, path) => this.#mayHoldLoop(bytes, path),
       onOperation: (operation) => this.#onOperation(operation),
-    });
+    };
   }
 
   #pace(kind: FaultKind, bytes: number, path: string): Promise<void> | undefined {

@@ -14,6 +14,8 @@ const EFFECT_MS = 5_000;
 
 /** The causes of the waits that offer to go on alone. Other choices are between histories. */
 const ALONE = ["no-quorum", "backup-unread"];
+/** The causes of the waits of a member that finds the backup in another history. */
+const OTHER_HISTORY = ["forked", "replaced", "behind-backup", "backup-rejected"];
 
 type Wait = JournalContent["waits"][number];
 
@@ -24,6 +26,8 @@ export class Advice {
   prefersOldSide = false;
   /** Set if the backup may have a history that the person does not want. */
   mayHandOver = false;
+  /** The members that ran before a copy could take the backup. As long as they all run, they must get it back without a command. */
+  #witnesses: ReadonlySet<Host["member"]> | undefined;
   readonly #stage: Stage;
   readonly #site: Site;
   readonly #oracle: Oracle;
@@ -43,6 +47,12 @@ export class Advice {
 
   onSettled(): void {
     this.isFollowed = this.prefersOldSide = this.mayHandOver = false;
+    this.#witnesses = undefined;
+  }
+
+  /** A copy has taken the backup. A member that starts after that cannot know whether the copy has acknowledged writes, so it may ask. */
+  onBackupTaken(witnesses: readonly Host["member"][]): void {
+    this.#witnesses = new Set(witnesses);
   }
 
   /** The order with which this host would go on alone, if that is the first choice that it shows. */
@@ -69,6 +79,11 @@ export class Advice {
   async #answer(host: Host, { name, choices = [] }: Wait): Promise<void> {
     if (name === "repeats") return this.#deleteFoldersAside(host);
     if (name === "force-flag") return this.#removeFlags(host);
+    const hasStarted = this.#site.hosts.some(({ member }) => this.#witnesses?.has(member) === false);
+    if (hasStarted && OTHER_HISTORY.includes(name)) {
+      this.isFollowed = this.mayHandOver = true;
+      this.#witnesses = undefined;
+    }
     if (name === "backup-rejected" && this.mayHandOver && this.#site.isWhole) return this.#handOver(host);
     if (name === "other-cluster" && this.isFollowed && this.mayHandOver) return this.#restoreByHand(host);
     if (!this.isFollowed || choices.length === 0) return;
@@ -130,7 +145,9 @@ export class Advice {
 
   /** Sometimes the machine crashes while it carries the order out. */
   async give(host: Host, order: Order): Promise<void> {
-    await this.#run(order.kind, host, giveOrder(host.machine.disk, host.machine.dataDir, order));
+    const { disk, dataDir } = host.machine;
+    // A crash of the machine also ends the command. The person repeats it if the member still asks.
+    await this.#run(order.kind, host, giveOrder(disk, dataDir, order), () => host.machine.disk !== disk);
     if (!this.#random.oneIn(4)) return;
     host.machine.crashAfter(1 + this.#random.below(this.#random.pick([40, 300])));
     await this.#stage.world.pass(EFFECT_MS);
@@ -154,10 +171,14 @@ export class Advice {
     return this.#run("delete the folders aside", host, Promise.all(folders.map((path) => disk.removeTree(path))));
   }
 
-  async #run(command: string, { name }: Host, work: Promise<unknown>): Promise<void> {
+  async #run(command: string, { name }: Host, work: Promise<unknown>, isCutOff?: () => boolean): Promise<void> {
     const { world, note } = this.#stage;
     world.counts.add(`commands: ${command}`);
     note(`command on ${name}: ${command}`);
-    await world.ends(`the command ${command} ends`, work);
+    let hasEnded = false;
+    const watched = work.finally(() => (hasEnded = true));
+    watched.catch(() => undefined); // it is awaited below
+    await world.until(`the command ${command} ends`, () => hasEnded || isCutOff?.() === true);
+    if (hasEnded) await watched;
   }
 }

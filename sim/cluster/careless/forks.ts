@@ -129,7 +129,7 @@ export async function cloneDisks(operator: Operator): Promise<void> {
   const isOld = random.oneIn(3);
   for (const [at, { machine }] of staging.hosts.entries()) {
     const original = site.hosts[at]!;
-    machine.disk = (isOld ? copies.at(-1)!.get(original)! : original.machine.disk).copy();
+    machine.mountCopyOf(isOld ? copies.at(-1)!.get(original)! : original.machine.disk);
   }
   const isForced = staging.hosts.length < site.hosts.length;
   if (isForced) staging.hosts[0]!.flags = { forceNewCluster: true };
@@ -145,9 +145,10 @@ function siteBeside({ site, stage, random }: Operator, name: string, members: nu
   return other;
 }
 
-/** Now and then production is down meanwhile. It must get its backup back by itself, unless the copy has put writes there. */
+/** Now and then production is down meanwhile. If it has kept running, it must get its backup back by itself, unless the copy has put writes there. */
 async function runBeside(operator: Operator, copy: Site, kind: "drill" | "forced" | "whole"): Promise<void> {
   const { site, stage, random, advice, clients } = operator;
+  const witnesses = site.hosts.map(({ member }) => member);
   if (random.oneIn(5)) site.stop();
   // At production's addresses, a whole copy looks like a restart, and a drill like the restore after a disaster.
   const isInPlace = copy.network.port === site.network.port && copy.hosts.length === site.hosts.length;
@@ -166,6 +167,7 @@ async function runBeside(operator: Operator, copy: Site, kind: "drill" | "forced
   watch.end();
   await writeSome(operator, site.hosts);
   advice.isFollowed = advice.mayHandOver = watch.isTaken && (writes > 0 || (isInPlace && kind === "drill"));
+  if (watch.isTaken) advice.onBackupTaken(witnesses);
   if (random.oneIn(2)) site.stop();
   site.start();
 }

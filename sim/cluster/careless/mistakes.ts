@@ -3,7 +3,6 @@ import type { Host } from "../autopilot/host.js";
 import { kindOf } from "../backup/steps.js";
 import { cloneDisks, continueOnSmallSide, continueOnTwoSides, drillRestore } from "./forks.js";
 import type { Operator } from "./operator.js";
-import { MustBeReported } from "./oracle.js";
 import type { Mistake } from "./plan.js";
 import { Site } from "./site.js";
 import { Store } from "./store.js";
@@ -120,12 +119,13 @@ async function cloneSettings(operator: Operator): Promise<void> {
   const { site, random, stage } = operator;
   const { world, store } = stage;
   const staging = new Site(stage, "staging", random.stream(`staging ${stage.sites.length}`));
+  const witnesses = site.hosts.map(({ member }) => member);
   const isOwnerAway = random.oneIn(40);
   if (isOwnerAway && random.oneIn(2)) site.stop();
   else if (isOwnerAway) for (const host of site.hosts) store.outages.set(host, "refuses");
   store.onChange.add(({ request: { host }, key }) => {
     if (!staging.hosts.includes(host!) || kindOf(key) !== "timeline") return;
-    if (isOwnerAway) world.end ??= new MustBeReported("a clone that started while the owner of the backup was away");
+    if (isOwnerAway) operator.advice.onBackupTaken(witnesses);
     else world.violated("owner-keeps-backup", `staging writes ${key}, although production runs`);
   });
   staging.observer = {
@@ -300,7 +300,11 @@ async function loseObjects(operator: Operator): Promise<void> {
   for (const [key] of lost) objects.delete(key);
   operator.backup.onObjectsLost();
   // Without its record, a member that restarts cannot tell whose timeline it is.
-  operator.advice.mayHandOver = lost.some(([key]) => kindOf(key) === "timeline");
+  // Neither can it without the newest frame, once another history with the same cluster ID has recorded a dispute.
+  const isDisputed = [...objects.keys()].some((key) => key.endsWith("/disputed.json"));
+  operator.advice.mayHandOver = lost.some(
+    ([key]) => kindOf(key) === "timeline" || (isDisputed && kindOf(key) === "frame"),
+  );
   if (!losesDisks) return operator.wait(random.below(ACT_MS));
   operator.mount(site.hosts);
   operator.troubles.endAll();

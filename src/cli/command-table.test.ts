@@ -4,7 +4,7 @@ import { runClientCommand } from "./command-line/run-client.js";
 import type { CommandIo } from "./command-line/command-io.js";
 import { allCommands } from "./command-line/command-names.js";
 import { flagsOf, listFlags } from "./command-line/command.js";
-import { isFlagName } from "./server/flags.js";
+import { isFlagName, flagDescription } from "./server/flags.js";
 
 /** Runs a command line that fails before it connects, and returns its exit code and its output. */
 async function output(...args: string[]): Promise<{ code: number; text: string }> {
@@ -72,10 +72,11 @@ test("the code of every command can be loaded, and its flags name only flags tha
   }
 });
 
-test("no switch of a command has the name of a server's flag, whose command line is recognized without the table", () => {
+test("no switch of a command takes a value for the server, whose command line is recognized without the table", () => {
   const switches = allCommands().flatMap(([, { flags }]) => listFlags(flags).filter(({ form }) => !/[<[]/.test(form)));
+  const names = switches.map(({ long }) => long.slice(2));
   assert.deepEqual(
-    switches.filter(({ long }) => isFlagName(long.slice(2))),
+    names.filter((name) => isFlagName(name) && !["boolean", "ignored"].includes(flagDescription(name).kind)),
     [],
   );
 });

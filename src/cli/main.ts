@@ -18,7 +18,7 @@ import { standsInFor } from "./program-name.js";
 import { rawArguments } from "./raw-text.js";
 import { parseArguments } from "./server/arguments.js";
 import { EXIT_BUG, exitCodeOfFailedStart } from "./server/exit-codes.js";
-import { isFlagName } from "./server/flags.js";
+import { isFlagName, flagDescription } from "./server/flags.js";
 
 async function main(args: readonly string[]): Promise<void> {
   const mayBeCommand = !isPlainVersion(args) && (standsInFor() === "client" || !hasOnlyServerFlags(args));
@@ -33,8 +33,12 @@ async function main(args: readonly string[]): Promise<void> {
 
 /** Whether each word is a flag of the server or its value, so that the table of commands need not be loaded. */
 function hasOnlyServerFlags(args: readonly string[]): boolean {
+  const takesValue = (word = ""): boolean => {
+    const name = word.replace(/^--?/, "");
+    return name !== word && isFlagName(name) && !["boolean", "ignored"].includes(flagDescription(name).kind);
+  };
   return args.every((word, at) =>
-    word.startsWith("-") ? isFlagName(word.replace(/^--?|=.*/gs, "")) : /^-[^=]+$/.test(args[at - 1] ?? ""),
+    word.startsWith("-") ? isFlagName(word.replace(/^--?|=.*/gs, "")) : takesValue(args[at - 1]),
   );
 }
 

@@ -90,7 +90,9 @@ function takesValueIn(entry: Entry | undefined): TakesValue {
 function isOfServerOnly(flag: string): boolean {
   const name = flag.replace(/^--?/, "");
   if (name === "version") return true;
-  return isFlagName(name) && (!flag.startsWith("--") || mayStandAlone(flagDescription(name)));
+  if (!isFlagName(name)) return false;
+  const isOfCommand = (): boolean => !SWITCH_FLAGS.has(flag) && everyFlag().switches.has(flag); // such as `--force`
+  return !flag.startsWith("--") || (mayStandAlone(flagDescription(name)) && !isOfCommand());
 }
 
 function nameOf(flag: string): string {

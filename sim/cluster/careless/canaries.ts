@@ -62,7 +62,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "if (this.#maybeOwner() === undefined)",
     "if (true)",
   ]),
-  canary("rejection-is-quiet", "a cluster that has lost its backup does not ask for a person", "clone", [
+  canary("rejection-is-quiet", "a cluster that is not backed up does not ask for a person", "restore-drill", [
     `${MEMBERS}/members-part`,
     "if (rejection !== undefined)",
     "if (false)",

@@ -65,5 +65,6 @@ export const STEPS = [
   campaign("open"),
   campaign("timeline"),
   campaign("kubernetes", ".cache/kubernetes/bin"),
+  campaign("prefix-quota", ".cache/kubernetes/bin"),
   { name: "canaries", group: "canaries", script: "sim", full: CANARIES, small: CANARIES },
 ];

@@ -112,6 +112,10 @@ export const CAMPAIGNS = {
     "dist/test/campaigns/kubernetes.js",
     "undoes deleted namespaces; takes the folder of Kubernetes' programs",
   ),
+  "prefix-quota": program(
+    "dist/test/campaigns/prefix-quota.js",
+    "floods an API server, with and without a quota; takes the folder of Kubernetes' programs",
+  ),
   hostile: program("dist/test/cluster/hostile.js", "prints the effect of each invalid peer request"),
   refusals: program("dist/test/faults/refusals.js", "prints the errors of directories that cannot be opened"),
   versions: program("dist/test/cluster/versions.js", "runs clusters with a member of etcd 3.4"),
@@ -179,6 +183,7 @@ export const BENCHMARKS = {
   start: program("dist/bench/start.js", "start and restart of Walnut and etcd"),
   testing: program("dist/bench/testing.js", "start and reset of an etcd for tests"),
   tools: program("dist/bench/tools.js", "memory and time of the commands on a data directory of 6 GB"),
+  quotas: program("dist/bench/prefix-quotas.js", "the CPU time that prefix quotas add to a put", "3 min"),
   tricks: program("dist/bench/tricks.js", "what each flag of V8 and each rewrite of the bundle gains"),
   usage: program("dist/bench/usage.js", "the cost of the accounting for walnut top", "20 min"),
   written: program("dist/bench/written-bytes.js", "bytes written by small puts while db has many free pages"),

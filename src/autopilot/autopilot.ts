@@ -17,6 +17,7 @@ import {
   MemberError,
   type Member,
   type MemberOptions,
+  readSettingFile,
 } from "../server/member/index.js";
 import { asideCauseOf } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
@@ -40,7 +41,7 @@ import { runRounds } from "./rounds.js";
 import { Run, type Ports } from "./run.js";
 import { completeSetAside } from "./set-aside.js";
 import { setAsideWhenSafe } from "./set-aside-when-safe.js";
-import { readRootPassword, readSettingFile } from "./setting-files.js";
+import { readRootPassword } from "./setting-files.js";
 import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
 import { SpacePart } from "./space/space-part.js";
 import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";

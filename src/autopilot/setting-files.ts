@@ -1,45 +1,14 @@
-/** Reads the small files that settings name, and reads and writes those that autopilot keeps. */
+/** Reads the password of root, and reads and writes the files that autopilot keeps. */
 import { malformed } from "./errors.js";
 import { passwordOfFile } from "../base/password-file.js";
-import { textOfFile } from "../base/text-file.js";
-import { DiskError, publishFile, type Disk } from "../base/platform/index.js";
+import { publishFile, type Disk } from "../base/platform/index.js";
 import { utf8FromText } from "../base/text.js";
-import { kibibytes } from "../base/units.js";
-import { MemberError } from "../server/member/index.js";
+import { readSettingBytes, readSettingFile } from "../server/member/index.js";
 import { type Reader, readJson } from "../base/json.js";
-
-const FILE_BYTES_MAX = kibibytes(64);
-
-/** The text, whose lines end with LF. @throws MemberError `OPTIONS_INVALID` */
-export async function readSettingFile(disk: Disk, flag: string, path: string): Promise<string> {
-  return textOfFile(await readBytes(disk, flag, path));
-}
 
 /** The password in the file of `--autopilot-root-password-file`. @throws MemberError `OPTIONS_INVALID` */
 export async function readRootPassword(disk: Disk, path: string): Promise<string> {
-  return passwordOfFile(await readBytes(disk, "--autopilot-root-password-file", path)).password;
-}
-
-async function readBytes(disk: Disk, flag: string, path: string): Promise<Uint8Array> {
-  try {
-    const file = await disk.open(path, "read");
-    try {
-      const size = await file.size();
-      if (size > FILE_BYTES_MAX) {
-        throw new MemberError(
-          "OPTIONS_INVALID",
-          `${flag} ${path}: it has ${size} bytes, the limit is ${FILE_BYTES_MAX}`,
-        );
-      }
-      const bytes = new Uint8Array(size);
-      return bytes.subarray(0, await file.read(bytes, 0));
-    } finally {
-      await file.close();
-    }
-  } catch (cause) {
-    if (!(cause instanceof DiskError)) throw cause;
-    throw new MemberError("OPTIONS_INVALID", `${flag}: ${cause.detail}`, { cause });
-  }
+  return passwordOfFile(await readSettingBytes(disk, "--autopilot-root-password-file", path)).password;
 }
 
 /** Undefined if there is no such file. @throws CodedError */

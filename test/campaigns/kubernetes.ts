@@ -19,7 +19,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { etcd } from "../support/binaries.js";
 import { asBytes } from "../support/client.js";
-import { ControlPlane, missingPrograms } from "../support/control-plane.js";
+import { ControlPlane, missingPrograms, WIDGETS } from "../support/control-plane.js";
 import { runWalnut } from "../support/recovered.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";
@@ -37,25 +37,6 @@ interface Listed {
   readonly metadata: { readonly name: string; readonly uid: string; readonly [field: string]: unknown };
   readonly status?: { readonly phase?: string };
 }
-
-const WIDGETS = {
-  apiVersion: "apiextensions.k8s.io/v1",
-  kind: "CustomResourceDefinition",
-  metadata: { name: "widgets.example.com" },
-  spec: {
-    group: "example.com",
-    scope: "Namespaced",
-    names: { plural: "widgets", singular: "widget", kind: "Widget" },
-    versions: [
-      {
-        name: "v1",
-        served: true,
-        storage: true,
-        schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
-      },
-    ],
-  },
-};
 
 function objectsOf(namespace: string): object[] {
   const labels = { app: "web" };

@@ -87,6 +87,15 @@ test("OpenShift assigns the IDs, unless the values have chosen them", async () =
   assert.deepEqual(await idsOf({ podSecurityContext: { runAsUser: 7 } }, api), [65_534, 65_534, 7]);
 });
 
+test("prefixQuotas become a file, and change no pod", async () => {
+  const values = { prefixQuotas: { "/shop/": "100MiB", "/registry/*/": "1GiB" } };
+  const manifests = JSON.stringify(await render(values, []));
+  assert.ok(manifests.includes(String.raw`"quotas":"/registry/*/=1GiB\n/shop/=100MiB\n"`));
+  assert.deepEqual(await podOf(values), await podOf({}));
+  for (const prefixQuotas of [{ "/a/*": "1MiB" }, { "/a/": "much" }, { "/a/": "0MiB" }])
+    await assert.rejects(render({ prefixQuotas }, []), /prefixQuotas/);
+});
+
 test("awaitRestore forbids a new cluster, and mounts the key of another cluster's backup", async () => {
   const { containers, volumes } = await podOf({ awaitRestore: true, backup: { identitySecretName: "theirs" } });
   assert.deepEqual(

@@ -15,6 +15,26 @@ const WAIT_MS_MAX = 300_000;
 const POLL_MS = 1_000;
 const DAY_MS = 86_400_000;
 
+/** A custom resource that takes any fields. */
+export const WIDGETS = {
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
+  metadata: { name: "widgets.example.com" },
+  spec: {
+    group: "example.com",
+    scope: "Namespaced",
+    names: { plural: "widgets", singular: "widget", kind: "Widget" },
+    versions: [
+      {
+        name: "v1",
+        served: true,
+        storage: true,
+        schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
+      },
+    ],
+  },
+};
+
 export interface ControlPlaneOptions {
   /** The folder of the programs. */
   readonly programs: string;

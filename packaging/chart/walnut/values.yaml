@@ -15,6 +15,8 @@ storage:
   size: 8Gi # more than three times the quota of 2 GiB
   className: "" # the cluster's default
 
+prefixQuotas: {} # such as { /shop/: 100MiB, /registry/*/: 500MiB }
+
 resources:
   requests:
     cpu: 250m

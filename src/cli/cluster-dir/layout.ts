@@ -11,6 +11,8 @@ export type Secret = (typeof SECRETS)[number];
 export const FILES = {
   configuration: "walnut.yml",
   members: "members",
+  /** Optional. */
+  quotas: "quotas",
   rootPassword: "root-password",
   backupKey: "backup-key.txt",
   /** Written by `walnut authority`, and read by no member. */

@@ -36,6 +36,7 @@ export function impliedFlags(facts: ClusterDirFacts, set: GivenFlags): GivenFlag
     ...(managesMembers
       ? { "autopilot-members-file": path(FILES.members) }
       : { "initial-cluster": initialClusterOf(facts.members) }),
+    "prefix-quota-file": path(FILES.quotas),
     "trusted-ca-file": path(FILES.client.certificates),
     "client-cert-auth": "true",
     ...(has("cert-file") ? {} : { "ca-key-file": path(FILES.client.keys) }),

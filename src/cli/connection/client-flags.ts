@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { maskEndpoint } from "../../base/mask.js";
 import { type Connection, variableOf } from "../../tools/doctor/cluster/index.js";
-import type { Client } from "../../client/index.js";
+import type { Client, ClientOptions } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";
 import { type Globals, openClient, resolveGlobals, withPassword } from "./global-flags.js";
 import { processIo } from "../command-line/command-io.js";
@@ -30,6 +30,8 @@ export function flagsToRepeat(given: Readonly<Record<string, unknown>>): Record<
 export interface Clients {
   /** Those of the flags, the variables or the cluster directory. */
   readonly endpoints: readonly string[];
+  /** For requests that are no calls of a client. */
+  readonly options: Omit<ClientOptions, "endpoints">;
   /** A client for one server. */
   open(endpoint: string): Client;
   close(): void;
@@ -55,6 +57,7 @@ export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promi
   const opened: Client[] = [];
   return {
     endpoints: globals.endpoints,
+    options: globals.client,
     open: (endpoint) => {
       const client = openClient(globals, [maskEndpoint(endpoint)]);
       opened.push(client);

@@ -103,6 +103,11 @@ const MEMBER = {
     option: "member.quotaBytes",
     help: "Size limit of the database file, in bytes. 0 selects 2 GiB; a negative value disables the limit.",
   },
+  "prefix-quota-file": {
+    ...OWN,
+    ...TEXT,
+    help: "Path of a file with one PREFIX=SIZE in each line, such as /shop/=100MiB, or /registry/*/=500MiB for each child of a prefix. A write that would grow a prefix beyond its size is rejected. The file is read again while the member runs; while it does not exist, there are no quotas.",
+  },
   "backend-batch-interval": {
     ...DURATION,
     help: "Maximum time between two commits to the database file. The default is 100ms, which grows to 1s under steady writes.",

@@ -85,6 +85,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       ...defaults,
       emulate: emulatedVersion(text("emulate")),
       walDir: path("wal-dir"),
+      prefixQuotaFile: path("prefix-quota-file"),
       initialAdvertisePeerUrls: peerUrls,
       advertiseClientUrls: urls("advertise-client-urls", "advertise"),
       initialCluster:

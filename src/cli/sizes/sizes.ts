@@ -1,5 +1,8 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { columnsTable } from "../../base/columns.js";
+import { escapeLine } from "../../base/control-characters.js";
+import { type PrefixQuota, quotaShare } from "../../base/quota-page.js";
+import { readQuotas } from "../../tools/doctor/cluster/gather/read-quotas.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { shellWord } from "../../base/shell-word.js";
 import { dataDirOfDb } from "../../storage/data-directory/layout.js";
@@ -66,7 +69,9 @@ async function printSizes(platform: ReadingPlatform, named: Source, flags: Sizes
         endpointFlag: named.kind === "server" ? connectionFlags(named.given, flags) : "",
         stoppedPath: isDirectory && !database.isInUse ? named.given : undefined,
       });
-      print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));
+      const page = clients && (await readQuotas(named.given, clients.options));
+      if (page?.isCounting === true) note("The member still counts its keys, so the use of its quotas is too low.");
+      print(...(json ? jsonLines : textLines)(database.name, report, advice, page?.quotas ?? []));
     } finally {
       await database.close();
     }
@@ -87,7 +92,12 @@ const ADVICE: Readonly<Record<Advice["reason"], (bytes: number) => string>> = {
   alarm: () => "Writes are rejected until the alarm is cleared, after the commands above:",
 };
 
-function textLines(name: string, report: SizesReport, advice: readonly Advice[]): string[] {
+function textLines(
+  name: string,
+  report: SizesReport,
+  advice: readonly Advice[],
+  quotas: readonly PrefixQuota[],
+): string[] {
   const { bytes, revision, compactRevision, keys, versions, file, problems } = report;
   const compacted = compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`;
   const lines = [
@@ -116,6 +126,7 @@ function textLines(name: string, report: SizesReport, advice: readonly Advice[])
     const shares = listed.map((part) => bytesOf(part) / listedBytes);
     lines.push("", ...table(headings, rows, shares));
   }
+  lines.push(...quotaLines(quotas.slice(0, LINES.partsMax)));
   lines.push(...keyLines("Most versions", report.mostVersions, ({ versions: number }) => String(number)));
   lines.push(...keyLines("Largest values", report.largestValues, ({ valueBytes }) => humanBytes(valueBytes)));
   if (problems > 0) lines.push("", "The file is damaged, and the sizes may be too low: walnut db check shows where.");
@@ -123,6 +134,18 @@ function textLines(name: string, report: SizesReport, advice: readonly Advice[])
     lines.push("", ADVICE[reason](freed), `  ${command}`);
   }
   return lines;
+}
+
+function quotaLines(quotas: readonly PrefixQuota[]): string[] {
+  if (quotas.length === 0) return [];
+  const rows = quotas.map(({ prefix, usedBytes, limitBytes }) => [
+    humanBytes(usedBytes),
+    humanBytes(limitBytes),
+    share(usedBytes, limitBytes),
+    escapeLine(prefix),
+  ]);
+  const shares = quotas.map((quota) => Math.min(1, quotaShare(quota)));
+  return ["", ...table(["used", "quota", "share", "prefix"], rows, shares)];
 }
 
 function describePart({ prefix, kind, prefixes }: PrefixPart): string {
@@ -168,7 +191,12 @@ const bytesOf = ({ liveBytes, historyBytes }: PrefixPart): number => liveBytes +
 
 // ---- JSON -----------------------------------------------------------------------------------------------------------
 
-function jsonLines(name: string, report: SizesReport, advice: readonly Advice[]): string[] {
+function jsonLines(
+  name: string,
+  report: SizesReport,
+  advice: readonly Advice[],
+  quotas: readonly PrefixQuota[],
+): string[] {
   const { bytes, file, revision, compactRevision, keys, versions, hasSpaceAlarm, problems } = report;
   const keyLine = (type: string) => (key: KeyHistory) => ({
     type,
@@ -180,6 +208,7 @@ function jsonLines(name: string, report: SizesReport, advice: readonly Advice[])
   return [
     { type: "file", name, bytes, ...file, revision, compactRevision, keys, versions, hasSpaceAlarm, problems },
     ...report.prefixes.map(({ prefix, ...part }) => ({ type: "prefix", prefix: base64(prefix), ...part })),
+    ...quotas.map(({ prefix, ...use }) => ({ type: "quota", prefix: base64(Buffer.from(prefix)), ...use })),
     ...report.mostVersions.map(keyLine("mostVersions")),
     ...report.largestValues.map(keyLine("largestValue")),
     ...advice.map((line) => ({ type: "advice", ...line })),

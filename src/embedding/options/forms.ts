@@ -68,6 +68,7 @@ const MEMBER: TableOf<Omit<MemberOptions, "advertiseClientUrls">> = {
   segmentsKept: "number",
   segmentBytes: "number",
   quotaBytes: "number",
+  prefixQuotaFile: "string",
   requestBytesMax: "number",
   txnOperationsMax: "number",
   applyBacklogMax: "number",

@@ -1,6 +1,7 @@
 /** The client ports of a member: gRPC and HTTP on one address or on two, and metrics on a port of their own. */
 import { type Optional, withoutUndefined } from "../../base/optional.js";
 import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.js";
+import { QUOTAS_PATH } from "../../base/quota-page.js";
 import {
   BoundPort,
   type CallObserver,
@@ -24,6 +25,7 @@ import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./acces
 import { type ClientError, clientErrorIn } from "./errors.js";
 import { FormerClients } from "./former-clients.js";
 import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.js";
+import { quotasPage } from "./quotas-page.js";
 import { answersOf } from "./request-handling.js";
 import { createHandlers } from "./services.js";
 import type { ClientUsage } from "./usage/client-usage.js";
@@ -173,6 +175,8 @@ function httpServer(
   for (const [path, page] of dependencies.moreEndpoints ?? []) table.set(path, pageOn(dependencies, page));
   if (usage !== undefined)
     table.set(USAGE_PATH, onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))));
+  if (member.quotas !== undefined)
+    table.set(QUOTAS_PATH, pageOn(dependencies, quotasPage(member.access, member.quotas)));
   const gate = createGate(options, () => gateway !== undefined && member.access.usesCommonNames());
   const formerClients = new FormerClients(dependencies);
   return new HttpServer(

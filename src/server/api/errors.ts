@@ -89,6 +89,8 @@ export const CLIENT_ERRORS = {
   MEMBER_TOO_MANY_LEARNERS: error(failedPrecondition, "too many learner members in cluster"),
 
   SERVER_NO_SPACE: error(resourceExhausted, "mvcc: database space exceeded"),
+  // Not the status of NOSPACE, on which clients retry or treat the whole cluster as full. The detail, with the prefix, follows the text.
+  SERVER_PREFIX_FULL: { status: failedPrecondition, text: "walnut: prefix quota exceeded" },
   SERVER_CORRUPT: error(GrpcStatus.dataLoss, "corrupt cluster"),
   SERVER_TOO_MANY_REQUESTS: error(unknown, "too many requests"),
   SERVER_REQUEST_TOO_LARGE: error(invalidArgument, "request is too large"),
@@ -173,6 +175,7 @@ export function toClientError(thrown: unknown): ClientError {
   if (thrown instanceof CodedError) {
     const code = (thrown as CodedError<string>).code;
     const known = (CLIENT_ERRORS as Readonly<Record<string, ClientError>>)[code];
+    if (code === "SERVER_PREFIX_FULL") return { status: known!.status, text: `${known!.text}: ${thrown.detail}` };
     return known ?? { status: unknown, text: thrown.message };
   }
   // A bug in Walnut: the details are only logged.

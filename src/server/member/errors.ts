@@ -4,6 +4,7 @@ import { CodedError } from "../../base/errors.js";
 /** Reasons to reject a request; the member keeps running. */
 export type RequestErrorCode =
   | "SERVER_NO_SPACE"
+  | "SERVER_PREFIX_FULL"
   | "SERVER_CORRUPT"
   | "SERVER_TOO_MANY_REQUESTS"
   | "SERVER_REQUEST_TOO_LARGE"

@@ -4,6 +4,7 @@ export * from "./errors.js";
 export * from "./metrics.js";
 export * from "./options.js";
 export type * from "./services.js";
+export * from "./setting-file.js";
 export type * from "./watches/watch-contract.js";
 export type * from "../../storage/membership/peer-transport.js";
 export type { FollowerState } from "./cluster/steering.js";

@@ -41,6 +41,7 @@ import type { WatchStreams } from "./watches/watch-streams.js";
 import type { OpenStreams } from "./watches/open-streams.js";
 import type { ClusterRequests } from "./cluster/cluster-requests.js";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import type { PrefixQuotas } from "./quotas/prefix-quotas.js";
 import type { Space } from "./maintenance/space.js";
 import type { LoggedRequests } from "./log/logged-requests.js";
 import type { Leadership } from "./cluster/leadership.js";
@@ -128,6 +129,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly cluster: ClusterRequests;
   readonly steering: Steering;
   readonly space: Space;
+  readonly quotas: PrefixQuotas | undefined;
   readonly maintenance: MaintenanceRequests;
   readonly files: StoredFiles;
   readonly log: StoredLog;
@@ -218,6 +220,7 @@ export class Member implements MemberServices, FailureHandler {
     this.cluster = parts.cluster;
     this.steering = parts.steering;
     this.space = parts.space;
+    this.quotas = parts.quotas;
     this.maintenance = parts.maintenance;
     this.files = new StoredFiles(context.platform, booted.wal, parts.current);
     this.log = new StoredLog(booted);
@@ -248,6 +251,7 @@ export class Member implements MemberServices, FailureHandler {
       for (const code of hooks.settingWarnings?.() ?? []) metrics.set("walnut_switch_warning", 1, { code });
     });
     await this.#context.hooks.onBooted?.(this);
+    if (this.quotas !== undefined) await this.quotas.start();
     if (options.initialCorruptCheck) await corruption.checkAtStart();
     links.connect(messages, booted.joined);
     if (options.initialElectionTickAdvance) ticks.advanceAtStart();
@@ -428,6 +432,7 @@ export class Member implements MemberServices, FailureHandler {
     this.#parts.election.stop();
     versions.stop();
     this.#autoCompactor?.stop();
+    void this.quotas?.stop();
     links.catchUp.dropAll();
     current.endPauses(); // `stop()` waits for the installation
     leaseExpirer.stop();
@@ -468,6 +473,7 @@ export class Member implements MemberServices, FailureHandler {
     await loop.stop();
     links.catchUp.dropAll();
     await snapshotter.stop();
+    if (this.quotas !== undefined) await this.quotas.stop();
     await current.tables.store.close();
     // Close both even if the first one fails. After a failure nothing more is written.
     const results = await Promise.allSettled([this.#context.booted.wal.close(), current.tables.backend.close()]);

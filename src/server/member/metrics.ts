@@ -44,6 +44,21 @@ export const METRICS = {
   etcd_server_proposals_pending: { kind: "gauge", help: "Proposals that wait to be applied." },
   etcd_server_proposals_failed_total: { kind: "counter", help: "Proposals that failed." },
   walnut_proposals_repeated_total: { kind: "counter", help: "Proposals that were lost with a leader, and made again." },
+  walnut_prefix_quota_used_bytes: {
+    kind: "gauge",
+    help: "Bytes of the keys and values of a prefix with a quota, or of its largest child, by line of the quota file.",
+    labels: ["line"],
+  },
+  walnut_prefix_quota_limit_bytes: {
+    kind: "gauge",
+    help: "The quota of a prefix, by line of the quota file; 0 for a line that was removed.",
+    labels: ["line"],
+  },
+  walnut_prefix_quota_rejected_total: {
+    kind: "counter",
+    help: "Writes that were rejected because a prefix is full, by line of the quota file.",
+    labels: ["line"],
+  },
   walnut_switch_warning: {
     kind: "gauge",
     help: "1 if the member has warned of something that worked with etcd.",

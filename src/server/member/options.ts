@@ -78,6 +78,8 @@ export interface MemberOptions {
   readonly segmentBytes: number;
   /** Maximum size of `db` in bytes; 0 means etcd's default, a negative value disables the limit. */
   readonly quotaBytes: number;
+  /** Absolute path of a file with one `PREFIX=SIZE` for each prefix that has a quota (docs/operate/prefix-quotas.md). It is read again while the member runs. */
+  readonly prefixQuotaFile?: string | undefined;
   /** Maximum size of a client request. */
   readonly requestBytesMax: number;
   /** Maximum number of operations in a transaction. */
@@ -171,6 +173,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     segmentsKept: SEGMENTS_KEPT,
     segmentBytes: SEGMENT_BYTES,
     quotaBytes: 0,
+    prefixQuotaFile: undefined,
     requestBytesMax: REQUEST_BYTES_MAX,
     txnOperationsMax: TXN_OPERATIONS_MAX,
     applyBacklogMax: APPLY_BACKLOG_MAX,
@@ -225,6 +228,8 @@ export function checkOptions(options: MemberOptions): void {
   if (emulate !== undefined && !isEtcdVersion(emulate))
     refuse(`--emulate=${emulate}: it must be one of ${ETCD_VERSIONS.join(", ")}`);
   if (!options.dataDir.startsWith("/")) refuse(`--data-dir "${options.dataDir}" is not an absolute path`);
+  if (options.prefixQuotaFile?.startsWith("/") === false)
+    refuse(`--prefix-quota-file "${options.prefixQuotaFile}" is not an absolute path`);
   if (options.leaseCheckpointPersist && !options.leaseCheckpoint) {
     refuse(
       "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint: give both, or neither",

@@ -34,6 +34,7 @@ import { requestTimeoutMs, type MemberOptions } from "./options.js";
 import { PeerLinks } from "./peers/peer-links.js";
 import { PeerMessages } from "./peers/peer-messages.js";
 import type { LocalIdentity, PeerTransport } from "../../storage/membership/peer-transport.js";
+import { PrefixQuotas } from "./quotas/prefix-quotas.js";
 import { Proposals } from "./log/proposals.js";
 import { Publication } from "./cluster/publication.js";
 import { LinearizableReads } from "./keys/linearizable-reads.js";
@@ -145,6 +146,7 @@ interface Requests extends Consensus {
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
   readonly maintenance: MaintenanceRequests;
+  readonly quotas: PrefixQuotas | undefined;
   readonly writes: KeyWrites;
   readonly cluster: ClusterRequests;
   readonly steering: Steering;
@@ -160,11 +162,13 @@ function withRequests(below: Consensus): Requests {
   const requests = new LoggedRequests({ ...below, access, times });
   const reads = new KeyReads({ ...below, access, slow, times, requests });
   const maintenance = new MaintenanceRequests({ ...below, requests });
-  const writes = new KeyWrites({ ...below, access, requests, reads, maintenance });
+  const { prefixQuotaFile: file } = options;
+  const quotas = file === undefined ? undefined : new PrefixQuotas({ ...below, access, reads }, file);
+  const writes = new KeyWrites({ ...below, access, requests, reads, maintenance, quotas });
   const cluster = new ClusterRequests({ ...below, reads, requests });
   const steering = new Steering({ ...below, reads });
   const auth = new LoggedAuthCalls({ ...below, access, reads, requests });
-  return { ...below, slow, access, requests, reads, maintenance, writes, cluster, steering, auth };
+  return { ...below, slow, access, requests, reads, maintenance, quotas, writes, cluster, steering, auth };
 }
 
 /** What outlasts a request. */

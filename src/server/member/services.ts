@@ -14,6 +14,7 @@ import type { KeyWrites } from "./keys/key-writes.js";
 import type { LeaseRequests } from "./leases/lease-requests.js";
 import type { LoggedRequests } from "./log/logged-requests.js";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import type { PrefixQuotas } from "./quotas/prefix-quotas.js";
 import type { OpenStreams } from "./watches/open-streams.js";
 import type { WatchStreams } from "./watches/watch-streams.js";
 import type { WorkMemory } from "../../base/platform/work-memory.js";
@@ -40,6 +41,8 @@ export interface MemberServices {
     | "probe"
   >;
   readonly writes: Pick<KeyWrites, "put" | "putWithCallback" | "deleteRange" | "txn" | "txnWithCallback" | "compact">;
+  /** Undefined without a file of quotas. */
+  readonly quotas?: Pick<PrefixQuotas, "report"> | undefined;
   readonly leases: Pick<
     LeaseRequests,
     "leaseGrant" | "leaseRevoke" | "leaseKeepAliveWithCallback" | "leaseTimeToLive" | "leaseLeases"

@@ -104,8 +104,12 @@ function* scanRevisions(
 const BLOCK_ROWS = 16_384;
 
 /** A size for each row of the key index, at first 0. In blocks, because growing one array for millions of keys would block the event loop. */
-class SizesByRow {
+export class SizesByRow {
   readonly #blocks: (Uint32Array | undefined)[] = [];
+
+  get(row: number): number {
+    return this.#blocks[Math.floor(row / BLOCK_ROWS)]?.[row % BLOCK_ROWS] ?? 0;
+  }
 
   /** @returns the size before */
   exchange(row: number, bytes: number): number {

@@ -40,6 +40,7 @@ import {
 import { readStoredRevision } from "./stored-revision.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
 import { noLeases, type LeaseAttacher } from "./lease-attacher.js";
+import { LiveSizes, type ResizeListener } from "./live-sizes.js";
 import { OperationCounts } from "./operation-counts.js";
 import {
   isPairOf,
@@ -203,6 +204,7 @@ export class Store implements ReadView {
     end: (count, changes) => this.#end(count, changes),
   };
   #observer: Observer | undefined;
+  #sizes: LiveSizes | undefined;
   #revision = FIRST_REVISION;
   #transaction: WriteTxn | undefined;
   /** @internal Keys whose lease did not exist at the start: only the pair itself has that lease ID. Undefined until they are counted. */
@@ -477,6 +479,26 @@ export class Store implements ReadView {
     return this.#measure((store) => visitLiveKeys(store, visit));
   }
 
+  /** Keeps the size of each key that is written from now on, until `dropSizes` or the next call. `countSizes` adds the other keys. */
+  keepSizes(onResize: ResizeListener): LiveSizes {
+    return (this.#sizes = new LiveSizes(this.#index, onResize));
+  }
+
+  /** Ends early if the sizes are dropped. @throws MvccError `MVCC_CLOSED` */
+  countSizes(): Promise<void> {
+    return runInSlices(this.#untilClosed(this.#countSizes(this.#sizes)), this.#d.clock);
+  }
+
+  *#countSizes(sizes: LiveSizes | undefined): Steps<void> {
+    // A long transaction may have begun to write the next revision.
+    const steps = sizes?.count(this.#backend, this.#revision + 1);
+    while (this.#sizes === sizes && steps?.next().done === false) yield;
+  }
+
+  dropSizes(): void {
+    this.#sizes = undefined;
+  }
+
   async #measure<Result>(scan: (store: MeasuredStore) => Steps<Result>): Promise<Result> {
     const release = this.#compactor.hold(0);
     try {
@@ -569,6 +591,7 @@ export class Store implements ReadView {
     writeRevision(this.#scratch, main, sub);
     this.#backend.putEncoded(BUCKETS.key, this.#scratch, kv, KEY_VALUE_CODEC);
     this.#largestPairBytes = Math.max(this.#largestPairBytes, key.length + value.length);
+    this.#sizes?.set(row, key, key.length + value.length);
     if (lease !== 0n) {
       const attached = this.#leases.attach(lease, key);
       invariant(attached, () => `a put was accepted with the missing lease ${lease}`);
@@ -600,6 +623,7 @@ export class Store implements ReadView {
     const key = this.#index.keyOf(row);
     this.#backend.put(BUCKETS.key, tombstoneBytes(main, sub), encodeKeyValue(tombstoneOf(key, 0)));
     this.#index.tombstone(row, main, sub, key);
+    this.#sizes?.set(row, key, 0);
     if (this.#leases.hasAttachedKeys) this.#leases.detach(key);
     return key;
   }

@@ -9,7 +9,7 @@
 {{- define "walnut.foreignValue" -}}
 {{- $known := list
   "global" "enabled" "image" "replicas" "clusterDomain" "storage" "resources" "service" "networkPolicy" "podDisruptionBudget" "tls" "auth"
-  "backup" "awaitRestore" "podMonitor" "alerts" "dashboard" "nameOverride" "fullnameOverride" "selectorLabels" "otherStatefulSets"
+  "backup" "awaitRestore" "prefixQuotas" "podMonitor" "alerts" "dashboard" "nameOverride" "fullnameOverride" "selectorLabels" "otherStatefulSets"
   "antiAffinity" "affinity" "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" "commonLabels"
   "podLabels" "podAnnotations" "podSecurityContext" "openShift" "extraArgs" "extraEnv" "extraVolumes" "extraVolumeMounts"
 -}}

@@ -72,6 +72,7 @@ spec:
         - --data-dir=/var/lib/etcd/data
         - --autopilot
         - --autopilot-members-file=/etc/walnut/members/members
+        - --prefix-quota-file=/etc/walnut/members/quotas
         {{- if .Values.awaitRestore }}
         - --initial-cluster-state=existing
         {{- end }}

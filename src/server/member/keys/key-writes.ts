@@ -23,6 +23,7 @@ import type { Answer } from "../log/proposals.js";
 import { costOfPut, costOfTxn, rejectNestedPutsDuringAlarm } from "../tables/quota.js";
 import { settleReceiver } from "./receivers.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+import type { PrefixQuotas } from "../quotas/prefix-quotas.js";
 
 export interface KeyWritesDependencies {
   readonly current: CurrentTables;
@@ -30,6 +31,7 @@ export interface KeyWritesDependencies {
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
   readonly maintenance: MaintenanceRequests;
+  readonly quotas: PrefixQuotas | undefined;
 }
 
 export class KeyWrites {
@@ -45,6 +47,16 @@ export class KeyWrites {
 
   /** `put` with a callback; may also throw the errors that `put` rejects with. */
   putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
+    if (this.#d.quotas?.seemsToExceed(request) !== true) this.#putWhenRoom(request, receiver, context);
+    else settleReceiver(receiver, this.#putIfConfirmed(request, context));
+  }
+
+  async #putIfConfirmed(request: PutRequest, context: CallContext | undefined): Promise<PutResponse> {
+    await this.#d.quotas?.confirm(request, context);
+    return new Promise((resolve, reject) => this.#putWhenRoom(request, { resolve, reject }, context));
+  }
+
+  #putWhenRoom(request: PutRequest, receiver: Receiver<PutResponse>, context: CallContext | undefined): void {
     const cost = costOfPut(request);
     if (this.#mustDelay(cost)) this.#delay(cost, receiver, this.#put.bind(this, request, cost, receiver, context));
     else this.#put(request, cost, receiver, context);
@@ -73,8 +85,9 @@ export class KeyWrites {
   }
 
   async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
-    const { reads, current, requests } = this.#d;
+    const { reads, current, requests, quotas } = this.#d;
     if (isReadOnlyTxn(request)) return reads.txn(request, context);
+    if (quotas?.seemsToExceed(request) === true) await quotas.confirm(request, context);
     const cost = costOfTxn(request);
     if (this.#mustDelay(cost)) await new Promise<void>((resolve) => current.quotaGuard!.delay(cost, resolve));
     rejectNestedPutsDuringAlarm(request, current.tables.alarms);
@@ -90,7 +103,7 @@ export class KeyWrites {
     receiver: Receiver<TxnResponse>,
     context?: CallContext,
   ): void {
-    if (isReadOnlyTxn(request)) {
+    if (isReadOnlyTxn(request) || this.#d.quotas?.seemsToExceed(request) === true) {
       settleReceiver(receiver, this.txn(request, context));
       return;
     }

@@ -3,6 +3,7 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
+import type { QuotaPage } from "../../../base/quota-page.js";
 import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
 
 /** Takes the place of a fact that could not be read. */
@@ -26,6 +27,7 @@ export const CHECK_NAMES = [
   "alarms",
   "size",
   "reclaimable",
+  "quotas",
   "hashes",
   "versions",
   "certificates",
@@ -162,6 +164,8 @@ export interface MemberState {
   readonly backup: BackupPage | null | Unknown;
   /** Null for etcd, for an earlier release, and for a user other than root. */
   readonly security: SecurityPage | null;
+  /** Null without a file of quotas, and for a user other than root. */
+  readonly quotas: QuotaPage | null;
   /** Whether it has served a read without a certificate and without a user. */
   readonly servesAnybody: boolean;
   /** Requests for keys of the v2 API since etcd was started; 0 without metrics. */

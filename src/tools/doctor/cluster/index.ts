@@ -15,4 +15,5 @@ export type { Finding, Severity } from "./finding.js";
 export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
 export { whyOldKeyIsNeeded } from "./checks/backup.js";
+export { quotasOf } from "./checks/quotas.js";
 export { actionSentence, waitSentence } from "./pilot-sentences.js";

@@ -12,6 +12,7 @@ import { checkFolder, showsFolder } from "./checks/folder.js";
 import { checkHashes } from "./checks/hashes.js";
 import { checkLearners, checkMembers } from "./checks/members.js";
 import { checkQuorum } from "./checks/quorum.js";
+import { checkQuotas, showsQuotas } from "./checks/quotas.js";
 import { checkLag, checkLeader } from "./checks/replication.js";
 import { checkAlarms } from "./checks/alarms.js";
 import { checkReclaimable, checkSize } from "./checks/space.js";
@@ -30,6 +31,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   alarms: checkAlarms,
   size: checkSize,
   reclaimable: checkReclaimable,
+  quotas: checkQuotas,
   hashes: checkHashes,
   versions: checkVersions,
   certificates: checkCertificates,
@@ -71,6 +73,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
   const applies: Partial<Record<CheckName, boolean>> = {
     authorities: facts.members.some(issuesCertificates),
     folder: facts.members.some(showsFolder),
+    quotas: facts.members.some(showsQuotas),
     autopilot: facts.autopilot.length > 0,
     backup: facts.members.some(backupOf),
   };

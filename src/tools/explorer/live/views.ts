@@ -1,4 +1,5 @@
 /** What the page shows of a running cluster: the JSON of each live view. Times are milliseconds since 1970. */
+import type { PrefixQuota } from "../../../base/quota-page.js";
 import type { CommandsView, Name, PreviewView, VersionsView } from "../views.js";
 
 /** A member, whether it answers or not. */
@@ -80,6 +81,8 @@ export interface CheckupView {
   readonly backup: BackupView | "none" | "idle" | "unknown";
   /** The newest first; null if no member has autopilot. */
   readonly autopilot: readonly PilotRowView[] | null;
+  /** The fullest first. */
+  readonly quotas: readonly PrefixQuota[];
 }
 
 /** The cluster now. */

@@ -4,6 +4,7 @@
  * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
  */
 import { describeError } from "../../../../base/errors.js";
+import { parseQuotaPage, QUOTAS_PATH } from "../../../../base/quota-page.js";
 import { SECURITY_PATH } from "../../../../base/security-page.js";
 import { fetchPage, usesTls } from "../../../../client/http-page.js";
 import { Client, type ClientOptions, type Member, RangeRequest, RpcError } from "../../../../client/index.js";
@@ -26,6 +27,7 @@ export interface Visit {
   readonly metrics: Metrics | Unknown;
   readonly backup: MemberState["backup"];
   readonly security: MemberState["security"];
+  readonly quotas: MemberState["quotas"];
 }
 
 /** Any key would do: the read counts it, and returns no value. */
@@ -61,15 +63,16 @@ export class EndpointProbe {
   async visit(): Promise<Visit | Unknown> {
     const { list, isUnreachable } = await this.list();
     if (isUnreachable && !isKnown(list)) return list;
-    const [read, sample, metrics, backup, security] = await Promise.all([
+    const [read, sample, metrics, backup, security, quotas] = await Promise.all([
       this.#read(),
       this.sample(),
       this.metrics(),
       this.#backup(),
       this.#security(),
+      this.quotas(),
     ]);
     if (!isKnown(sample)) return sample;
-    return { probe: this, sample, read, list, metrics, backup, security };
+    return { probe: this, sample, read, list, metrics, backup, security, quotas };
   }
 
   /** The member's own list of the members, which needs no quorum. */
@@ -124,6 +127,11 @@ export class EndpointProbe {
     const page = await this.#page("/metrics");
     if (!isKnown(page)) return page;
     return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
+  }
+
+  async quotas(): Promise<MemberState["quotas"]> {
+    const page = await this.#pageAsUser(QUOTAS_PATH);
+    return isKnown(page) && page.status === 200 ? parseQuotaPage(page.text) : null;
   }
 
   close(): void {

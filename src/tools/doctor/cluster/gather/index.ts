@@ -174,6 +174,7 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     hash,
     backup: first.backup,
     security: first.security,
+    quotas: first.quotas,
     servesAnybody: first.probe.servesAnybody,
     switchWarnings: page?.labelsSet("walnut_switch_warning", "code") ?? [],
     v2Requests: page?.sum("etcd_http_received_total", "method") ?? 0,

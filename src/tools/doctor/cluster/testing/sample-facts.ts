@@ -72,6 +72,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     hash: { value: 7, revision: 400, compactRevision: 300 },
     backup: null,
     security: null,
+    quotas: null,
     servesAnybody: false,
     ...changed,
   };

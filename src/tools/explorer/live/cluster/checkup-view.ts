@@ -11,6 +11,7 @@ import {
   judgeCluster,
   namesOf,
   pilotName,
+  quotasOf,
   waitSentence,
 } from "../../../doctor/cluster/index.js";
 import type { CheckupView, FindingView, PilotRowView } from "../views.js";
@@ -42,6 +43,7 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
     command: commandLine(connection, ["doctor"], facts.endpoints),
     backup: backupView(facts, time),
     autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
+    quotas: quotasOf(facts).map((quota) => ({ ...quota, prefix: escapeLine(quota.prefix) })),
   };
 }
 

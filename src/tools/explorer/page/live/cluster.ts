@@ -6,6 +6,7 @@ import { agoText, countText, durationText, sizeText, timeText } from "../format.
 import { clientsCard } from "./clients.js";
 import { follow, type Shown } from "./follow.js";
 import { badge, card, meter, nothing, rowsTable, type Tone } from "./parts.js";
+import { quotasCard } from "./quotas.js";
 
 /** Shares of the quota from which a database is coloured. */
 const FULL = { warning: 0.8, critical: 0.95 } as const;
@@ -55,7 +56,7 @@ function clusterPage(view: ClusterView): (HTMLElement | undefined)[] {
       "div",
       { class: "columns", "data-id": "columns" },
       element("div", {}, doctorCard(checkup), clientsCard(view.clients)),
-      element("div", {}, autopilotCard(checkup)),
+      element("div", {}, quotasCard(checkup, toneOfShare), autopilotCard(checkup)),
     ),
   ];
 }
@@ -126,9 +127,11 @@ function writesFigure({ writes, revision }: ClusterView): HTMLElement {
 function sizeMeter({ dbBytes, dbBytesInUse, quotaBytes }: MemberStateView): HTMLElement | undefined {
   if (quotaBytes === null || quotaBytes === 0) return undefined;
   const share = dbBytes / quotaBytes;
-  const tone = share >= FULL.critical ? "critical" : share >= FULL.warning ? "warning" : "good";
-  return meter(dbBytesInUse / quotaBytes, tone, share);
+  return meter(dbBytesInUse / quotaBytes, toneOfShare(share), share);
 }
+
+const toneOfShare = (share: number): Tone =>
+  share >= FULL.critical ? "critical" : share >= FULL.warning ? "warning" : "good";
 
 const quotaText = ({ quotaBytes }: MemberStateView): string =>
   quotaBytes === null ? "quota unknown" : quotaBytes === 0 ? "no quota" : `of ${sizeText(quotaBytes)}`;

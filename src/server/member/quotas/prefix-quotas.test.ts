@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { SimDisk } from "../../../../sim/index.js";
+import { publishFile } from "../../../base/platform/index.js";
+import {
+  bytesOf,
+  deleteRequest,
+  machineOf,
+  putRequest,
+  type RunningMember,
+  startMember,
+  stopMember,
+  timePassesUntil,
+} from "../testing/fixture.js";
+import { QUOTA_FILE_MS } from "./prefix-quotas.js";
+
+const FILE = "/quotas";
+const FULL = { code: "SERVER_PREFIX_FULL", detail: /^"\/a\/" may hold 100 B; / };
+
+class Fixture {
+  readonly machine = machineOf(new SimDisk());
+  running!: RunningMember;
+
+  async start(): Promise<void> {
+    this.running = await startMember(this.machine, { prefixQuotaFile: FILE });
+  }
+
+  async restart(): Promise<void> {
+    await stopMember(this.running);
+    await this.start();
+  }
+
+  /** Writes the file, and lets the member read it. */
+  async setQuotas(text: string): Promise<void> {
+    await publishFile(this.machine.disk, `${FILE}.tmp`, FILE, (file) => file.write([bytesOf(text)], 0));
+    await this.machine.clock.run(2 * QUOTA_FILE_MS);
+  }
+
+  /** Puts a pair of this many bytes. */
+  async put(key: string, bytes: number, lease = 0n): Promise<void> {
+    const request = putRequest(key, "x".repeat(bytes - key.length), { lease });
+    await timePassesUntil(this.machine, this.running.member.writes.put(request));
+  }
+
+  report() {
+    return this.running.member.quotas!.report();
+  }
+}
+
+async function started(t: TestContext): Promise<Fixture> {
+  const fixture = new Fixture();
+  await fixture.start();
+  t.after(() => stopMember(fixture.running));
+  return fixture;
+}
+
+test("a full prefix rejects growth without a log entry or an alarm, also after a restart, until a key is deleted", async (t) => {
+  const f = await started(t);
+  await f.put("/a/1", 100);
+  await f.setQuotas("/a/=100");
+  const { commitIndex } = f.running.member.observe();
+  await assert.rejects(f.put("/a/2", 10), FULL);
+  assert.equal(f.running.member.observe().commitIndex, commitIndex);
+  assert.deepEqual(f.running.member.maintenance.alarms(), []);
+  await f.put("/a/1", 100);
+  await f.put("/b/1", 500);
+  await f.restart();
+  await assert.rejects(f.put("/a/2", 10), FULL);
+  await timePassesUntil(f.machine, f.running.member.writes.deleteRange(deleteRequest("/a/1")));
+  await f.put("/a/2", 100);
+});
+
+test("the keys of an expired lease no longer count", async (t) => {
+  const f = await started(t);
+  await f.setQuotas("/a/=100");
+  const { ID } = await timePassesUntil(f.machine, f.running.member.leases.leaseGrant({ ID: 0n, TTL: 5 }));
+  await f.put("/a/1", 70, ID);
+  await f.put("/a/2", 30);
+  await assert.rejects(f.put("/a/3", 10), FULL);
+  await f.machine.clock.run(10_000);
+  assert.deepEqual(f.report().quotas, [{ prefix: "/a/", line: 1, usedBytes: 30, limitBytes: 100 }]);
+});
+
+test("a changed file takes effect; a mistake in it lifts no limit and stops no start", async (t) => {
+  const f = await started(t);
+  await f.setQuotas("/a/=50");
+  await f.setQuotas("/a/=100");
+  await f.put("/a/1", 100);
+  await f.setQuotas("/a/=1 MiBs\n/b/=10");
+  assert.match(f.report().fault!, /^\/quotas, line 1: "1 MiBs" is not a size/);
+  assert.equal(f.machine.log.lines.filter(({ message }) => message.includes("is not in effect")).length, 1);
+  await assert.rejects(f.put("/a/2", 10), FULL);
+  await f.restart();
+  await assert.rejects(f.put("/b/1", 11), { code: FULL.code });
+  await f.setQuotas("");
+  await f.put("/b/1", 11);
+  assert.deepEqual(f.report(), { file: FILE, fault: null, isCounting: false, quotas: [] });
+});

@@ -1,0 +1,178 @@
+/**
+ * The quotas of prefixes: follows their file, and rejects writes before they are proposed (docs/decisions/prefix-quotas.md).
+ *
+ * Invariant: nothing here changes what an entry does, so members with other quotas, and etcd, keep the same data.
+ */
+import { CodedError, describeError } from "../../../base/errors.js";
+import { quoteBytes } from "../../../base/go-quote.js";
+import { humanBytes } from "../../../base/human-bytes.js";
+import type { Platform, Timer } from "../../../base/platform/index.js";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/quota-page.js";
+import { bytesFromLatin1, textFromUtf8 } from "../../../base/text.js";
+import type { Store } from "../../../storage/mvcc/index.js";
+import { RequestChecks } from "../../auth/index.js";
+import type { Access } from "../access/access.js";
+import type { CallContext } from "../contract.js";
+import { RequestError } from "../errors.js";
+import type { KeyReads } from "../keys/key-reads.js";
+import type { Metrics } from "../metrics.js";
+import { readSettingFile } from "../setting-file.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import { type Limited, PrefixUse } from "./prefix-use.js";
+import { parseQuotaFile, type QuotaRule } from "./quota-file.js";
+
+/** Interval between two readings of the file. */
+export const QUOTA_FILE_MS = 5_000;
+const CHILDREN_SHOWN = 20;
+const FLAG = "--prefix-quota-file";
+
+export interface PrefixQuotasDependencies {
+  readonly platform: Pick<Platform, "disk" | "clock" | "log">;
+  readonly metrics: Metrics;
+  readonly current: CurrentTables;
+  readonly access: Access;
+  readonly reads: KeyReads;
+}
+
+/** The use of the prefixes in one store. */
+interface Count {
+  readonly store: Store;
+  readonly use: PrefixUse;
+  isComplete: boolean;
+}
+
+export class PrefixQuotas {
+  readonly #d: PrefixQuotasDependencies;
+  readonly #path: string;
+  #rules: readonly QuotaRule[] = [];
+  #fault: string | undefined;
+  #count: Count | undefined;
+  #timer: Timer | undefined;
+  #reading: Promise<void> | undefined;
+  /** The lines that have metrics. */
+  #shown: readonly number[] = [];
+
+  constructor(d: PrefixQuotasDependencies, path: string) {
+    this.#d = d;
+    this.#path = path;
+  }
+
+  /** Reads the file. The keys are counted in the background. */
+  async start(): Promise<void> {
+    this.#d.metrics.beforeScrape(() => this.#showMetrics());
+    await this.#read();
+    this.#timer = this.#d.platform.clock.every(QUOTA_FILE_MS, () => {
+      this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    await this.#reading;
+  }
+
+  /** Whether a write exceeds a quota, according to what this member has applied. Such a write must pass `confirm`. */
+  seemsToExceed(request: PutRequest | TxnRequest): boolean {
+    return this.#exceededBy(request) !== undefined;
+  }
+
+  /**
+   * Checks again when this member has caught up, because the client may have made room through another one.
+   *
+   * @throws RequestError `SERVER_PREFIX_FULL`; AuthError instead for a caller without permission, who must not learn what is full
+   */
+  async confirm(request: PutRequest | TxnRequest, context: CallContext | undefined): Promise<void> {
+    const { access, reads, current, metrics } = this.#d;
+    const caller = await access.callerOf(context);
+    await reads.linearizable();
+    const exceeded = this.#exceededBy(request);
+    if (exceeded === undefined) return;
+    const checks = new RequestChecks(current.tables.auth, current.tables.leases);
+    if ("key" in request) checks.put(caller, request);
+    else checks.txn(caller, request);
+    const { prefix, rule } = exceeded;
+    metrics.count("walnut_prefix_quota_rejected_total", 1, { line: String(rule.line) });
+    throw new RequestError(
+      "SERVER_PREFIX_FULL",
+      `${quoteBytes(bytesFromLatin1(prefix))} may hold ${humanBytes(rule.limitBytes)}; delete keys with this prefix, or raise its quota`,
+    );
+  }
+
+  /** It names keys, so it is for root. */
+  report(): QuotaPage {
+    const count = this.#currentCount();
+    const quotas = (count?.use.largest(CHILDREN_SHOWN) ?? []).flatMap(({ rule, sums }): PrefixQuota[] => {
+      const { line, limitBytes, pattern } = rule;
+      if (sums.length === 0) return [{ prefix: pattern, line, usedBytes: 0, limitBytes }];
+      const textOf = (prefix: string): string => textFromUtf8(bytesFromLatin1(prefix));
+      return sums.map(([prefix, usedBytes]) => ({ prefix: textOf(prefix), line, usedBytes, limitBytes }));
+    });
+    quotas.sort((a, b) => quotaShare(b) - quotaShare(a));
+    return { file: this.#path, fault: this.#fault ?? null, isCounting: count?.isComplete === false, quotas };
+  }
+
+  #exceededBy(request: PutRequest | TxnRequest): Limited | undefined {
+    const count = this.#currentCount();
+    if (count?.isComplete !== true) return undefined;
+    return "key" in request ? count.use.exceededByPut(request) : count.use.exceededByTxn(request);
+  }
+
+  /** Begins a count for new rules, and for the store of a snapshot. Undefined without rules. */
+  #currentCount(): Count | undefined {
+    const { store } = this.#d.current.tables;
+    if (this.#rules.length === 0 || this.#count?.store === store) return this.#count;
+    const count: Count = { store, use: new PrefixUse(store, this.#rules), isComplete: false };
+    count.use.counted.then(
+      () => (count.isComplete = true),
+      (error: unknown) => {
+        if (error instanceof CodedError && error.code === "MVCC_CLOSED") return;
+        this.#d.platform.log.error("failed to count the keys for the prefix quotas", { error: describeError(error) });
+      },
+    );
+    return (this.#count = count);
+  }
+
+  /** A mistake in the file neither lifts a limit nor stops a start, at which the valid lines take effect. */
+  async #read(): Promise<void> {
+    const { rules, fault } = await this.#parse();
+    if (fault !== undefined && fault !== this.#fault)
+      this.#d.platform.log.warn("the file of the prefix quotas is not in effect", { error: fault });
+    this.#fault = fault;
+    if (fault === undefined || this.#rules.length === 0) this.#adopt(rules);
+    this.#currentCount();
+  }
+
+  async #parse(): Promise<ReturnType<typeof parseQuotaFile>> {
+    const { disk } = this.#d.platform;
+    try {
+      const isMissing = (await disk.stat(this.#path)) === undefined;
+      const { rules, fault } = parseQuotaFile(isMissing ? "" : await readSettingFile(disk, FLAG, this.#path));
+      return { rules, fault: fault && `${this.#path}, ${fault}` };
+    } catch (error) {
+      return { rules: [], fault: error instanceof CodedError ? error.detail : describeError(error) };
+    }
+  }
+
+  #adopt(rules: readonly QuotaRule[]): void {
+    if (JSON.stringify(rules) === JSON.stringify(this.#rules)) return;
+    this.#rules = rules;
+    this.#d.platform.log.info("read the prefix quotas", { path: this.#path, quotas: rules.length });
+    if (this.#count?.use.tryUpdate(rules) === true) return;
+    this.#count?.store.dropSizes();
+    this.#count = undefined;
+  }
+
+  /** Anybody may read the metrics, so a quota is named by its line. */
+  #showMetrics(): void {
+    const { metrics } = this.#d;
+    const show = (line: number, usedBytes: number, limitBytes: number): void => {
+      metrics.set("walnut_prefix_quota_used_bytes", usedBytes, { line: String(line) });
+      metrics.set("walnut_prefix_quota_limit_bytes", limitBytes, { line: String(line) });
+    };
+    for (const line of this.#shown) show(line, 0, 0);
+    for (const { rule, sums } of this.#currentCount()?.use.largest(1) ?? [])
+      show(rule.line, sums[0]?.[1] ?? 0, rule.limitBytes);
+    this.#shown = this.#rules.map(({ line }) => line);
+  }
+}

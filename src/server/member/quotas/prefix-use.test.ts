@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import type { RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { SeededRandom } from "../../../base/testing/seeded-random.js";
+import { latin1FromBytes } from "../../../base/text.js";
+import { ALL, storeFixture, type StoreFixture } from "../../../storage/mvcc/testing/fixture.js";
+import { bytesOf, deleteRequest, putRequest, txnRequest } from "../testing/fixture.js";
+import { PrefixUse, SUMS_MAX } from "./prefix-use.js";
+import { parseQuotaFile } from "./quota-file.js";
+
+/** A put whose key and value have this many bytes together. */
+const sized = (key: string, bytes: number) => putRequest(key, "x".repeat(bytes - key.length));
+const put = (key: string, bytes: number): RequestOp => ({ request: { $case: "requestPut", value: sized(key, bytes) } });
+const remove = (key: string, end = ""): RequestOp => ({
+  request: { $case: "requestDeleteRange", value: deleteRequest(key, { rangeEnd: bytesOf(end) }) },
+});
+const nested = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
+  request: { $case: "requestTxn", value: txnRequest({ success, failure }) },
+});
+
+async function counted(
+  t: TestContext,
+  file: string,
+  sizes: Record<string, number>,
+): Promise<[PrefixUse, StoreFixture]> {
+  const fixture = await storeFixture(t);
+  for (const [key, bytes] of Object.entries(sizes)) fixture.put(key, "x".repeat(bytes - key.length));
+  const use = new PrefixUse(fixture.store, parseQuotaFile(file).rules);
+  await fixture.during(use.counted);
+  return [use, fixture];
+}
+
+test("a put may fill a prefix to the last byte, and passes beyond it unless it grows the prefix", async (t) => {
+  const [use] = await counted(t, "/a/=100\n/over/=10", { "/a/1": 60, "/over/1": 50 });
+  const exceeded = (key: string, bytes: number) => use.exceededByPut(sized(key, bytes))?.prefix;
+  assert.deepEqual([exceeded("/a/2", 40), exceeded("/a/2", 41)], [undefined, "/a/"]);
+  assert.deepEqual([exceeded("/a/1", 100), exceeded("/a/1", 101)], [undefined, "/a/"]);
+  assert.deepEqual([exceeded("/over/1", 50), exceeded("/over/1", 51)], [undefined, "/over/"]);
+  assert.equal(use.exceededByPut(putRequest("/over/1", "", { ignoreValue: true })), undefined);
+  assert.equal(exceeded("/a", 1000), undefined);
+});
+
+test("each child has the limit of a *, unless it has its own line; the limit of the parent holds too", async (t) => {
+  const [use] = await counted(t, "/r/*/=100\n/r/big/=200\n/r/=350", { "/r/a/1": 100, "/r/big/1": 100 });
+  const exceeded = (key: string, bytes: number) => use.exceededByPut(sized(key, bytes))?.prefix;
+  assert.deepEqual([exceeded("/r/a/b/c", 10), exceeded("/r/ab/1", 100)], ["/r/a/", undefined]);
+  assert.deepEqual([exceeded("/r/big/2", 100), exceeded("/r/big/2", 101)], [undefined, "/r/big/"]);
+  assert.deepEqual([exceeded("/r/leaf", 150), exceeded("/r/leaf", 151)], [undefined, "/r/"]);
+  assert.equal(exceeded(`/r/${"n".repeat(300)}/1`, 310), `/r/${"n".repeat(256)}`);
+});
+
+test("a transaction is judged by its larger branch, with what it deletes and overwrites", async (t) => {
+  const [use] = await counted(t, "/a/=100", { "/a/1": 50, "/a/2": 50, "/b/1": 500 });
+  const passes = (success: RequestOp[], failure: RequestOp[] = []): boolean =>
+    use.exceededByTxn(txnRequest({ success, failure })) === undefined;
+  assert.ok(passes([put("/b/2", 900), remove("/a/1")]));
+  assert.ok(passes([put("/a/1", 50)], [put("/a/1", 50)]));
+  assert.ok(passes([put("/a/1", 90), put("/a/2", 10)]));
+  assert.ok(passes([put("/a/3", 50), remove("/a/1")]));
+  assert.ok(passes([remove("\0", "\0"), nested([put("/a/3", 100)], [put("/a/4", 100)])]));
+  assert.ok(passes([nested([remove("/a/1")], [remove("/a/1")]), put("/a/3", 50)]));
+  assert.ok(!passes([], [put("/a/3", 10)]));
+  assert.ok(!passes([nested([], [nested([put("/a/3", 10)])])]));
+  assert.ok(!passes([remove("/a/1")], [put("/a/3", 10)]));
+  assert.ok(!passes([nested([remove("/a/1")]), put("/a/3", 10)]));
+  assert.ok(!passes([remove("/a/2", "/c"), put("/a/3", 51)]), "only keys of the prefix make room");
+  assert.ok(!passes([remove("/a/1"), nested([remove("/a/", "/a/2")], [remove("/a/1")]), put("/a/3", 51)]), "only once");
+});
+
+test("the sums are those of the keys, although writes and a compaction run during the count", async (t) => {
+  const random = new SeededRandom(1);
+  const fixture = await storeFixture(t);
+  const write = (): void => {
+    const key = `/r/${random.below(5)}/${random.below(900)}`;
+    if (random.oneIn(5)) fixture.delete(key, random.oneIn(50) ? `${key}9` : undefined);
+    else fixture.put(key, "x".repeat(random.below(40)));
+  };
+  for (let i = 0; i < 6_000; i++) write();
+  await fixture.restart();
+  // Each step of the count takes a whole slice, and is followed by writes.
+  let now = fixture.clock.now();
+  let pauses = 0;
+  const mocks = [
+    t.mock.method(fixture.clock, "now", () => (now += 10)),
+    t.mock.method(fixture.clock, "yield", () => {
+      for (let i = 0; i < 100; i++) write();
+      pauses++;
+      return Promise.resolve();
+    }),
+  ];
+  const use = new PrefixUse(fixture.store, parseQuotaFile("/r/*/=1").rules);
+  const { finished } = fixture.store.compact(5_000);
+  await use.counted;
+  for (const { mock } of mocks) mock.restore();
+  await fixture.during(finished);
+  assert.ok(pauses > 2);
+  for (let i = 0; i < 1_000; i++) write();
+  const expected = new Map<string, number>();
+  for (const { key, value } of fixture.store.range(ALL).kvs) {
+    const child = latin1FromBytes(key, 0, 5);
+    expected.set(child, (expected.get(child) ?? 0) + key.length + value.length);
+  }
+  assert.deepEqual(new Map(use.largest(10)[0]!.sums), expected);
+});
+
+test("of very many children only the largest are remembered, and each still has its exact limit", async (t) => {
+  const [use, fixture] = await counted(t, "/x/*/=100", { "/x/large/1": 90, "/x/small/1": 11 });
+  for (let i = 0; i < 3 * SUMS_MAX; i++) fixture.put(`/x/${i}/k`, "x".repeat(20));
+  const { sums } = use.largest(Infinity)[0]!;
+  assert.ok(sums.length < SUMS_MAX);
+  assert.deepEqual(sums[0], ["/x/large/", 90]);
+  assert.ok(!new Map(sums).has("/x/small/"));
+  assert.equal(use.exceededByPut(sized("/x/small/2", 89)), undefined);
+  assert.equal(use.exceededByPut(sized("/x/small/2", 90))?.prefix, "/x/small/");
+  fixture.put("/x/small/2", "x".repeat(79));
+  assert.deepEqual(use.largest(1)[0]!.sums, [["/x/small/", 100]]);
+});

@@ -1,0 +1,61 @@
+/**
+ * The bytes of each live key and its value, in memory. A store keeps them only on request: they take 4 bytes for each key.
+ *
+ * Invariant: a row has the size of its newest pair, or 0 if its key is deleted or `count` has not reached it yet. Setting a size twice changes
+ * nothing, so writes and compactions go on during the count.
+ */
+import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
+import type { Steps } from "../../base/steps.js";
+import { BUCKETS, type Backend } from "./backend.js";
+import { scanBucket } from "./bucket-scan.js";
+import { SizesByRow } from "./history-sizes.js";
+import { NO_ROW, type KeyIndex, type KeySpan } from "./key-index.js";
+import { isTombstoneKey, mainOf, subOf } from "./revision.js";
+
+/** Called after the size of a key has changed. It must not write, throw, or keep `key`. */
+export type ResizeListener = (key: Uint8Array, addedBytes: number) => void;
+
+export class LiveSizes {
+  readonly #index: KeyIndex;
+  readonly #onResize: ResizeListener;
+  readonly #sizes = new SizesByRow();
+
+  constructor(index: KeyIndex, onResize: ResizeListener) {
+    this.#index = index;
+    this.#onResize = onResize;
+  }
+
+  /** 0 for a key that does not exist. */
+  bytesOf(key: Uint8Array): number {
+    const row = this.#index.find(key);
+    return row === NO_ROW ? 0 : this.#sizes.get(row);
+  }
+
+  /** Visits the live keys of a span until `visit` returns false. `row` identifies a key until the next write. */
+  visit(span: KeySpan, visit: (bytes: number, row: number) => boolean): void {
+    this.#index.visitAt(span, Infinity, (row) => visit(this.#sizes.get(row), row));
+  }
+
+  /** For the store. @param bytes 0 for a deletion */
+  set(row: number, key: Uint8Array, bytes: number): void {
+    const before = this.#sizes.exchange(row, bytes);
+    if (before !== bytes) this.#onResize(key, bytes - before);
+  }
+
+  /** For the store: reads the sizes of the pairs up to a revision, in the order of `db`'s pages. */
+  *count(backend: Backend, revision: number): Steps<void> {
+    const index = this.#index;
+    const bucket: Parameters<typeof scanBucket>[0] = {
+      forEachLent: (from, visit) => backend.forEachLent(BUCKETS.key, from, visit),
+    };
+    yield* scanBucket(bucket, (place, start, end, pair, pairStart, pairEnd) => {
+      const main = mainOf(place, start);
+      if (isTombstoneKey(place, start, end)) return main <= revision;
+      const { key, value } = decodeKeyValue(pair.subarray(pairStart, pairEnd));
+      const row = index.find(key);
+      if (row !== NO_ROW && index.mainOf(row) === main && index.subOf(row) === subOf(place, start))
+        this.set(row, key, key.length + value.length);
+      return main <= revision;
+    });
+  }
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { QuotaPage } from "../../../../base/quota-page.js";
+import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
+import { sampleFacts } from "../testing/sample-facts.js";
+
+const NONE: QuotaPage = { file: "/prod/quotas", fault: null, isCounting: false, quotas: [] };
+const using = (usedBytes: number): QuotaPage => ({
+  ...NONE,
+  quotas: [{ prefix: "/shop/", line: 1, usedBytes, limitBytes: 1000 }],
+});
+
+function judge(...pages: readonly (QuotaPage | null)[]): ClusterReport {
+  return judgeCluster(sampleFacts(pages.map((quotas) => ({ quotas }))), { flags: {}, variables: [] });
+}
+
+const codes = ({ findings }: ClusterReport): string[] => findings.map(({ code }) => code);
+
+test("the check is left out without a quota, and warns once from 80 % on", () => {
+  assert.ok(judge(NONE, NONE, null).checks.every(({ check }) => check !== "quotas"));
+  const below = judge(using(799), using(799), using(700));
+  assert.deepEqual(
+    [below.verdict, below.checks.find(({ check }) => check === "quotas")?.seen],
+    ["healthy", "/shop/ has 799 B of 1.0 kB (79 %)"],
+  );
+  const near = judge(using(700), using(800), using(800));
+  assert.deepEqual(codes(near), ["prefix-near-quota"]);
+  assert.match(near.findings[0]!.steps[0]!.commands[0]!, /sizes .*--prefix=\/shop\//);
+});
+
+test("a mistake in the file, a member with other quotas and an unfinished count are reported", () => {
+  assert.deepEqual(codes(judge({ ...NONE, fault: "line 1: why" }, NONE, NONE)), ["quota-file-invalid"]);
+  assert.deepEqual(codes(judge(using(1), using(1), NONE)), ["quotas-differ"]);
+  assert.equal(judge(using(1), using(1), { ...using(1), isCounting: true }).verdict, "incomplete");
+});

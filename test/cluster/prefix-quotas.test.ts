@@ -1,0 +1,106 @@
+/** Quotas of prefixes, through each way in which a write reaches a member. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+import { Walnut } from "../../src/embedding/index.js";
+import { walnut } from "../support/binaries.js";
+import { asBytes } from "../support/client.js";
+import { Cluster, type ClusterMember } from "../support/cluster.js";
+import { runWalnut } from "../support/recovered.js";
+import { type Server, TestServers } from "../support/servers.js";
+
+const FULL = /walnut: prefix quota exceeded: \\?"\/apps\/shop\/\\?" may hold 1\.0 kB; delete keys/;
+const FAILED_PRECONDITION = 9;
+/** With this value, the key fills its prefix. */
+const [KEY, VALUE] = ["/apps/shop/a", "x".repeat(988)];
+
+function quotaFile({ folder }: TestServers): string {
+  writeFileSync(join(folder, "quotas"), "# each application\n/apps/*/=1kB\n");
+  return join(folder, "quotas");
+}
+
+async function fullServer(servers: TestServers): Promise<Server> {
+  const flags = ["--prefix-quota-file", quotaFile(servers)];
+  const server = await servers.start(walnut(), await servers.memberConfig(), { flags });
+  await server.client.put(KEY, VALUE);
+  return server;
+}
+
+const page = async ({ address }: Server, path: string): Promise<string> =>
+  (await fetch(`http://${address}${path}`)).text();
+
+test("puts, transactions, locks, elections and the gateway are rejected; the tools show the use", async (t) => {
+  const server = await fullServer(TestServers.for(t));
+  const { client, address } = server;
+  const put = { request_put: { key: asBytes("/apps/shop/b") } };
+  const rejection = { code: FAILED_PRECONDITION, message: FULL };
+  await assert.rejects(client.put("/apps/shop/b", ""), rejection);
+  await assert.rejects(client.call("Txn", { success: [put] }), rejection);
+  await assert.rejects(client.call("Txn", { failure: [{ request_txn: { success: [put] } }] }), rejection);
+  const name = btoa("/apps/shop/b");
+  const posts = { "kv/put": { key: name }, "lock/lock": { name }, "election/campaign": { name } };
+  for (const [path, body] of Object.entries(posts)) {
+    const response = await fetch(`http://${address}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
+    assert.match(await response.text(), FULL, path);
+  }
+  await client.call("Txn", { success: [{ request_put: { key: asBytes(KEY), value: asBytes(VALUE) } }] });
+  await client.put("/apps/mail/a", "x");
+
+  const metrics = await page(server, "/metrics");
+  assert.deepEqual(metrics.match(/^walnut_prefix_quota.*/gm), [
+    'walnut_prefix_quota_limit_bytes{line="2"} 1000',
+    'walnut_prefix_quota_rejected_total{line="2"} 6',
+    'walnut_prefix_quota_used_bytes{line="2"} 1000',
+  ]);
+  assert.doesNotMatch(metrics, /apps/);
+  assert.match((await runWalnut("sizes", "--endpoints", address)).stdout, /1\.0 kB +1\.0 kB +100 % +\/apps\/shop\//);
+  assert.match((await runWalnut("doctor", "--endpoints", address)).stdout, /\/apps\/shop\/ has 1\.0 kB of 1\.0 kB/);
+});
+
+test("only a caller who may write to a prefix learns that it is full, and only root sees the use", async (t) => {
+  const server = await fullServer(TestServers.for(t));
+  const command = (...words: string[]) => runWalnut(...words, "--endpoints", server.address);
+  for (const line of ["user add root:root", "user grant-role root root", "user add mail:mail", "auth enable"])
+    assert.equal((await command(...line.split(" "))).code, 0, line);
+  assert.match((await command("put", "/apps/shop/b", "x", "--user=mail:mail")).stderr, /permission denied/);
+  assert.match((await command("put", "/apps/shop/b", "x", "--user=root:root")).stderr, FULL);
+  assert.doesNotMatch(await page(server, "/walnut/quotas"), /apps/);
+  assert.match((await command("sizes", "--user=root:root")).stdout, /100 % +\/apps\/shop\/\n/);
+});
+
+test("a member without the quota lets writes pass, and all members keep the same data", async (t) => {
+  const servers = TestServers.for(t);
+  const flags = ["--prefix-quota-file", quotaFile(servers), "--snapshot-catchup-entries=1"];
+  const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], {
+    snapshotCount: 10,
+    placement: ({ name }) => Promise.resolve({ flags: name === "m1" ? flags : flags.slice(2) }),
+  });
+  const [limited, other] = cluster.members as [ClusterMember, ClusterMember];
+  await limited.client.put("/apps/shop/old", "x");
+  await limited.stop();
+  await other.client.call("DeleteRange", { key: asBytes("/apps/shop/old") });
+  for (let i = 10; i < 50; i++) await other.client.put(`/apps/shop/${i}`, "x".repeat(87));
+  await cluster.restart(limited);
+  await cluster.caughtUp(limited);
+  assert.ok(limited.server.log.some((line) => line.includes("applying snapshot")));
+  assert.match(await page(limited.server, "/walnut/quotas"), /"prefix":"\/apps\/shop\/","line":2,"usedBytes":4000/);
+  await assert.rejects(limited.client.put(KEY, ""), FULL);
+  await other.client.call("DeleteRange", { key: asBytes("/apps/"), range_end: asBytes("/apps0") });
+  await limited.client.put(KEY, VALUE);
+  await cluster.sameHash("with different quotas");
+});
+
+test("an embedded member has quotas too", async (t) => {
+  const servers = TestServers.for(t);
+  const member = await Walnut.start({
+    dataDir: join(servers.folder, "data"),
+    member: { prefixQuotaFile: quotaFile(servers) },
+  });
+  try {
+    await member.client.put(KEY, VALUE);
+    await assert.rejects(member.client.put(KEY, `${VALUE}x`), FULL);
+  } finally {
+    await member.stop();
+  }
+});

@@ -124,6 +124,12 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "wait behind-backup! set-aside continue",
     backup("behind", { end: { ...END, memberIds: ["1"] } }),
   ],
+  [
+    "the backup has gone on without it, and without its last write",
+    gone,
+    "wait behind-backup! continue set-aside",
+    { own: historyOf(3, 10, { revision: 9 }), ...backup("behind", { end: { ...END, memberIds: ["1"], revision: 8 } }) },
+  ],
   ["the missing entries are gone", gone, "wait behind-backup! set-aside continue", unreadable("BACKUP_NOT_FOUND")],
   ["it lacks the key of the missing entries", gone, "wait behind-backup! continue", unreadable("BACKUP_WRONG_KEY")],
   ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],

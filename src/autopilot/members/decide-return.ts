@@ -383,8 +383,9 @@ function backupWait(
     },
   ] as const;
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
-  const revision = own.revision + (facts.unappliedWrites ?? 0);
-  const isLonger = cause === "forked" && end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
+  // A log that seems to be behind may end with a write of its own. Unapplied writes are only an estimate, so they count only after a known fork.
+  const revision = own.revision + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
+  const isLonger = end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
   const effects = byLoss(isLonger ? choices.toReversed() : choices);
   return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
 }

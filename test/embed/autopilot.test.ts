@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
+import { Etcd3 } from "etcd3";
 import { until } from "../../src/base/testing/until.js";
 import { AuthDefinition, Client, PutRequest } from "../../src/client/index.js";
 import type * as source from "../../src/embedding/index.js";
@@ -107,6 +108,15 @@ test("a waiting member is alive, not ready, says why, and sends clients on; the 
       );
       assert.match(await page(`${base}/walnut/autopilot`), /^200 \{"name":"a",.*"isServing":false.*no answer from b/);
     }
+    const range = (agent: string): Promise<Response> =>
+      fetch(`${url}/v3/kv/range`, { method: "POST", body: "{}", headers: { "user-agent": agent } });
+    await assert.rejects(range("Patroni/3.0.2"), /fetch failed/);
+    const refusal = await range("curl/7.88.1");
+    assert.match(`${refusal.status} ${await refusal.text()}`, /^503 \{"code":14,.*no answer from b/);
+    assert.match(await page(`${url}/version`), /^503 /);
+    const etcd3 = new Etcd3({ hosts: [url, ...other.clientUrls] });
+    t.after(() => etcd3.close());
+    for (const key of ["a", "b", "c"]) await etcd3.put(key).value("1");
     await assert.rejects(client.status(url), { status: 14, text: /no answer from b/ });
     for (const key of ["1", "2"]) await client.put(PutRequest.create({ key: bytes(key) }));
     assert.doesNotMatch(await page(`${other.clientUrls[0]}/metrics`), /autopilot/);

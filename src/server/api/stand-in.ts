@@ -48,6 +48,9 @@ class Refusals extends Map<string, Handler> {
   }
 }
 
+/** Programs with which a person looks at one member. */
+const SHOWS_REASON = /^(curl|Wget|HTTPie|Mozilla)\//;
+
 /** No message is read. */
 const MESSAGE_BYTES_MAX = kibibytes(64);
 
@@ -86,10 +89,14 @@ function endpointAt(
     return onlyGet(({ security }) => plainAnswer(503, JSON.stringify({ health: "false", reason: reason(security) })));
   return (
     monitoringEndpoints.get(path) ??
-    (({ security }) => ({
-      status: 503,
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ code: GrpcStatus.unavailable, message: `walnut: ${reason(security)}` }), // as the gateway's errors
-    }))
+    ((request) => {
+      // Patroni stays with a member that responds, whatever the status. Every client leaves one that looks stopped.
+      if (/^\/v[23]/.test(path) && !SHOWS_REASON.test(request.header("user-agent") ?? "")) request.disconnect?.();
+      return {
+        status: 503,
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ code: GrpcStatus.unavailable, message: `walnut: ${reason(request.security)}` }), // as the gateway's errors
+      };
+    })
   );
 }

@@ -366,6 +366,18 @@ export const CANARIES: readonly Canary[] = [
     ],
   },
   {
+    name: "resent-proposal-appended-twice",
+    what: "a leader appends both a proposal and its resent copy",
+    members: 3,
+    changes: [
+      change(
+        "src/server/member/peers/repeated-proposals.js",
+        "this.#newer.has(key) || this.#older.has(key) || this.#resent.has(key)",
+        "!isResent && (this.#newer.has(key) || this.#older.has(key))",
+      ),
+    ],
+  },
+  {
     name: "proposal-repeated-after-a-snapshot",
     what: "a proposal that a snapshot has skipped is taken for lost",
     members: 3,
@@ -381,7 +393,7 @@ export const CANARIES: readonly Canary[] = [
     name: "proposal-arrives-twice",
     what: "a leader appends a repeated message again",
     members: 3,
-    changes: [change("src/server/member/peers/peer-messages.js", "this.#proposals.isRepeated(message)", "false")],
+    changes: [change("src/server/member/peers/repeated-proposals.js", "this.#remember(key, id);", "")],
   },
   {
     name: "read-on-a-lease",

@@ -99,6 +99,9 @@ const LATE_READS_MS_MAX = 1_500;
 const LATE_PROPOSAL_ONE_IN = 50;
 const LATE_PROPOSAL_MS_MAX = 4_000;
 
+/** On links that lose messages, the connection breaks at one of so many proposals. */
+const RECONNECT_ONE_IN = 10;
+
 /** Maximum size of the pieces in which a snapshot's database arrives. */
 const PIECE_BYTES_MAX = 4_096;
 
@@ -210,10 +213,17 @@ export class SimPeerNetwork {
     const bytes = encodeMessage(message);
     this.#observer.onSend(from, message);
     this.#counts.add("messages");
+    if (message.type === MessageType.voteResponse && message.entries.length > 0) this.#counts.add("proposals resent");
     this.#trace.number(message.type);
     this.#trace.bytes(bytes);
     const { habits } = this;
     const link = this.#link(from.machine.name, to);
+    if (message.type === MessageType.propose && habits.lossOneIn > 0 && this.#chance(RECONNECT_ONE_IN)) {
+      // A proxy restarts: the sender sees a new connection, and the proposal may or may not have passed.
+      const back = this.#link(to, from.machine.name);
+      if (back.openSince !== undefined) back.openSince = from.clock.now();
+      if (message.term !== 0 && this.#chance(3)) return;
+    }
     if (link.cuts > 0 || this.#chance(habits.lossOneIn)) {
       this.#counts.add(link.cuts > 0 ? "messages on cut links" : "messages lost");
       this.#reportUnreachable(from, message.to);

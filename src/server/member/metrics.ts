@@ -43,6 +43,10 @@ export const METRICS = {
   etcd_server_proposals_applied_total: { kind: "gauge", help: "Index of the last applied entry." },
   etcd_server_proposals_pending: { kind: "gauge", help: "Proposals that wait to be applied." },
   etcd_server_proposals_failed_total: { kind: "counter", help: "Proposals that failed." },
+  walnut_proposals_resent_total: {
+    kind: "counter",
+    help: "Proposals that were sent to the same leader again, after a connection broke.",
+  },
   walnut_proposals_repeated_total: { kind: "counter", help: "Proposals that were lost with a leader, and made again." },
   walnut_prefix_quota_used_bytes: {
     kind: "gauge",

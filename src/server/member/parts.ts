@@ -134,7 +134,7 @@ function withConsensus(below: State): Consensus {
   const loop = new ReadyLoop({ ...below, links });
   const election = new EarlyElection({ ...below, abstention, loop });
   const reach = new LeaderReach({ ...below, handover });
-  const proposals = new Proposals({ ...below, loop, timeouts: new RequestTimeouts({ ...below, links }) });
+  const proposals = new Proposals({ ...below, loop, links, timeouts: new RequestTimeouts({ ...below, links }) });
   const confirmations = new LinearizableReads({ ...below, loop }, requestTimeoutMs(options));
   return { ...below, abstention, stall, handover, links, ticks, loop, election, reach, proposals, confirmations };
 }

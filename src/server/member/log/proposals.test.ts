@@ -20,10 +20,21 @@ function fixture(): {
     term: number;
     scheduled: number;
     rejected: number;
+    role: string;
+    activeSince: number | undefined;
   };
 } {
   const given: string[] = [];
-  const state = { now: 0, hasLeader: true, accepts: true, term: 1, scheduled: 0, rejected: 0 };
+  const state = {
+    now: 0,
+    hasLeader: true,
+    accepts: true,
+    term: 1,
+    scheduled: 0,
+    rejected: 0,
+    role: "leader",
+    activeSince: 0 as number | undefined,
+  };
   const accept = (what: string): void => {
     if (!state.accepts) {
       state.rejected++;
@@ -36,10 +47,15 @@ function fixture(): {
       proposeBatch: (datas) => {
         if (datas.length > 0) accept(datas.map((data) => `${data[0]}`).join(" "));
       },
-      basicStatus: () => ({ role: "leader", term: state.term }) as BasicStatus,
+      basicStatus: () => ({ role: state.role, term: state.term }) as BasicStatus,
       proposeConfChange: () => accept("change"),
     },
     leadership: state,
+    links: {
+      activeSince: () => state.activeSince,
+      send: ([message]) =>
+        given.push(`resent ${message!.entries.map(({ data }) => data[0]).join(" ")} in ${message!.term}`),
+    },
     clock: { now: () => state.now },
     metrics: noMetrics,
     loop: { schedule: () => state.scheduled++ },
@@ -267,4 +283,24 @@ test("requests that were given up do not pile up without a leader", () => {
   call(proposals, 1).giveUp();
   proposals.onTick();
   assert.equal(proposals.size, 0);
+});
+
+test("a follower resends a message once for each new connection, while its term goes on and all its callers wait", () => {
+  const { proposals, given, state } = fixture();
+  state.role = "follower";
+  for (const batch of [[1, 2], [3, 4], [5]]) {
+    for (const byte of batch) void propose(proposals, byte);
+    proposals.flush();
+  }
+  proposals.onOutcome({ high: 0, low: 4 }, { kind: "answer", response: undefined });
+  given.length = 0;
+  for (const activeSince of [0, undefined, 7, 7]) {
+    state.activeSince = activeSince;
+    proposals.onTick();
+  }
+  assert.deepEqual(given, ["resent 1 2 in 1", "resent 5 in 1"]);
+  state.term++;
+  state.activeSince = 8;
+  proposals.onTick();
+  assert.equal(given.length, 2);
 });

@@ -7,14 +7,17 @@
  * An accepted proposal can enter the log only in the term in which it was accepted (`bindsProposals`), and terms never decrease along the log. So
  * if this member applies an entry of a later term without having seen the proposal, the proposal is lost for good, and is made again.
  *
- * Invariant: a request is applied at most once. Where its fate is not certain, because the term goes on or a snapshot has skipped entries, its caller
+ * While the term goes on, a broken connection may lose a forwarded proposal. It is resent when the leader is connected again, and the leader decides
+ * whether it is new (`repeated-proposals.ts`).
+ *
+ * Invariant: a request is applied at most once. Where its fate is not certain, for example because a snapshot has skipped entries, its caller
  * gets a timeout. So does the caller of a configuration change, whose checks may be outdated.
  *
  * Invariant: a request whose caller has given up is neither proposed nor proposed again: the caller may have written something newer through
  * another member. One that raft already has is still awaited, so that the server can clean up after it.
  */
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
-import type { ConfChange } from "../../../base/proto/raft.js";
+import { type ConfChange, EntryType } from "../../../base/proto/raft.js";
 import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Outcome, OutcomeReceiver } from "../tables/outcome.js";
@@ -24,6 +27,8 @@ import { type Wait, Waiters } from "./waiters.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import type { Leadership } from "../cluster/leadership.js";
 import type { Metrics } from "../metrics.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import { resentProposal } from "../peers/repeated-proposals.js";
 import type { ReadyScheduler } from "./ready-scheduler.js";
 import type { RequestTimeouts } from "./request-timeouts.js";
 
@@ -35,6 +40,7 @@ export interface ProposalsDependencies {
   readonly metrics: Metrics;
   /** Without a leader raft drops every proposal, and logs a message each time. */
   readonly leadership: Pick<Leadership, "hasLeader">;
+  readonly links: Pick<PeerLinks, "activeSince" | "send">;
   /** Calls `flush` at the end of the turn. */
   readonly loop: ReadyScheduler;
   readonly timeouts: Pick<RequestTimeouts, "ms" | "error">;
@@ -61,6 +67,18 @@ interface Proposal {
  */
 type Batch = { readonly count: number } & ({ readonly datas: Uint8Array[] } | { readonly change: ConfChange });
 
+/** The requests of one message to the leader. */
+interface Forwarded {
+  readonly proposals: readonly Proposal[];
+  readonly term: number;
+  /** Since when the leader had been connected when the message was last sent. */
+  activeSince: number | undefined;
+  resends: number;
+}
+
+/** A connection that keeps breaking must not multiply the traffic. */
+const RESENDS_MAX = 5;
+
 export class Proposals implements OutcomeReceiver {
   readonly #d: ProposalsDependencies;
   readonly #waiters: Waiters<Answer>;
@@ -69,6 +87,8 @@ export class Proposals implements OutcomeReceiver {
   /** Requests that raft has accepted in `#sentTerm`, oldest first. Some may have been answered. */
   #sent: Proposal[] = [];
   #sentTerm = 0;
+  /** Oldest first. Some may have been answered. */
+  #forwarded: Forwarded[] = [];
   /** raft has dropped the oldest pending one, and nothing has happened since that makes a retry worthwhile. */
   #isBlocked = false;
 
@@ -127,7 +147,7 @@ export class Proposals implements OutcomeReceiver {
     this.#forgetAnswered();
     if (!this.#d.leadership.hasLeader) this.#isBlocked = true;
     if (this.#pending.length === 0 || this.#isBlocked) return;
-    const { term } = this.#d.node.basicStatus();
+    const { term, role, leader } = this.#d.node.basicStatus();
     // Those of the earlier term may be lost, and must not overwrite what their clients have sent since.
     if (term !== this.#sentTerm && this.#sent.length > 0) return;
     this.#sentTerm = term;
@@ -135,10 +155,15 @@ export class Proposals implements OutcomeReceiver {
       if (onlyTerm !== 0 && onlyTerm !== term) this.#waiters.refuse(id, leaderChanged());
     this.#rejectAbandoned();
     let accepted = 0;
-    while (accepted < this.#pending.length && !this.#isBlocked) {
+    while (accepted < this.#pending.length) {
       const batch = this.#nextBatch(accepted);
-      if (this.#tryPropose(batch)) accepted += batch.count;
-      else this.#isBlocked = true;
+      this.#isBlocked = !this.#tryPropose(batch);
+      if (this.#isBlocked) break;
+      if (role === "follower" && "datas" in batch && batch.datas.length > 0) {
+        const proposals = this.#pending.slice(accepted, accepted + batch.count).filter(({ wait }) => !wait.isSettled);
+        this.#forwarded.push({ proposals, term, activeSince: this.#d.links.activeSince(leader), resends: 0 });
+      }
+      accepted += batch.count;
     }
     for (const proposal of this.#pending.splice(0, accepted))
       if (proposal.what instanceof Uint8Array) this.#sent.push(proposal);
@@ -162,6 +187,34 @@ export class Proposals implements OutcomeReceiver {
     let count = 0;
     while (count < sent.length && sent[count]!.wait.isSettled) count++;
     if (count > 0) this.#sent = sent.slice(count);
+    const answered = this.#forwarded.findIndex(({ proposals }) => !proposals[0]!.wait.isSettled);
+    this.#forwarded.splice(0, answered < 0 ? Infinity : answered);
+  }
+
+  /** A message is resent whole or not at all, because the leader knows it by its first request. */
+  #resendForwarded(): void {
+    if (this.#forwarded.length === 0) return;
+    const { node, links, metrics } = this.#d;
+    const { id, term, leader } = node.basicStatus();
+    const isAwaited = ({ wait, context }: Proposal): boolean => !wait.isSettled && !isAbandoned(context);
+    this.#forwarded = this.#forwarded.filter(
+      (each) => each.term === term && each.resends < RESENDS_MAX && each.proposals.every(isAwaited),
+    );
+    const activeSince = links.activeSince(leader);
+    if (activeSince === undefined) return;
+    for (const each of this.#forwarded) {
+      if (each.activeSince === activeSince) continue;
+      each.activeSince = activeSince;
+      each.resends++;
+      const entries = each.proposals.map(({ what }) => ({
+        type: EntryType.normal,
+        term: 0,
+        index: 0,
+        data: what as Uint8Array,
+      }));
+      metrics.count("walnut_proposals_resent_total", entries.length);
+      links.send([resentProposal({ from: id, to: leader, term, entries })]);
+    }
   }
 
   /** An entry of this term was applied. */
@@ -229,6 +282,7 @@ export class Proposals implements OutcomeReceiver {
     // Without a leader, they would pile up.
     if (expired + this.#rejectAbandoned() > 0) this.#pending = this.#pending.filter(({ wait }) => !wait.isSettled);
     this.#sent = this.#sent.filter(({ wait }) => !wait.isSettled);
+    this.#resendForwarded();
     this.retry();
   }
 
@@ -236,6 +290,7 @@ export class Proposals implements OutcomeReceiver {
   close(error: RequestError): void {
     this.#pending = [];
     this.#sent = [];
+    this.#forwarded = [];
     this.#waiters.close(error);
   }
 }

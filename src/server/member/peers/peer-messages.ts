@@ -57,7 +57,7 @@ export class PeerMessages implements PeerReceiver {
   readonly #d: PeerMessagesDependencies;
   /** Undefined without a memory limit. */
   readonly #backlog: ApplyBacklog | undefined;
-  readonly #proposals = new RepeatedProposals();
+  readonly #proposals = new RepeatedProposals(() => this.#d.node.basicStatus().term);
   readonly #warnings: RepeatedWarnings;
 
   constructor(d: PeerMessagesDependencies) {
@@ -68,8 +68,9 @@ export class PeerMessages implements PeerReceiver {
       workBytes === undefined ? undefined : new ApplyBacklog(d, workBytes, (message) => this.#receive(message));
   }
 
-  receive(message: Message): void {
-    if (this.#backlog?.holdsBack(message) !== true) this.#receive(message);
+  receive(arrived: Message): void {
+    const message = this.#proposals.admit(arrived);
+    if (message !== undefined && this.#backlog?.holdsBack(message) !== true) this.#receive(message);
   }
 
   #receive(message: Message): void {
@@ -101,7 +102,6 @@ export class PeerMessages implements PeerReceiver {
       });
       return;
     }
-    if (this.#proposals.isRepeated(message)) return;
     // Nothing was committed without the last voter, so entries that only a removed leader has must not cost it the election.
     const stepped = this.#isFromLastVoter(message) ? { ...message, logTerm: message.term } : message;
     this.#callRaft(() => node.step(stepped));

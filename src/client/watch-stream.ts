@@ -19,7 +19,7 @@ import { decodeWatchResponse } from "./watch-response.js";
 export const WATCH_RETRY_MS = 100;
 
 /** The watch ID of the answer to a progress request, which concerns all watches of the stream. */
-const ALL_WATCHES = -1;
+export const ALL_WATCHES = -1;
 
 /** A stream of encoded `WatchResponse`s. */
 export type WatchCall = Pick<StreamCall, "write" | "cancel"> & AsyncIterable<Uint8Array>;

@@ -7,7 +7,7 @@
  */
 import type { WatchCreateRequest, WatchResponse } from "../base/proto/index.js";
 import { isClosed } from "./errors.js";
-import { type Subscription, WatchStream, type WatchStreams } from "./watch-stream.js";
+import { ALL_WATCHES, type Subscription, WatchStream, type WatchStreams } from "./watch-stream.js";
 
 /** Called at each connection, when the server has confirmed the watch, and when the connection is lost. */
 export interface WatchObserver {
@@ -19,11 +19,14 @@ export class Watch {
   readonly #stream: WatchStream<Subscription>;
   readonly #subscription: Subscription;
   readonly #observer: WatchObserver | undefined;
+  readonly #showsProgress: boolean;
   #closed = false;
 
   constructor(request: WatchCreateRequest, streams: WatchStreams, observer?: WatchObserver) {
     this.#stream = new WatchStream(streams, (error) => observer?.disconnected(error));
-    this.#subscription = { request, next: request.startRevision };
+    // Progress notifications keep the revision at which a quiet watch continues ahead of compactions.
+    this.#subscription = { request: { ...request, progressNotify: true }, next: request.startRevision };
+    this.#showsProgress = request.progressNotify;
     this.#observer = observer;
   }
 
@@ -40,7 +43,7 @@ export class Watch {
       for await (const [, answer] of this.#stream.answers()) {
         if (this.#closed) return;
         if (answer.created && !answer.canceled) this.#observer?.connected(answer);
-        else yield answer;
+        else if (this.#showsProgress || !isNotification(answer)) yield answer;
         if (answer.canceled) return;
       }
     } catch (error) {
@@ -59,4 +62,9 @@ export class Watch {
     this.#closed = true;
     this.#stream.remove(this.#subscription);
   }
+}
+
+/** Whether the server reports progress by itself. */
+function isNotification({ events, canceled, watchId }: WatchResponse): boolean {
+  return events.length === 0 && !canceled && watchId !== ALL_WATCHES;
 }

@@ -84,6 +84,9 @@ class Encoding {
   }
 }
 
+/** etcd's Go client and jetcd. Other clients may fail at a response without events: see docs/decisions/quiet-watches.md. */
+const ACCEPTS_PROGRESS = /\bgrpc-(go|java)\b/;
+
 /** Upper bound of the bytes of a response beside its events, and of those before each event. */
 const RESPONSE_OVERHEAD_BYTES = 80;
 const EVENT_OVERHEAD_BYTES = 6;
@@ -132,7 +135,10 @@ class WatchCall implements WatchStreamReceiver {
     };
     const watch = this.#member.watches.open(
       this,
-      { requiresLeader: call.metadata("hasleader") === "true" },
+      {
+        requiresLeader: call.metadata("hasleader") === "true",
+        acceptsProgress: ACCEPTS_PROGRESS.test(call.metadata("user-agent") ?? ""),
+      },
       contextOf(call),
     );
     this.#watch = watch;

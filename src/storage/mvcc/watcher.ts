@@ -50,13 +50,15 @@ export function equalOptions(a: WatcherOptions, b: WatcherOptions): boolean {
 
 export type WatcherState = "synced" | "delayed" | "unsynced" | "stalled" | "compacted" | "cancelled";
 
-/** Only `Watchers` changes the fields below `options`. */
+/** Only `Watchers` changes the fields below `resumesAt`. */
 export class Watcher {
   /** The ID that the receiver gave it. */
   readonly id: number;
   readonly span: KeySpan;
   readonly receiver: WatchReceiver;
   readonly options: WatcherOptions;
+  /** The revision from which its client would watch again after a broken connection. Its receiver sets it. */
+  resumesAt = 0;
   /** The first revision of which it may not have received all changes. */
   next = 0;
   state: WatcherState = "cancelled";

@@ -80,6 +80,10 @@ export class EntryEffects implements ApplierEvents {
     this.#d.watches.endForDeletedUsers(this.#d.current.tables.auth);
   }
 
+  onAutopilotCompaction(revision: number): void {
+    this.#d.watches.keepResumable(revision);
+  }
+
   onQuotaExceeded(): void {
     this.#d.maintenance.raiseNoSpace();
   }

@@ -50,6 +50,7 @@ export class LoggedRequests {
   }
 
   /**
+   * @param fields with an `ID` other than 0, that field repeats the ID of the header
    * @param caller the user, whose permissions are checked when the entry is applied
    * @param scope the context, for every request of a client
    */
@@ -61,6 +62,7 @@ export class LoggedRequests {
     this.assertAccepting(fields.leaseRevoke !== undefined);
     const id = this.#d.ids.next();
     const request = { ...NO_REQUEST, ...fields, header: { ID: bigintOf(id), username, authRevision: revision } };
+    if (request.ID !== 0n) request.ID = request.header.ID;
     const data = InternalRaftRequest.encode(request).finish();
     this.#assertNotTooLarge(data);
     return this.#propose(requestTypeOf(fields), id, data, scope);

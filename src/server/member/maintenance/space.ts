@@ -126,7 +126,8 @@ export class Space {
 
   /** Resolves when this member has applied it. @throws RequestError, MvccError `MVCC_COMPACTED` */
   async compact(revision: number): Promise<void> {
-    await this.#d.requests.request({ compaction: { revision, physical: false } });
+    // The second ID tells every member that nobody has asked for this compaction. To etcd, it is the same request.
+    await this.#d.requests.request({ ID: 1n, compaction: { revision, physical: false } });
   }
 
   /** @throws RequestError */

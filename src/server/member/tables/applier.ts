@@ -107,6 +107,8 @@ export interface ApplierEvents {
   onLeaseGranted(seconds: number): void;
   onLeaseRevoked(id: bigint): void;
   onUserDeleted?(): void;
+  /** Autopilot has compacted the history before this revision. */
+  onAutopilotCompaction?(revision: number): void;
   /** This member was removed from the cluster and must stop. */
   onRemoved(): void;
 }
@@ -481,6 +483,7 @@ export class Applier {
     if (request.txn !== undefined) return this.#mustApplyTxn(request.txn, caller);
     if (request.compaction !== undefined) {
       const { response, finished } = applyCompaction(store, request.compaction);
+      if (request.ID !== 0n) this.#events.onAutopilotCompaction?.(request.compaction.revision);
       return { kind: "answer", response, finished };
     }
     if (request.leaseRevoke !== undefined) auth.checks?.leaseWrite(caller, request.leaseRevoke.ID);

@@ -15,6 +15,7 @@ import { CodedError } from "../../../base/errors.js";
 import { WATCH_PROGRESS_MS_MIN, WATCH_REQUESTS_WAITING_MAX } from "../../../base/limits.js";
 import {
   MvccError,
+  revisionsOf,
   Watcher,
   Watchers,
   type KeySpan,
@@ -53,6 +54,10 @@ const NO_WATCH_ID = -1;
 const PAUSE_PER_MS = 1;
 /** Progress notifications are delayed by up to a tenth of the interval, so that not all streams send them at the same time. */
 const JITTER = 0.1;
+/** Interval at which a watcher that is owed a progress notification is checked again. */
+const OWED_PROGRESS_MS = 100;
+/** Kubernetes lists again after a compaction, and would pass a progress notification on to clients that have not asked for bookmarks. */
+const KUBERNETES_PREFIX = "/registry/";
 
 /** Decides who may watch which keys: `Access`. */
 export interface WatchPermissions {
@@ -93,6 +98,7 @@ export class WatchStreams {
     this.#callbacks = {
       access: d.access,
       log: d.log,
+      clock: d.clock,
       startTicking: (run) => {
         const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
         return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
@@ -145,6 +151,7 @@ export class WatchStreams {
       return stream;
     }
     this.#streams.add(stream);
+    stream.acceptsProgress = options.acceptsProgress === true;
     if (options.requiresLeader) {
       const end = (error: unknown): void => stream.end(error);
       const removals = [this.#d.leaderLoss.onLost(end), this.#d.stall.onFallenBehind(end)];
@@ -160,6 +167,11 @@ export class WatchStreams {
       if (stream.user !== undefined && auth.user(stream.user) === undefined)
         stream.end(new AuthError("AUTH_PERMISSION_DENIED", `the user ${stream.user} was deleted`));
     }
+  }
+
+  /** Reports progress to the watchers whose clients would resume before this compact revision, although they have missed nothing. */
+  keepResumable(compactRevision: number): void {
+    for (const stream of this.#streams) stream.keepResumable(compactRevision);
   }
 
   /** Ends all open and future streams. */
@@ -200,6 +212,7 @@ export class WatchStreams {
 /** Shared by all streams. */
 interface StreamCallbacks {
   readonly log: Log | undefined;
+  readonly clock: Clock;
   readonly access: WatchPermissions;
   startTicking(run: () => void): Timer;
   onClosed(stream: Stream): void;
@@ -212,12 +225,16 @@ class Stream implements WatchStream, WatchReceiver {
   readonly #callbacks: StreamCallbacks;
   /** Set with the first watcher. */
   user: string | undefined;
+  /** See `WatchStreamOptions`. */
+  acceptsProgress = false;
   /** Called when the stream closes, if it requires a leader. */
   removeLossCallback: (() => void) | undefined;
   /** Watchers by ID: active ones, and ended ones with a compacted start revision that the client has not canceled yet. */
   readonly #byId = new Map<number, Watcher>();
   #nextId = 0;
   #ticking: Timer | undefined;
+  /** Set while `keepResumable` waits for a watcher to catch up, or for the client to read. */
+  #owedProgress: Timer | undefined;
   /** Watchers with events since the last tick, which need no progress notification now. */
   #hadEvents: Set<Watcher> | undefined;
   #isClosed = false;
@@ -274,6 +291,7 @@ class Stream implements WatchStream, WatchReceiver {
     }
     this.client ??= this.#context.share?.client;
     this.#watchers.add(watcher);
+    watcher.resumesAt = request.startRevision || this.#watchers.revision;
     this.#byId.set(watcher.id, watcher);
     if (request.reportsProgress) this.#ticking ??= this.#callbacks.startTicking(() => this.#tick());
     this.#notify({ watchId: watcher.id, created: true });
@@ -363,6 +381,27 @@ class Stream implements WatchStream, WatchReceiver {
     this.#notify({ watchId: NO_WATCH_ID });
   }
 
+  keepResumable(compactRevision: number): void {
+    this.#owedProgress?.cancel();
+    let isOwed = false;
+    for (const watcher of this.#byId.values()) {
+      const { resumesAt, state, options, span } = watcher;
+      if (resumesAt >= compactRevision || state === "compacted") continue;
+      if (!options.reportsProgress && (!this.acceptsProgress || span.key.startsWith(KUBERNETES_PREFIX))) continue;
+      if (!this.#reportProgress(watcher)) isOwed = true;
+    }
+    if (isOwed && !this.#isClosed)
+      this.#owedProgress = this.#callbacks.clock.after(OWED_PROGRESS_MS, () => this.keepResumable(compactRevision));
+  }
+
+  /** @returns false if that is not possible now */
+  #reportProgress(watcher: Watcher): boolean {
+    if (!this.#receiver.isReady || !this.#watchers.isCurrent(watcher)) return false;
+    watcher.resumesAt = this.#watchers.revision;
+    this.#notify({ watchId: watcher.id });
+    return true;
+  }
+
   *keys(): Iterable<string> {
     for (const { span, state } of this.#byId.values()) if (state !== "compacted") yield span.key;
   }
@@ -379,6 +418,7 @@ class Stream implements WatchStream, WatchReceiver {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#ticking?.cancel();
+    this.#owedProgress?.cancel();
     for (const watcher of this.#byId.values()) this.#watchers.cancel(watcher);
     this.#byId.clear();
     this.#hadEvents = undefined;
@@ -401,6 +441,7 @@ class Stream implements WatchStream, WatchReceiver {
 
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
     if (watcher.options.reportsProgress) (this.#hadEvents ??= new Set()).add(watcher);
+    watcher.resumesAt = revisionsOf(events).to + 1;
     this.#receiver.onEvents(watcher, events, revision);
   }
 
@@ -429,7 +470,7 @@ class Stream implements WatchStream, WatchReceiver {
   #tick(): void {
     for (const watcher of this.#byId.values()) {
       if (!watcher.options.reportsProgress || this.#hadEvents?.has(watcher) === true) continue;
-      if (this.#receiver.isReady && this.#watchers.isCurrent(watcher)) this.#notify({ watchId: watcher.id });
+      this.#reportProgress(watcher);
     }
     this.#hadEvents = undefined;
   }

@@ -18,9 +18,9 @@ import { valuePut } from "./scenarios.js";
 /** The keys of the benchmark are below the last line, whose `*` is the form that costs most. */
 const QUOTAS = "/shop/=1GiB\n/registry/events/=1GiB\n/registry/*/=1GiB\n*/=4GiB\n";
 const PAIRS = Number(process.argv[2] ?? 10);
-const WARM_UP_TURNS = 3;
-const TURNS = 12;
-const PUTS = 10_000;
+const WARM_UP_TURNS = 15;
+const TURNS = 30;
+const PUTS = 2_000;
 
 const generator = new LoadGenerator();
 

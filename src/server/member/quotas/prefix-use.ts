@@ -27,6 +27,8 @@ interface Line {
   readonly sums: Map<string, number>;
   /** Whether a prefix without a sum may have keys. */
   hasForgotten: boolean;
+  /** The child of the last key, which is likely that of the next: a new string and its hash would cost more than the rest of a check. */
+  lastChild: string | undefined;
 }
 
 type Branches = Pick<TxnRequest, "success" | "failure">;
@@ -41,7 +43,7 @@ export class PrefixUse {
 
   /** Replaces the store's earlier listener. */
   constructor(store: Store, rules: readonly QuotaRule[]) {
-    this.#lines = rules.map((rule) => ({ rule, sums: new Map(), hasForgotten: false }));
+    this.#lines = rules.map((rule) => ({ rule, sums: new Map(), hasForgotten: false, lastChild: undefined }));
     this.#named = new Set(rules.flatMap(({ prefix, isPerChild }) => (isPerChild ? [] : [prefix])));
     this.#sizes = store.keepSizes((key, bytes) => this.#add(key, bytes));
     this.counted = store.countSizes();
@@ -133,7 +135,9 @@ export class PrefixUse {
   }
 
   /** The prefix of the key that a line limits, if there is one. */
-  #prefixOf({ rule: { prefix, isPerChild } }: Line, key: Uint8Array): string | undefined {
+  #prefixOf(line: Line, key: Uint8Array): string | undefined {
+    if (line.lastChild !== undefined && hasPrefix(key, line.lastChild)) return line.lastChild;
+    const { prefix, isPerChild } = line.rule;
     if (!hasPrefix(key, prefix)) return undefined;
     if (!isPerChild) return prefix;
     const last = prefix.length + NAME_BYTES_MAX - 1;
@@ -141,7 +145,7 @@ export class PrefixUse {
     while (at < key.length && at < last && key[at] !== SLASH) at++;
     if (at === key.length) return undefined;
     const child = latin1FromBytes(key, 0, at + 1);
-    return this.#named.has(child) ? undefined : child;
+    return this.#named.has(child) ? undefined : (line.lastChild = child);
   }
 
   #room(line: Line, prefix: string): number {

@@ -19,7 +19,7 @@ import {
   ResignResponse,
 } from "../../base/proto/generated/v3electionpb/election.js";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../base/proto/generated/v3lockpb/lock.js";
-import type { CallContext } from "../member/contract.js";
+import type { AccessChecks, CallContext } from "../member/contract.js";
 import type { MemberServices } from "../member/services.js";
 import { checkDeleteRange, checkTxn } from "./checks.js";
 import { toClientError } from "./errors.js";
@@ -36,6 +36,7 @@ import { cancelReasonOf } from "./watch.js";
 
 export function concurrencyHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const requests = checkedRequests(dependencies.member);
+  const { access } = dependencies.member;
   const granted = new GrantedKeys(); // a lock and an election of one name share their keys
   const locks = new Locks(requests, granted);
   const elections = new Elections(requests, granted);
@@ -44,7 +45,7 @@ export function concurrencyHandlers(dependencies: ServiceDependencies): [string,
     request: Codec<Request>,
     response: Pick<Codec<Response>, "encode">,
     run: (request: Request, context: CallContext) => Promise<Response>,
-  ): [string, Handler] => [path, copiesRequest(unary(dependencies, request, response, withClientErrors(run)))];
+  ): [string, Handler] => [path, copiesRequest(unary(dependencies, request, response, asClientCall(access, run)))];
   return [
     call("/v3lockpb.Lock/Lock", LockRequest, LockResponse, (request, context) => locks.lock(request, context)),
     call("/v3lockpb.Lock/Unlock", UnlockRequest, UnlockResponse, async ({ key }, context) => {
@@ -70,7 +71,8 @@ export function concurrencyHandlers(dependencies: ServiceDependencies): [string,
         handle: (bytes, call) => {
           const { name } = decodeRequest(LeaderRequest, bytes.slice());
           checkCall(dependencies, call, "stream", false);
-          return encoded(elections.observe(name, contextOf(call), call.metadata("hasleader") === "true"));
+          const context = contextOf(call);
+          return encoded(access, context, elections.observe(name, context, call.metadata("hasleader") === "true"));
         },
       },
     ],
@@ -102,14 +104,19 @@ function copiesRequest({ kind, handle }: Handler & { kind: "unary" }): Handler {
   return { kind, handle: (bytes, call) => handle(bytes.slice(), call) };
 }
 
-function withClientErrors<Request, Response>(
+/** Holds the token of a call while it runs, and converts its errors. */
+function asClientCall<Request, Response>(
+  access: AccessChecks,
   run: (request: Request, context: CallContext) => Promise<Response>,
 ): (request: Request, context: CallContext) => Promise<Response> {
   return async (request, context) => {
+    const release = access.hold?.(context);
     try {
       return await run(request, context);
     } catch (error) {
       throw asClientError(error);
+    } finally {
+      release?.();
     }
   };
 }
@@ -126,6 +133,15 @@ function asClientError(thrown: unknown): unknown {
   }
 }
 
-async function* encoded(leaders: AsyncIterable<Leadership>): AsyncGenerator<Uint8Array> {
-  for await (const leadership of leaders) yield LeaderResponse.encode(leadership).finish();
+async function* encoded(
+  access: AccessChecks,
+  context: CallContext,
+  leaders: AsyncIterable<Leadership>,
+): AsyncGenerator<Uint8Array> {
+  const release = access.hold?.(context);
+  try {
+    for await (const leadership of leaders) yield LeaderResponse.encode(leadership).finish();
+  } finally {
+    release?.();
+  }
 }

@@ -21,11 +21,33 @@ export interface Bearer {
   readonly revision: number | undefined;
 }
 
+/** A token as one member describes it to another. */
+export interface SharedToken {
+  readonly digest: string;
+  readonly username: string;
+  readonly remainingMs: number;
+}
+
+/** What members exchange about tokens that exist only in their memory. A digest names a token, and does not reveal it. */
+export interface SharedTokens {
+  digestOf(token: string): string;
+  /** The digests of the tokens whose use here is due to be reported. Each is returned once. */
+  takeUsed(countMax: number): string[];
+  /** Counts a use on another member. @returns false if the token is not valid here */
+  prolong(digest: string): boolean;
+  /** The valid tokens among these. @param addsAll adds all others, up to a limit */
+  describe(digests: readonly string[], addsAll: boolean): SharedToken[];
+  /** Takes tokens that are valid at the current auth revision. @param askedAt when their remaining times began (`Clock.now`) */
+  adopt(tokens: readonly SharedToken[], askedAt: number): void;
+}
+
 /**
  * Tokens of one kind. Calls that result from the log (`assign`, `invalidate`, `enable`, `disable`) are the same on every member; the expiry of
  * a token is decided by each member's own clock.
  */
 export interface Tokens {
+  /** Undefined for kinds that each member can verify by itself. */
+  readonly shared?: SharedTokens | undefined;
   /** The random part of a token. It is sent through the log, so that all members know the same token; "" for kinds that need none. */
   newPrefix(): string;
   /** Call it when an authentication is applied, with its log index. @returns the input from which `issue` makes the token */

@@ -1,12 +1,12 @@
 /**
  * etcd's simple tokens: sixteen random letters, a dot, and the index of the entry before the authentication in decimal digits:
- * `KQqTnaXyWLpVsNrd.17`. Every member has all of them in memory, since each is sent through the log; they are lost at a restart.
+ * `KQqTnaXyWLpVsNrd.17`. Every member has all of them in memory, since each is sent through the log.
  *
- * A token expires some time after its last use, by the clock of the member that receives the request.
+ * A token expires some time after its last use. Members tell each other of uses, and of the tokens that one of them has lost, by digests.
  */
 import type { Clock } from "../../base/platform/clock.js";
 import type { Random } from "../../base/platform/random.js";
-import type { Bearer, Tokens } from "./credentials.js";
+import type { Bearer, SharedToken, SharedTokens, Tokens } from "./credentials.js";
 
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const PREFIX_LETTERS = 16;
@@ -17,36 +17,63 @@ const TOKEN_TTL_SECONDS = 300;
 /** Interval between searches for expired tokens (as in etcd). */
 const SWEEP_MS = 1_000;
 
+/** A use is reported if this part of the time to live has passed since the last report. */
+const REPORT_FRACTION = 0.1;
+
+/** Tokens in a description of all, the most recently used first: about 1 MB. A member asks for another one when a client sends it. */
+const DESCRIBED_MAX = 10_000;
+
 const FORM = /^[^.]*\.([0-9]{1,20})$/;
 
 class Session implements Bearer {
+  readonly digest: string;
   readonly username: string;
   readonly revision = undefined;
   endsAt: number;
+  /** Undefined until a client has sent it here. */
+  token: string | undefined;
+  /** False while only the log has told of it. A member may apply an entry long after the login, so that time is not passed on. */
+  isDated = false;
+  reportedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(username: string, endsAt: number) {
+  constructor(digest: string, username: string, endsAt: number) {
+    this.digest = digest;
     this.username = username;
     this.endsAt = endsAt;
   }
 }
 
-export class SimpleTokens implements Tokens {
+export interface SimpleTokensOptions {
+  /** 0 means the default. */
+  readonly ttlSeconds: number;
+  /** A cryptographic hash as text. Without it, tokens are not shared with other members. */
+  readonly digestOf?: (token: string) => string;
+}
+
+export class SimpleTokens implements Tokens, SharedTokens {
+  readonly shared: SharedTokens | undefined;
+  readonly digestOf: (token: string) => string;
   readonly #clock: Pick<Clock, "now">;
   readonly #random: Pick<Random, "below">;
   readonly #ttlMs: number;
+  /** By digest. */
   readonly #sessions = new Map<string, Session>();
+  /** Saves a hash for each call. */
+  readonly #byToken = new Map<string, Session>();
+  readonly #unreported = new Set<Session>();
   #isEnabled = false;
   #sweptAt = Number.NEGATIVE_INFINITY;
 
-  /** @param ttlSeconds 0 means the default */
   constructor(
     clock: Pick<Clock, "now">,
     random: Pick<Random, "below">,
-    { ttlSeconds }: { readonly ttlSeconds: number } = { ttlSeconds: TOKEN_TTL_SECONDS },
+    { ttlSeconds, digestOf }: SimpleTokensOptions = { ttlSeconds: TOKEN_TTL_SECONDS },
   ) {
     this.#clock = clock;
     this.#random = random;
     this.#ttlMs = (ttlSeconds === 0 ? TOKEN_TTL_SECONDS : ttlSeconds) * 1000;
+    this.digestOf = digestOf ?? ((token) => token);
+    this.shared = digestOf === undefined ? undefined : this;
   }
 
   /** Number of tokens, those included that have expired since the last search. */
@@ -62,28 +89,28 @@ export class SimpleTokens implements Tokens {
 
   assign(username: string, prefix: string, index: number): string {
     const token = `${prefix}.${index}`;
-    if (this.#isEnabled) this.#sessions.set(token, new Session(username, this.#clock.now() + this.#ttlMs));
+    if (this.#isEnabled) this.#add(this.digestOf(token), username, this.#clock.now() + this.#ttlMs);
     return token;
   }
 
   issue(assigned: string): Promise<string> {
+    this.find(assigned); // the login is its first use
     return Promise.resolve(assigned);
   }
 
   find(token: string): Bearer | undefined {
-    const session = this.#sessions.get(token);
-    if (session === undefined) return undefined;
+    const session = this.#sessionOf(token);
     const now = this.#clock.now();
-    if (now > session.endsAt) {
-      this.#sessions.delete(token);
-      return undefined;
+    if (session === undefined || !this.#use(session, now)) return undefined;
+    if (now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
+      session.reportedAt = now;
+      this.#unreported.add(session);
     }
-    session.endsAt = now + this.#ttlMs;
     return session;
   }
 
   peek(token: string): string | undefined {
-    return this.#sessions.get(token)?.username;
+    return this.#sessionOf(token)?.username;
   }
 
   /** One more than the index in the token. etcd waits only for that index, and may then miss a token that the next entry creates. */
@@ -93,9 +120,7 @@ export class SimpleTokens implements Tokens {
   }
 
   invalidate(username: string): void {
-    for (const [token, session] of this.#sessions) {
-      if (session.username === username) this.#sessions.delete(token);
-    }
+    this.#remove((session) => session.username === username);
   }
 
   enable(): void {
@@ -104,15 +129,85 @@ export class SimpleTokens implements Tokens {
 
   disable(): void {
     this.#isEnabled = false;
-    this.#sessions.clear();
+    this.#remove(() => true);
   }
 
   onTick(): void {
     const now = this.#clock.now();
     if (now < this.#sweptAt + SWEEP_MS) return;
     this.#sweptAt = now;
-    for (const [token, session] of this.#sessions) {
-      if (now > session.endsAt) this.#sessions.delete(token);
+    this.#remove(({ endsAt }) => now > endsAt);
+  }
+
+  // ---- between members ----------------------------------------------------------------------------------------------
+
+  takeUsed(countMax: number): string[] {
+    const digests: string[] = [];
+    for (const session of this.#unreported) {
+      if (digests.length === countMax) break;
+      digests.push(session.digest);
+      this.#unreported.delete(session);
+    }
+    return digests;
+  }
+
+  prolong(digest: string): boolean {
+    const session = this.#sessions.get(digest);
+    return session !== undefined && this.#use(session, this.#clock.now());
+  }
+
+  describe(digests: readonly string[], addsAll: boolean): SharedToken[] {
+    const now = this.#clock.now();
+    const all = addsAll ? [...this.#sessions.values()].sort((a, b) => b.endsAt - a.endsAt) : [];
+    return [...digests.flatMap((digest) => this.#sessions.get(digest) ?? []), ...all]
+      .filter(({ isDated, endsAt }) => isDated && endsAt >= now)
+      .slice(0, DESCRIBED_MAX)
+      .map(({ digest, username, endsAt }) => ({ digest, username, remainingMs: Math.floor(endsAt - now) }));
+  }
+
+  adopt(tokens: readonly SharedToken[], askedAt: number): void {
+    if (!this.#isEnabled) return;
+    for (const { digest, username, remainingMs } of tokens) {
+      const endsAt = askedAt + Math.min(remainingMs, this.#ttlMs);
+      const session = this.#add(digest, username, endsAt);
+      session.endsAt = session.isDated ? Math.max(session.endsAt, endsAt) : endsAt;
+      session.isDated = true;
+    }
+  }
+
+  // ---- sessions -----------------------------------------------------------------------------------------------------
+
+  /** A session that exists is kept, because `#byToken` may refer to it. */
+  #add(digest: string, username: string, endsAt: number): Session {
+    const session = this.#sessions.get(digest) ?? new Session(digest, username, endsAt);
+    this.#sessions.set(digest, session);
+    return session;
+  }
+
+  #sessionOf(token: string): Session | undefined {
+    let session = this.#byToken.get(token);
+    if (session !== undefined) return session;
+    session = this.#sessions.get(this.digestOf(token));
+    if (session === undefined) return undefined;
+    session.token = token;
+    this.#byToken.set(token, session);
+    return session;
+  }
+
+  /** @returns false if it has expired */
+  #use(session: Session, now: number): boolean {
+    if (now > session.endsAt) return false;
+    session.endsAt = now + this.#ttlMs;
+    session.isDated = true;
+    return true;
+  }
+
+  #remove(isEnded: (session: Session) => boolean): void {
+    for (const session of this.#sessions.values()) {
+      if (!isEnded(session)) continue;
+      this.#sessions.delete(session.digest);
+      this.#unreported.delete(session);
+      if (session.token !== undefined) this.#byToken.delete(session.token);
     }
   }
 }

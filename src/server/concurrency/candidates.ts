@@ -16,8 +16,10 @@ import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { AuthError } from "../auth/index.js";
 import type { CallContext } from "../member/contract.js";
 import { Changes } from "./changes.js";
+import { ConcurrencyError } from "./errors.js";
 import type { GrantedKeys } from "./granted-keys.js";
 import {
   deleteOp,
@@ -143,8 +145,8 @@ export class Candidates {
 }
 
 /**
- * Removes the key of a call that has failed, unless a later call has written it. Also runs for canceled callers. Ignores failures: the caller
- * reports another error, and the key is deleted with its lease.
+ * Removes the key of a call that has failed, unless a later call has written it. Also runs for canceled callers, and for those that
+ * have lost their token or their permission. Ignores other failures: the caller reports another error, and the key is deleted with its lease.
  */
 export async function cleanUp(
   member: Requests,
@@ -157,7 +159,13 @@ export async function cleanUp(
     await member.writes.txn(request, withoutSignal(context));
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
+    if (isDenial(error) && context.isMember !== true) await cleanUp(member, key, modRevision, { isMember: true });
   }
+}
+
+/** Whether a request has failed for the token or the permissions of its caller. */
+export function isDenial(error: unknown): boolean {
+  return error instanceof AuthError || (error instanceof ConcurrencyError && isDenial(error.cause));
 }
 
 function rangeOf(operation: ResponseOp | undefined): RangeResponse {

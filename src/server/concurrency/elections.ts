@@ -4,7 +4,7 @@
  * A leader is identified by its key and create revision, so that requests of a replaced leader are rejected. Two
  * surprising behaviours are etcd's, and its clients know them: a candidate whose lease ends while it waits is still
  * reported as elected once the candidates before it are gone, so a leader must check its key; and a candidate whose
- * wait fails remains one unless its caller canceled.
+ * wait fails remains one unless its caller canceled or is no longer permitted.
  */
 import { equalBytes } from "../../base/bytes.js";
 import { CodedError } from "../../base/errors.js";
@@ -15,7 +15,7 @@ import type { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.j
 import { Event, Event_EventType, type KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { LeaderKey } from "../../base/proto/generated/v3electionpb/election.js";
 import type { CallContext } from "../member/contract.js";
-import { Candidates, cleanUp } from "./candidates.js";
+import { Candidates, cleanUp, isDenial } from "./candidates.js";
 import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
 import { GrantedKeys } from "./granted-keys.js";
@@ -74,7 +74,7 @@ export class Elections {
     try {
       await candidates.waitUntilFirst(candidate, context);
     } catch (error) {
-      if (isCanceled(context) || isStopping(error)) await withdraw();
+      if (isCanceled(context) || isStopping(error) || isDenial(error)) await withdraw();
       throw error;
     }
     if (before === undefined && isCanceled(context)) {

@@ -23,8 +23,12 @@ export interface Requests {
 }
 
 /** For requests that must run even if their caller cancels: same permissions, no signal. */
-export function withoutSignal({ token, commonName }: CallContext): CallContext {
-  return { ...(token === undefined ? {} : { token }), ...(commonName === undefined ? {} : { commonName }) };
+export function withoutSignal({ token, commonName, isMember }: CallContext): CallContext {
+  return {
+    ...(token === undefined ? {} : { token }),
+    ...(commonName === undefined ? {} : { commonName }),
+    ...(isMember && { isMember }),
+  };
 }
 
 /** True if the key was created at this revision; with 0, if it does not exist. */

@@ -1,4 +1,5 @@
 /** Passwords and tokens for a real member: bcrypt, and the kind of tokens set by `--auth-token`. */
+import { createHash } from "node:crypto";
 import { type Credentials, SimpleTokens, type Tokens } from "../auth/index.js";
 import type { Platform } from "../../base/platform/index.js";
 import { type AuthTokenSettings, parseAuthToken } from "./auth-token.js";
@@ -28,12 +29,14 @@ export async function openCredentials(
   };
 }
 
+const digestOf = (token: string): string => createHash("sha256").update(token).digest("base64url");
+
 async function tokensOf(
   { clock, random, log }: Pick<Platform, "clock" | "random" | "log">,
   settings: AuthTokenSettings,
   ttlSeconds: number,
 ): Promise<Tokens> {
-  if (settings.kind === "simple") return new SimpleTokens(clock, random, { ttlSeconds });
+  if (settings.kind === "simple") return new SimpleTokens(clock, random, { ttlSeconds, digestOf });
   if (settings.kind === "none") {
     log.warn("no tokens are issued: with authentication enabled, clients cannot log in with a password", {
       "auth-token": "",

@@ -56,10 +56,12 @@ export interface CallContext {
   readonly token?: string | undefined;
   /**
    * The common name of the caller's verified certificate. It is used as the user name only if there is no token and client certificates are
-   * required (`--client-cert-auth`). Must be undefined for calls of the JSON gateway (metadata `grpcgateway-accept`), where the certificate is
-   * the gateway's own.
+   * required (`--client-cert-auth`). Must be undefined for calls with the metadata `grpcgateway-accept`, where the certificate may be
+   * a gateway's own.
    */
   readonly commonName?: string | undefined;
+  /** Set for a request that the member makes for itself, with the rights of root. */
+  readonly isMember?: true;
   /** Undefined for calls within the process, whose long reads take no turns with others. */
   readonly share?: ClientShare | undefined;
   /** When the call arrived, by the member's clock. Undefined for calls within the process. */
@@ -127,6 +129,12 @@ export interface AccessChecks {
   readonly isEnabled: boolean;
   /** The user of a token that is known here, for reports. It checks nothing, and does not renew the token. */
   userOfToken(token: string): string | undefined;
+  /**
+   * For a call that waits and then makes further requests with this context: once its token is accepted, it does not expire for this call.
+   *
+   * @returns a function to call when the call has ended
+   */
+  hold?(context: CallContext): () => void;
   /** Whether this user exists. */
   hasUser?(name: string): boolean;
   /** Any user. For granting leases, listing leases without keys, members and alarms. */

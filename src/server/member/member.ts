@@ -336,7 +336,7 @@ export class Member implements MemberServices, FailureHandler {
     leaseExpirer.onTick(stall.isStalled);
     proposals.onTick();
     confirmations.onTick(stall.isStalled);
-    this.#context.credentials.tokens.onTick();
+    this.access.onTick();
     loop.schedule();
     if (!ticks.mustStop()) return;
     this.fail(new MemberError("MEMBER_REMOVED", "the member has been permanently removed from the cluster"));

@@ -8,6 +8,7 @@ import type { Credentials } from "../auth/index.js";
 import type { Platform } from "../../base/platform/index.js";
 import { Access } from "./access/access.js";
 import { LoggedAuthCalls } from "./access/auth-calls.js";
+import { TokenSharing } from "./access/token-sharing.js";
 import { AppliedRequests } from "./tables/applied-requests.js";
 import type { BootHooks, Booted } from "./start/boot.js";
 import { ClusterRequests } from "./cluster/cluster-requests.js";
@@ -142,6 +143,7 @@ function withConsensus(below: State): Consensus {
 /** The requests of clients, and of autopilot. */
 interface Requests extends Consensus {
   readonly slow: SlowRequests;
+  readonly sharing: TokenSharing;
   readonly access: Access;
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
@@ -158,7 +160,8 @@ function withRequests(below: Consensus): Requests {
   const times = new RequestTimes(below);
   const slow = new SlowRequests(below, options.slowApplyMs);
   const checks = { timeoutMs: requestTimeoutMs(options), clientCertAuth: options.clientCertAuth };
-  const access = new Access({ ...below, tokens: credentials.tokens }, checks);
+  const sharing = new TokenSharing({ ...below, tokens: credentials.tokens });
+  const access = new Access({ ...below, sharing, tokens: credentials.tokens }, checks);
   const requests = new LoggedRequests({ ...below, access, times });
   const reads = new KeyReads({ ...below, access, slow, times, requests });
   const maintenance = new MaintenanceRequests({ ...below, requests });
@@ -168,7 +171,7 @@ function withRequests(below: Consensus): Requests {
   const cluster = new ClusterRequests({ ...below, reads, requests });
   const steering = new Steering({ ...below, reads });
   const auth = new LoggedAuthCalls({ ...below, access, reads, requests });
-  return { ...below, slow, access, requests, reads, maintenance, quotas, writes, cluster, steering, auth };
+  return { ...below, slow, sharing, access, requests, reads, maintenance, quotas, writes, cluster, steering, auth };
 }
 
 /** What outlasts a request. */

@@ -36,6 +36,7 @@ import type {
 } from "../../storage/membership/peer-transport.js";
 import { autopilotRoute, AUTOPILOT_PATH } from "./autopilot-route.js";
 import { Dialer } from "./dialer.js";
+import { identityHeaders } from "./headers.js";
 import { noPeerMetrics, type PeerMetrics } from "./metrics.js";
 import { Prober } from "./prober.js";
 import { PeerPort } from "./peer-port.js";
@@ -234,6 +235,11 @@ class RemotePeer {
     this.#readers.message.start();
   }
 
+  /** The URL that its streams use. */
+  get url(): string {
+    return this.#picker.pick();
+  }
+
   update(urls: readonly string[]): void {
     this.#picker.update(urls);
   }
@@ -423,6 +429,12 @@ class ConnectedPeers implements Peers {
 
   activeSince(id: bigint): number | undefined {
     return this.#peers.get(id)?.status.since;
+  }
+
+  async askTokens(id: bigint, question: string): ReturnType<AutopilotTransport["ask"]> {
+    const { local, versions, advertiseUrls } = this.#context;
+    const peer = this.#peers.get(id);
+    return peer && this.#client.askTokens(peer.url, question, identityHeaders(local, versions, advertiseUrls));
   }
 
   describe(id: bigint): string {

@@ -29,6 +29,7 @@ import {
   leaseError,
   promoteError,
 } from "./json.js";
+import { TOKENS_PATH } from "./routes.js";
 
 export class PeerClient {
   readonly #d: CallsDependencies & { readonly log: Log };
@@ -128,6 +129,17 @@ export class PeerClient {
       body: attachment ?? question,
       timeoutMs,
     };
+    return this.#askWalnut(urls, call);
+  }
+
+  askTokens(url: string, question: string, identity: Record<string, string>): ReturnType<AutopilotTransport["ask"]> {
+    const headers = { ...identity, "Content-Type": "application/json" };
+    const timeoutMs = this.#d.timeouts.dialMs; // short, because a call with an invalid token waits for a silent member
+    return this.#askWalnut([url], { method: "POST", path: TOKENS_PATH, headers, body: question, timeoutMs });
+  }
+
+  /** A request that etcd does not know. */
+  #askWalnut(urls: readonly string[], call: Call): ReturnType<AutopilotTransport["ask"]> {
     const ask = async (url: string): Promise<{ readonly text: string } | "absent"> => {
       const { status, text } = await this.#send(url, call);
       if (status === 404) return "absent";

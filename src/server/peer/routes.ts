@@ -48,6 +48,8 @@ import { SnapshotHeadDecoder } from "./snapshot-head.js";
 import type { StreamKind } from "./stream-writer.js";
 import type { TransportContext } from "./transport-context.js";
 
+export const TOKENS_PATH = "/walnut/tokens";
+
 /** What the transport does with incoming streams and senders. */
 export interface InboundPeers {
   /** Connects a stream to the member that requested it. */
@@ -131,6 +133,8 @@ export class Routes {
         return this.#renewLease(request);
       case "/leases/internal":
         return this.#leaseTimeToLive(request);
+      case TOKENS_PATH:
+        return this.#tokens(request, headers);
       case AUTOPILOT_PATH:
         throw new NegativeAnswer(404, "404 page not found"); // asked by the members that have it
     }
@@ -431,6 +435,16 @@ export class Routes {
       throw new RejectedRequest(500, `failed linearized read: ${cause.detail}`, { cause });
     }
     return found("text/plain", String(isDowngrading));
+  }
+
+  async #tokens(request: HttpRequest, headers: AnswerHeaders): Promise<HttpAnswer> {
+    allowMethod(request, headers, "POST");
+    this.#checkCluster(request, headers);
+    this.#checkHistory(request);
+    const question = textFromUtf8(await this.#readSmall(request));
+    const answer = this.#context.receiver.answerTokens?.(question);
+    if (answer === undefined) throw new NegativeAnswer(404, "404 page not found");
+    return json(answer);
   }
 
   async #renewLease(request: HttpRequest): Promise<HttpAnswer> {

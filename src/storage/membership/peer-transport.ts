@@ -110,6 +110,8 @@ export interface Peers {
   remove(id: bigint): void;
   /** Time since which messages from this member have been arriving (`Clock.now`); undefined while it is not connected. */
   activeSince(id: bigint): number | undefined;
+  /** Exchanges digests of auth tokens with a member. `absent` from one that does not know the request; undefined if it does not answer. */
+  askTokens?(id: bigint, question: string): Promise<{ readonly text: string } | "absent" | undefined>;
   /** Closes all connections. After it resolves, nothing is received and no callback runs. */
   stop(): Promise<void>;
 }
@@ -135,6 +137,8 @@ export interface PeerReceiver {
   isDowngrading(): Promise<boolean>;
   /** Promotes a learner, as leader. @param token auth token of the user who sent the request to the other member */
   promote(id: bigint, token?: string): Promise<readonly Member[]>;
+  /** Responds to `Peers.askTokens`. @throws CodedError for a malformed question */
+  answerTokens?(question: string): string;
   /** Renews a lease, as leader; returns its TTL in seconds. */
   renewLease(id: bigint): Promise<number>;
   /** Returns the state of a lease, as leader. The answer's `TTL` is -1 if the lease does not exist. */

@@ -53,6 +53,7 @@ function onlyReached(peers: Peers, reaches: (urls: readonly string[]) => boolean
     },
     remove: (id) => peers.remove(id),
     activeSince: (id) => (isReached(id) ? peers.activeSince(id) : undefined),
+    askTokens: async (id, question) => (isReached(id) ? peers.askTokens?.(id, question) : undefined),
     stop: () => peers.stop(),
   };
 }

@@ -6,6 +6,8 @@
  *
  * That entry may not exist: a restored cluster begins a new log, and clients keep their tokens. A token is issued only after its entry is
  * committed, so the wait also ends when a read index shows that this member has applied all that was committed when the call arrived.
+ *
+ * A token that is still unknown may be in use on another member (`token-sharing.ts`).
  */
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
 import type { Tokens } from "../../auth/index.js";
@@ -17,12 +19,15 @@ import { RequestError } from "../errors.js";
 import type { KeySpan } from "../../../storage/mvcc/index.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import { rootCaller } from "../tables/auth-applier.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { WatchPermissions } from "../watches/watch-streams.js";
+import type { TokenSharing } from "./token-sharing.js";
 
 export interface AccessDependencies {
   readonly current: CurrentTables;
   readonly tokens: Tokens;
+  readonly sharing: TokenSharing;
   readonly own: OwnVersion;
   readonly confirmations: Pick<LinearizableReads, "waitWithCallback">;
   readonly clock: Pick<Clock, "after">;
@@ -53,6 +58,8 @@ export class Access implements AccessChecks, WatchPermissions {
   readonly #d: AccessDependencies;
   readonly #options: AccessOptions;
   readonly #waiting = new Set<Waiting>();
+  /** The calls of `hold`, from when their tokens were accepted. */
+  readonly #held = new Map<CallContext, { readonly token: string; readonly caller: Caller } | undefined>();
 
   constructor(dependencies: AccessDependencies, options: AccessOptions) {
     this.#d = dependencies;
@@ -68,15 +75,33 @@ export class Access implements AccessChecks, WatchPermissions {
     const { auth } = this.#d.current.tables;
     if (!auth.isEnabled || context === undefined) return ANONYMOUS;
     const { token: sent } = context;
+    if (context.isMember === true) return rootCaller(auth);
     if (sent === undefined) return this.#certificateCaller(context, auth);
+    // Whatever ends a token, except its expiry, changes the revision.
+    const held = this.#held.size === 0 ? undefined : this.#held.get(context);
+    if (held?.caller.revision === auth.revision) return held.caller;
     const { answers } = this.#d.own;
     const token =
       answers.acceptsBearerPrefix && sent.startsWith(BEARER_PREFIX) ? sent.slice(BEARER_PREFIX.length) : sent;
     const bearer = this.#d.tokens.find(token, answers.checksTokenIssueTime);
-    if (bearer === undefined) return this.#callerAfterEntry(token, context);
+    if (bearer === undefined) return this.#callerOfUnknown(token, context);
     return bearer instanceof Promise
-      ? bearer.then((found) => this.#callerOfBearer(found))
-      : this.#callerOfBearer(bearer);
+      ? bearer.then((found) => this.#callerOfBearer(found, token, context))
+      : this.#callerOfBearer(bearer, token, context);
+  }
+
+  hold(context: CallContext): () => void {
+    if (context.token !== undefined) this.#held.set(context, undefined);
+    return () => void this.#held.delete(context);
+  }
+
+  onTick(): void {
+    const { tokens, sharing } = this.#d;
+    // A simple token is in use while its call waits, so the client can still release the lock that it gets.
+    for (const held of this.#held.values())
+      if (held !== undefined && tokens.indexOf(held.token) > 0) void tokens.find(held.token);
+    tokens.onTick();
+    sharing.onTick();
   }
 
   get isEnabled(): boolean {
@@ -110,15 +135,25 @@ export class Access implements AccessChecks, WatchPermissions {
     return { username: commonName, revision };
   }
 
-  #callerOfBearer(bearer: Bearer | undefined): Caller {
+  #callerOfBearer(bearer: Bearer | undefined, token: string, context: CallContext): Caller {
     if (bearer === undefined) throw this.#invalidToken();
-    return { username: bearer.username, revision: bearer.revision ?? this.#d.current.tables.auth.revision };
+    const caller = { username: bearer.username, revision: bearer.revision ?? this.#d.current.tables.auth.revision };
+    if (this.#held.size > 0 && this.#held.has(context)) this.#held.set(context, { token, caller });
+    return caller;
   }
 
-  #callerAfterEntry(token: string, context: CallContext): Promise<Caller> {
+  #callerOfUnknown(token: string, context: CallContext): Promise<Caller> {
     const index = this.#d.tokens.indexOf(token);
-    if (index <= this.#d.current.appliedIndex || this.#waiting.size >= WAITING_MAX) throw this.#invalidToken();
-    return this.#applied(index, context).then(async () => this.#callerOfBearer(await this.#d.tokens.find(token)));
+    const isAhead = index > this.#d.current.appliedIndex;
+    if (index === 0 || (isAhead && this.#waiting.size >= WAITING_MAX)) throw this.#invalidToken();
+    return this.#lookUp(token, context, isAhead ? this.#applied(index, context) : undefined);
+  }
+
+  async #lookUp(token: string, context: CallContext, applied: Promise<void> | undefined): Promise<Caller> {
+    const { tokens, sharing } = this.#d;
+    await applied;
+    if (tokens.find(token) === undefined) await sharing.lookUp(token);
+    return this.#callerOfBearer(await tokens.find(token), token, context);
   }
 
   /** Resolves when the entry is applied or known not to exist, the call is canceled, or the timeout has passed. */
@@ -166,6 +201,7 @@ export class Access implements AccessChecks, WatchPermissions {
   /** Resumes all waiting calls, because no more entries will be applied. */
   close(): void {
     for (const waiting of this.#waiting) waiting.resume();
+    this.#d.sharing.close();
   }
 
   // ---- permission checks -------------------------------------------------------------------------------------------

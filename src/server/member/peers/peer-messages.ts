@@ -7,6 +7,7 @@ import type { Log } from "../../../base/platform/log.js";
 import { type Message, MessageType } from "../../../base/proto/raft.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Access } from "../access/access.js";
+import type { TokenSharing } from "../access/token-sharing.js";
 import type { ClusterRequests } from "../cluster/cluster-requests.js";
 import type { EarlyElection } from "../cluster/early-election.js";
 import type { LeaderReach } from "../cluster/leader-reach.js";
@@ -46,6 +47,7 @@ export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
   readonly steering: Steering;
   readonly exchange: SnapshotExchange;
   readonly access: Access;
+  readonly sharing: TokenSharing;
   readonly leases: LeaseRequests;
   readonly cluster: ClusterRequests;
   readonly maintenance: MaintenanceRequests;
@@ -168,6 +170,10 @@ export class PeerMessages implements PeerReceiver {
   async promote(id: bigint, token: string | undefined): ReturnType<PeerReceiver["promote"]> {
     await this.#d.access.requireAdmin(token === undefined ? undefined : { token });
     return (await this.#d.cluster.memberPromote(id)).members;
+  }
+
+  answerTokens(question: string): string {
+    return this.#d.sharing.answer(question);
   }
 
   renewLease(id: bigint): ReturnType<PeerReceiver["renewLease"]> {

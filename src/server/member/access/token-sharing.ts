@@ -1,0 +1,176 @@
+/**
+ * Keeps a simple token that is in use on one member valid on all (docs/internals/formats/peer.md). A member reports the tokens that it has accepted. It asks
+ * a member that has connected for all tokens, and all members for a token that it does not know.
+ *
+ * Invariants:
+ * - Only digests are sent. A report can only prolong a token that is valid here; new ones come from the responses of members.
+ * - Whatever ends a token raises the auth revision. So a response counts only if its revision is still the cluster's after it has arrived.
+ * - Each member is sent at most one new request in a tick, and none while no token is used.
+ */
+import { AuthError, type SharedToken, type SharedTokens, type Tokens } from "../../auth/index.js";
+import { CodedError } from "../../../base/errors.js";
+import { count, flag, list, object, readJson, text } from "../../../base/json.js";
+import type { Clock } from "../../../base/platform/index.js";
+import type { Peers } from "../../../storage/membership/peer-transport.js";
+import type { FailureHandler } from "../lifecycle.js";
+
+interface Question {
+  readonly used: string[];
+  readonly wanted: string[];
+  readonly wantsAll: boolean;
+}
+
+interface Answer {
+  readonly authRevision: number;
+  readonly tokens: SharedToken[];
+}
+
+const QUESTION = object<Question>({ used: list(text), wanted: list(text), wantsAll: flag });
+const ANSWER = object<Answer>({
+  authRevision: count,
+  tokens: list(object<SharedToken>({ digest: text, username: text, remainingMs: count })),
+});
+
+/** Digests in each list of a request, so that it fits into `PEER_BODY_BYTES_MAX`. */
+const DIGESTS_MAX = 500;
+/** A member is asked again if users, roles or the leader have changed while it responded. */
+const ATTEMPTS_MAX = 3;
+
+interface Tables {
+  readonly auth: { readonly isEnabled: boolean; readonly revision: number };
+}
+
+export interface TokenSharingDependencies {
+  readonly tokens: Pick<Tokens, "shared">;
+  readonly current: { readonly tables: Tables; read(read: (tables: Tables) => boolean): Promise<boolean> };
+  readonly confirmations: { wait(): Promise<unknown> };
+  readonly membership: { members(): readonly { readonly id: bigint }[] };
+  readonly leadership: { readonly leader: bigint };
+  readonly links: { readonly peers: Pick<Peers, "activeSince" | "askTokens"> };
+  readonly clock: Pick<Clock, "now">;
+  readonly member: FailureHandler;
+}
+
+/** A connected member. A new connection may lead to another release, and a snapshot ends all tokens here, so both replace this. */
+interface Link {
+  readonly id: bigint;
+  readonly since: number;
+  readonly tables: Tables;
+  wantsAll: boolean;
+  /** etcd, or a release that shares no tokens. */
+  isAbsent: boolean;
+}
+
+/** Called when a token is known or nobody has it; with an error if that could not be decided. */
+type Waiter = (error?: Error) => void;
+
+export class TokenSharing {
+  readonly #d: TokenSharingDependencies;
+  #links: Link[] = [];
+  /** For the next request, by digest. */
+  #wanted = new Map<string, Waiter[]>();
+  #isClosed = false;
+
+  constructor(d: TokenSharingDependencies) {
+    this.#d = d;
+  }
+
+  /** Asks the other members for a token that is unknown here. Rejects if one has it, but no leader confirms that it is still valid. */
+  lookUp(token: string): Promise<void> {
+    const { shared } = this.#d.tokens;
+    if (shared === undefined || this.#isClosed || this.#sharingLinks().length === 0) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      const waiters = this.#want(shared.digestOf(token));
+      if (waiters === undefined) resolve();
+      else waiters.push((error) => (error === undefined ? resolve() : reject(error)));
+    });
+  }
+
+  /** Responds to another member. @throws AuthError `AUTH_TOKEN_INVALID` for a malformed request */
+  answer(json: string): string {
+    const { tokens, current } = this.#d;
+    const { used, wanted, wantsAll } = readJson(json, QUESTION, "the request", malformed);
+    for (const digest of used) if (tokens.shared?.prolong(digest) === false) this.#want(digest);
+    const known = tokens.shared?.describe(wanted, wantsAll) ?? [];
+    return JSON.stringify({ authRevision: current.tables.auth.revision, tokens: known } satisfies Answer);
+  }
+
+  onTick(): void {
+    const { tokens, current, member } = this.#d;
+    if (tokens.shared === undefined || (!current.tables.auth.isEnabled && this.#wanted.size === 0)) return;
+    this.#exchange(tokens.shared).catch((error: unknown) => member.fail(error));
+  }
+
+  /** Resumes the waiting calls, because no more ticks come. */
+  close(): void {
+    this.#isClosed = true;
+    for (const waiters of this.#wanted.values()) for (const resume of waiters) resume();
+    this.#wanted.clear();
+  }
+
+  /** Undefined if the next request is full. */
+  #want(digest: string): Waiter[] | undefined {
+    if (!this.#wanted.has(digest) && this.#wanted.size < DIGESTS_MAX) this.#wanted.set(digest, []);
+    return this.#wanted.get(digest);
+  }
+
+  #sharingLinks(): Link[] {
+    const { membership, links, current } = this.#d;
+    const { tables } = current;
+    this.#links = membership.members().flatMap(({ id }) => {
+      const since = links.peers.activeSince(id);
+      if (since === undefined) return [];
+      const known = this.#links.find((link) => link.id === id && link.since === since && link.tables === tables);
+      return known ?? { id, since, tables, wantsAll: true, isAbsent: false };
+    });
+    return this.#links.filter(({ isAbsent }) => !isAbsent);
+  }
+
+  async #exchange(shared: SharedTokens): Promise<void> {
+    const used = shared.takeUsed(DIGESTS_MAX);
+    const waiting = this.#wanted;
+    this.#wanted = new Map();
+    const wanted = [...waiting.keys()];
+    let failure: Error | undefined;
+    const exchangeWith = async (link: Link): Promise<void> => {
+      const wantsAll = link.wantsAll && this.#d.leadership.leader !== 0n;
+      if (!wantsAll && used.length + wanted.length === 0) return;
+      if (wantsAll) link.wantsAll = false;
+      try {
+        await this.#ask(shared, link, { used, wanted, wantsAll });
+      } catch (error) {
+        if (!(error instanceof CodedError)) throw error;
+        if (error instanceof AuthError) return; // a malformed response counts as none
+        link.wantsAll = true;
+        failure = error;
+      }
+      // A silent member must not delay a call whose token another one has.
+      for (const { digest } of shared.describe(wanted, false)) for (const resume of waiting.get(digest)!) resume();
+    };
+    await Promise.all(this.#sharingLinks().map(exchangeWith));
+    for (const waiters of waiting.values()) for (const resume of waiters) resume(failure);
+  }
+
+  async #ask(shared: SharedTokens, link: Link, question: Question, attempt = 1): Promise<void> {
+    const { links, clock, confirmations, current } = this.#d;
+    const askedAt = clock.now(); // lifetimes count from here, so that passing a token on never prolongs it
+    const reply = await links.peers.askTokens?.(link.id, JSON.stringify(question));
+    if (reply === "absent") link.isAbsent = true;
+    if (reply === "absent" || reply === undefined) return;
+    const { authRevision, tokens } = readJson(reply.text, ANSWER, "the response", malformed);
+    if (tokens.length === 0) return;
+    try {
+      await confirmations.wait();
+      const isCurrent = await current.read(({ auth }) => {
+        if (auth.revision === authRevision) shared.adopt(tokens, askedAt);
+        return auth.revision === authRevision;
+      });
+      if (isCurrent || attempt === ATTEMPTS_MAX) return;
+    } catch (error) {
+      if (!(error instanceof CodedError) || attempt === ATTEMPTS_MAX) throw error;
+    }
+    await this.#ask(shared, link, { ...question, used: [] }, attempt + 1);
+  }
+}
+
+const malformed = (why: string): AuthError => new AuthError("AUTH_TOKEN_INVALID", `a malformed list of tokens: ${why}`);

@@ -291,7 +291,7 @@ export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, E
           help: "give the user an existing role, such as root for kube-apiserver; can be repeated",
           parse: values.collectNames,
         },
-        "--gateway": "for clients of the JSON gateway, such as Patroni, APISIX and curl: also write a password",
+        "--gateway": "for the JSON gateway of etcd, and for web pages: omit the common name, and also write a password",
         "--valid-for <time>": {
           help: "validity period of the certificate, such as 90d (default ten years)",
           parse: values.parseLife,

@@ -211,7 +211,7 @@ export class BoundClientPorts {
     if (tls !== undefined) {
       // A client's certificate may be for any address, but not on the metrics port, where it is checked like that of a member.
       this.tls = loadTls({ ...tls, anyClientAddress: true }, log);
-      this.#clientTls = portTls(this.tls, log);
+      this.#clientTls = { ...portTls(this.tls, log), gatewayCertAuth: options.http?.gatewayCertAuth };
       if (ports.some((planned) => planned.traffic === "metrics" && isSecure(planned)))
         this.#metricsTls = portTls(loadTls({ ...tls, served: undefined }, log), log);
     }

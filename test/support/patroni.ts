@@ -39,8 +39,9 @@ export function hasPatroni(): boolean {
 export const TIMES = { ttl: 8, loop_wait: 1, retry_timeout: 3 };
 
 export interface Login {
-  readonly username: string;
-  readonly password: string;
+  /** Without them, the certificate names the user. */
+  readonly username?: string;
+  readonly password?: string;
   /** The contents of PEM files. */
   readonly tls?: Readonly<Record<"ca" | "cert" | "key", Buffer>>;
 }
@@ -113,8 +114,8 @@ export class PatroniNode {
       scope: "walnut",
       name: this.name,
       restapi: { listen: `127.0.0.1:${this.#apiPort}`, connect_address: `127.0.0.1:${this.#apiPort}` },
-      // Debian 12's Patroni requests the member list without its token, which 3.5.30 rejects, so with a user this is disabled.
-      etcd3: { hosts: etcd, ...(login && { ...this.#credentials(login), use_proxies: true }) },
+      // Debian 12's Patroni requests the member list without its token, which 3.5.30 rejects, so with a password this is disabled.
+      etcd3: { hosts: etcd, ...(login && { ...this.#credentials(login), use_proxies: "password" in login }) },
       bootstrap: {
         dcs: { ...TIMES, maximum_lag_on_failover: 1_048_576, postgresql: { use_pg_rewind: true, parameters } },
         initdb: [{ encoding: "UTF8" }, { locale: "C" }, "data-checksums"],

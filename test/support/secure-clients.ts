@@ -1,6 +1,5 @@
 /** Real clients with the files of `walnut certificate`. The site runs, and has the user `shop`. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import { reference } from "./binaries.js";
@@ -50,14 +49,9 @@ export async function checkClients(t: TestContext, site: SecureSite): Promise<vo
     await site.fails(`${etcdctl("web")} get /shop/a`, /permission denied|user name is empty/);
   });
 
-  await t.test("Patroni elects a leader", async (t) => {
-    await site.must("walnut certificate patroni --cluster-dir prod --readwrite /service/ --gateway");
-    const login = {
-      username: "patroni",
-      password: readFileSync(site.path("patroni/password"), "utf8"),
-      tls: site.tls("patroni"),
-    };
-    const cluster = new PatroniCluster(site.addresses.join(","), login);
+  await t.test("Patroni elects a leader, without a password", async (t) => {
+    await site.must("walnut certificate patroni --cluster-dir prod --readwrite /service/");
+    const cluster = new PatroniCluster(site.addresses.join(","), { tls: site.tls("patroni") });
     t.after(() => cluster.clear());
     const node = await cluster.start("pg1");
     const leader = (): Promise<string> =>

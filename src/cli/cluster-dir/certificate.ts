@@ -55,7 +55,7 @@ async function checkOutput(output: string, { force }: CertificateFlags): Promise
 async function forClient(folder: ClusterDir, name: string, output: string, flags: CertificateFlags): Promise<void> {
   const { all } = folder.authorities("client");
   const isForGateway = flags.gateway === true;
-  // The gateway rejects a common name. The organization only tells `walnut doctor` whose certificate it is.
+  // etcd's gateway rejects a common name. The organization only tells `walnut doctor` whose certificate it is.
   const subject = isForGateway ? { organization: name } : { commonName: name };
   const { cert, key } = issue(
     all.at(-1)!,
@@ -127,7 +127,7 @@ function usageLines(name: string, flags: CertificateFlags, endpoints: readonly s
   return [
     "Any gRPC client of etcd can use them. For example, with walnut or etcdctl:",
     `  walnut --endpoints ${shellWord(endpoints.join(","))} ${files} ${command}`,
-    "Patroni, APISIX and curl use the JSON gateway, and need a user that was made with --gateway.",
+    "Clients of the JSON gateway, such as Patroni and curl, can use them too. etcd's gateway needs a user that was made with --gateway.",
     withdrawal,
   ];
 }

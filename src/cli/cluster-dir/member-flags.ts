@@ -39,6 +39,7 @@ export function impliedFlags(facts: ClusterDirFacts, set: GivenFlags): GivenFlag
     "prefix-quota-file": path(FILES.quotas),
     "trusted-ca-file": path(FILES.client.certificates),
     "client-cert-auth": "true",
+    "gateway-cert-auth": "true",
     ...(has("cert-file") ? {} : { "ca-key-file": path(FILES.client.keys) }),
     "peer-trusted-ca-file": path(FILES.peer.certificates),
     "peer-client-cert-auth": "true",

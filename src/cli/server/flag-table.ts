@@ -147,6 +147,12 @@ const MEMBER = {
     option: "http.gateway",
     help: "Serve the JSON gateway under /v3/.",
   },
+  "gateway-cert-auth": {
+    ...OFF,
+    ...OWN,
+    option: "http.gatewayCertAuth",
+    help: "Use the common name of a client certificate as the user name at the JSON gateway too, except for web pages. --cluster-dir sets it. The variable is WALNUT_GATEWAY_CERT_AUTH.",
+  },
   "grpc-keepalive-min-time": {
     kind: "duration",
     default: "5s",

@@ -164,7 +164,7 @@ export const OPTIONS: TableOf<Expanded> = {
   peerTimeouts: { readMs: "number", writeMs: "number" },
   dialFromAdvertisedAddress: "boolean",
   auth: { authToken: "string", authTokenTtlSeconds: "number", bcryptCost: "number" },
-  http: { gateway: "boolean", cors: "list", hostWhitelist: "list" },
+  http: { gateway: "boolean", gatewayCertAuth: "boolean", cors: "list", hostWhitelist: "list" },
   member: MEMBER,
   autopilot: { parts: "list", leaderPriority: "number", membersFile: "string", rootPasswordFile: "string" },
   backup: {

@@ -54,6 +54,8 @@ export interface PortTls {
   whyRefused?(socket: tls.TLSSocket): string | undefined | Promise<string | undefined>;
   /** The common name of the client's verified certificate. */
   commonName?(socket: tls.TLSSocket): string | undefined;
+  /** `ClientSecurity.gatewayCertAuth`, for the certificates that have a common name. */
+  readonly gatewayCertAuth?: boolean | undefined;
   /** `ClientSecurity.tokenUsers`. */
   tokenUsers?(socket: tls.TLSSocket): Set<string> | undefined;
   /** Called for each rejected client, with the error of the handshake or the result of `rejectionReason`. */
@@ -280,7 +282,13 @@ export class SharedPort {
       return;
     }
     const tokenUsers = secure.tokenUsers?.(socket);
-    const security: ClientSecurity = { commonName: secure.commonName?.(socket), ...(tokenUsers && { tokenUsers }) };
+    const commonName = secure.commonName?.(socket);
+    const gatewayCertAuth = secure.gatewayCertAuth === true && (commonName ?? "") !== "";
+    const security: ClientSecurity = {
+      commonName,
+      ...(tokenUsers && { tokenUsers }),
+      ...(gatewayCertAuth && { gatewayCertAuth }),
+    };
     if (socket.alpnProtocol === "h2" && !HTTP2_CIPHERS.test(socket.getCipher().standardName)) {
       this.#refuse(socket, secure, "tls: this cipher suite is not allowed for HTTP/2");
     } else if (socket.alpnProtocol === "h2") this.#serve(socket, "http2", security);

@@ -5,6 +5,8 @@ import type { ResponseStream } from "./response-stream.js";
 export interface ClientSecurity {
   /** Common name of the verified client certificate; undefined if none was requested. */
   readonly commonName: string | undefined;
+  /** Set if the certificate also identifies the user at the JSON gateway, and must not serve the web pages that a browser shows. */
+  readonly gatewayCertAuth?: boolean | undefined;
   /** Collects the users whose tokens were sent with this certificate. */
   readonly tokenUsers?: Set<string> | undefined;
 }

@@ -35,6 +35,23 @@ test("the gateway rejects certificates with a common name while users are identi
   assert.equal(gate(head({})).answer, undefined);
 });
 
+test("with --gateway-cert-auth, programs may use a certificate on all paths, and web pages on none", () => {
+  const security = { commonName: "alice", gatewayCertAuth: true };
+  for (const isAuthEnabled of [true, false]) {
+    const gate = createGate(ACCESS_CONTROL_DEFAULTS, () => isAuthEnabled);
+    const status = (method: string, path: string, headers: Record<string, string>): number | undefined =>
+      gate(head({ method, path, headers, security })).answer?.status;
+    const browser = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:60.0) Gecko/20100101 Firefox/60.0" };
+    assert.equal(status("POST", "/v3/kv/put", {}), undefined);
+    assert.equal(status("POST", "/v3/kv/put", { "sec-fetch-mode": "cors" }), undefined, "Node's fetch");
+    assert.equal(status("GET", "/health", { ...browser, "sec-fetch-site": "none" }), undefined, "a typed address");
+    assert.equal(status("POST", "/v3/kv/put", { origin: "null" }), 403);
+    assert.equal(status("OPTIONS", "/etcdserverpb.KV/Put", { origin: "https://a.example" }), 403);
+    assert.equal(status("POST", "/v3/auth/disable", browser), 403, "a form in an old browser");
+    assert.equal(status("GET", "/walnut/security", { "sec-fetch-site": "same-origin" }), 403, "DNS rebinding");
+  }
+});
+
 test("the host whitelist does not apply over TLS", () => {
   const gate = createGate({ cors: ["*"], hostWhitelist: ["a.example"] }, () => false);
   const headers = { host: "b.example:2379" };

@@ -1,6 +1,6 @@
 /**
  * Access control of HTTP requests on the client port: etcd's `--cors` and `--host-whitelist`, and its rejection of
- * certificates with a common name at the gateway. gRPC calls are not checked here.
+ * certificates with a common name at the gateway. With `--gateway-cert-auth`, only web pages are denied such a certificate. gRPC calls are not checked here.
  */
 import { type GateVerdict, type HttpGate, type HttpHead, plainAnswer } from "../../net/grpc/index.js";
 
@@ -21,7 +21,10 @@ export function createGate({ cors, hostWhitelist }: AccessControl, usesCommonNam
   return (head) => {
     const host = hostnameOf(head.header("host") ?? "");
     if (head.security === undefined && !allows(hostWhitelist, host)) return { headers: {}, answer: misdirected(host) };
-    if (usesCommonNames() && (head.security?.commonName ?? "") !== "" && /^\/v3(?:beta)?\//.test(head.path)) {
+    const isNamed = (head.security?.commonName ?? "") !== "";
+    if (head.security?.gatewayCertAuth === true) {
+      if (isFromWebPage(head)) return { headers: {}, answer: plainAnswer(403, NOT_FOR_WEB_PAGES) };
+    } else if (isNamed && usesCommonNames() && /^\/v3(?:beta)?\//.test(head.path)) {
       const text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
       return { headers: {}, answer: plainAnswer(400, text) };
     }
@@ -29,6 +32,20 @@ export function createGate({ cors, hostWhitelist }: AccessControl, usesCommonNam
     if (head.method === "OPTIONS") return { headers, answer: { status: 200, body: "" } };
     return { headers };
   };
+}
+
+const NOT_FOR_WEB_PAGES =
+  "a web page may not use a client certificate with a common name: send the request without a browser's headers " +
+  "(Origin, Sec-Fetch-Site, User-Agent), or log in with a user from `walnut certificate --gateway`";
+
+/**
+ * A browser shows its certificate for any page, and adds headers that no page can remove. Their values prove nothing: after DNS rebinding, a page has the
+ * origin of the member. Only an address that a person has typed is no page's request.
+ */
+function isFromWebPage(head: HttpHead): boolean {
+  if (head.header("origin") !== undefined || (head.header("sec-fetch-site") ?? "none") !== "none") return true;
+  // Old browsers post forms without either header. All browsers call themselves Gecko, or like it.
+  return head.method !== "GET" && head.header("user-agent")?.includes("Gecko") === true;
 }
 
 function crossOrigin(

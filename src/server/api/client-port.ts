@@ -57,6 +57,8 @@ export interface ClientPortDependencies extends PortRule {
 export interface ClientHttpOptions extends AccessControl {
   /** etcd's `--enable-grpc-gateway`. */
   readonly gateway: boolean;
+  /** Whether the common name of a client certificate is the user at the gateway too, as over gRPC. Default: false, as in etcd. */
+  readonly gatewayCertAuth?: boolean;
 }
 
 export const CLIENT_HTTP_DEFAULTS: ClientHttpOptions = { ...ACCESS_CONTROL_DEFAULTS, gateway: true };

@@ -138,10 +138,12 @@ class Context implements CallContext {
     this.#call = call;
   }
 
-  /** Undefined for calls of the JSON gateway: it calls on behalf of others, whose certificate it does not have. */
+  /** Undefined for calls on behalf of others: those of a gateway like etcd's, and those of a web page, which can imitate gRPC. */
   get commonName(): string | undefined {
-    const name = this.#call.security?.commonName;
-    return name === undefined || this.#call.metadata("grpcgateway-accept") !== undefined ? undefined : name;
+    const call = this.#call;
+    const { security } = call;
+    if (security?.commonName === undefined || call.metadata("grpcgateway-accept") !== undefined) return undefined;
+    return security.gatewayCertAuth === true && call.metadata("origin") !== undefined ? undefined : security.commonName;
   }
 
   get signal(): AbortSignal {

@@ -73,7 +73,6 @@ export class GatewayCall implements UnaryCall {
   get peer(): string {
     return this.#request.peer;
   }
-  /** For the logs only: the metadata `grpcgateway-accept` keeps the certificate from being used for a login. */
   get security(): ClientSecurity | undefined {
     return this.#request.security;
   }
@@ -88,8 +87,9 @@ export class GatewayCall implements UnaryCall {
   }
 
   metadata(name: string): string | undefined {
-    // Always present: it marks calls of the gateway, whose certificate does not identify the user.
-    if (name === "grpcgateway-accept") return this.#request.header("accept") ?? "*/*";
+    // It marks the calls whose certificate does not identify the user.
+    if (name === "grpcgateway-accept")
+      return this.security?.gatewayCertAuth === true ? undefined : (this.#request.header("accept") ?? "*/*");
     if (name.startsWith(FORWARDED_PREFIX)) return this.#request.header(name.slice(FORWARDED_PREFIX.length));
     const given = this.#request.header(METADATA_PREFIX + name);
     return given ?? (name === "authorization" ? this.#request.header(name) : undefined);

@@ -1,4 +1,5 @@
 /** The page on which a member tells root how its ports are protected, for `walnut doctor` and `walnut authority`. Times are in ISO 8601. */
+import type { DeniedCall } from "./denied-call.js";
 
 export const SECURITY_PATH = "/walnut/security";
 
@@ -13,6 +14,8 @@ export interface SecurityPage {
   readonly peer: PortSecurity;
   /** Set for a member with `--cluster-dir`, unless it is of an earlier release. */
   readonly folder?: readonly FolderFile[] | undefined;
+  /** The calls that the member has denied in the last hour. Earlier releases do not report them. */
+  readonly denied?: readonly DeniedCall[] | undefined;
 }
 
 /** A file of a cluster directory as it is now. A file that a member does without is left out. */

@@ -10,7 +10,18 @@ const SPECIAL_IN_FORMAT = /^-|[^\p{L}\p{N}_@+=:,./ -]/gu;
 /** The word as a POSIX shell reads it: unchanged where it has no special characters, otherwise quoted. */
 export function shellWord(word: string): string {
   if (PLAIN.test(word)) return word;
-  return hasControls(word) ? printedWord(word) : `'${word.replaceAll("'", `'\\''`)}'`;
+  return hasControls(word)
+    ? printedWord(word, (body) => body.replace(SPECIAL_IN_FORMAT, octalOf))
+    : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/**
+ * The same for any bytes but zero, given as latin1 text. The word stays harmless if it is copied from a JSON log together with the backslashes
+ * that JSON has added.
+ */
+export function shellBytes(word: string): string {
+  if (/^[ !#-&(-[\]-~]*$/.test(word)) return shellWord(word);
+  return printedWord(word, (body) => body.replace(/[^\w./]/g, (byte) => octalOfByte(byte.charCodeAt(0))));
 }
 
 /** The same for a path, which the command must not take for a flag. */
@@ -24,12 +35,16 @@ export function shellArguments(name: string, flags: string): string {
 }
 
 /** Uses `printf`, because dash has no `$'…'`. Only line feeds at the end need that form: `$(…)` drops them. */
-function printedWord(word: string): string {
+function printedWord(word: string, toFormat: (body: string) => string): string {
   const body = word.replace(/\n+$/, "");
   const end = body === word ? "" : `$'${"\\n".repeat(word.length - body.length)}'`;
-  return `"$(printf '${body.replace(SPECIAL_IN_FORMAT, octalOf)}')"${end}`;
+  return `"$(printf '${toFormat(body)}')"${end}`;
 }
 
 function octalOf(character: string): string {
-  return [...utf8FromText(character)].map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
+  return [...utf8FromText(character)].map(octalOfByte).join("");
+}
+
+function octalOfByte(byte: number): string {
+  return `\\${byte.toString(8).padStart(3, "0")}`;
 }

@@ -1,13 +1,13 @@
 /**
  * Connects a member's backup: checks its options, and shows its state in the metrics and at `GET /walnut/backup`.
  *
- * Invariant: the URL and the reasons of problems go only to a client that may read the member list.
+ * Invariant: the URL and the reasons of problems go only to root.
  */
 import { withoutUndefined } from "../base/optional.js";
 import { ThreadBackup } from "../backup/continuous/thread/index.js";
 import type { Clock, Platform } from "../base/platform/index.js";
 import { absolutePath } from "../base/platform/node/systems.js";
-import { onlyGet, type PageHandler, type PrometheusMetrics } from "../server/api/index.js";
+import { onlyGet, type PageHandler, type PrometheusMetrics, refusalUnlessRoot } from "../server/api/index.js";
 import {
   backupSamples,
   lagMsOf,
@@ -16,7 +16,6 @@ import {
   type BackupService,
 } from "../backup/service/index.js";
 import { defaultOptions, type Member, type MemberOptions } from "../server/member/index.js";
-import { isUser } from "./journal-page.js";
 import type { ServerOptions } from "./options.js";
 import { throwInvalidOptions } from "./tls.js";
 
@@ -81,7 +80,7 @@ function showBackup(backup: BackupService, metrics: PrometheusMetrics, clock: Cl
 
 function backupEndpoints(backup: BackupService, member: Member, clock: Clock): ReadonlyMap<string, PageHandler> {
   const page = onlyGet(async (request, isStranger: boolean) => {
-    const mayRead = await isUser(member, request, isStranger);
+    const mayRead = (await refusalUnlessRoot(member.access, request, isStranger)) === undefined;
     const body = JSON.stringify(contentOf(backup, mayRead, clock.wallNow()));
     return { status: 200, headers: { "content-type": "application/json" }, body };
   });

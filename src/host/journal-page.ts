@@ -2,12 +2,12 @@
  * Autopilot's journal for clients: `GET /walnut/autopilot`, and the reason why a member does not serve.
  *
  * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
- * `/metrics` has, too, and the times.
+ * `/metrics` has, too, and the times. The backup's URL goes only to root.
  */
 import { CodedError } from "../base/errors.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
 import type { HttpRequest } from "../net/grpc/index.js";
-import { onlyGet, type PageHandler } from "../server/api/index.js";
+import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
 import type { Member } from "../server/member/index.js";
 
@@ -45,7 +45,13 @@ export class JournalPage {
             member === undefined
               ? this.#mayReadNow(request.security, isStranger)
               : await isUser(member, request, isStranger);
-          const body = JSON.stringify(this.#content(member !== undefined, mayRead));
+          const isRoot =
+            member === undefined
+              ? this.#isRootNow(request.security)
+              : (await refusalUnlessRoot(member.access, request, isStranger)) === undefined;
+          const body = JSON.stringify(this.#content(member !== undefined, mayRead), (_, value: unknown) =>
+            isRoot || typeof value !== "string" ? value : withoutBackupUrl(value),
+          );
           return { status: 200, headers: { "content-type": "application/json" }, body };
         }),
       ],
@@ -58,7 +64,7 @@ export class JournalPage {
     const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
     if (wait === undefined) return "the member is starting or stopping";
     const reason = this.#mayReadNow(security, isStranger) ? wait.reason : "its log has the reason";
-    return `the member waits (${wait.name}): ${reason}`;
+    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : withoutBackupUrl(reason)}`;
   }
 
   #content(isServing: boolean, mayRead: boolean): object {
@@ -88,15 +94,23 @@ export class JournalPage {
    */
   #mayReadNow(security: ClientSecurity | undefined, isStranger: boolean): boolean {
     if (isStranger) return false;
+    return (this.#options.clientCertAuth && security?.commonName !== undefined) || this.#isRootNow(undefined);
+  }
+
+  /** Without a member the roles are unknown, so only the name counts. */
+  #isRootNow(security: ClientSecurity | undefined): boolean {
     const { settings, clientCertAuth } = this.#options;
-    if (clientCertAuth && security?.commonName !== undefined) return true;
+    if (clientCertAuth && security?.commonName === "root") return true;
     const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
     return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
   }
 }
 
+/** Only root may learn where the backup is. */
+const withoutBackupUrl = (text: string): string => text.replace(/\b(s3|file):\/\/\S*[^\s.,']/g, "$1://…");
+
 /** The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for, passes only with a token. */
-export async function isUser({ access }: Member, request: HttpRequest, isStranger: boolean): Promise<boolean> {
+async function isUser({ access }: Member, request: HttpRequest, isStranger: boolean): Promise<boolean> {
   if (isStranger && !access.isEnabled) return false;
   const token = request.header("authorization");
   const { signal, security } = request;

@@ -64,6 +64,7 @@ export function securityEndpoint(
         openUrls: access.isEnabled ? [] : openUrls(client),
       },
       peer: { ...certificates(peer), openUrls: openUrls(peer) },
+      denied: access.denied?.recent(),
       folder: await describeFolder?.(async (password) => (await auth.hasOtherPassword?.("root", password)) === true),
     };
     return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };

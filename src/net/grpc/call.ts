@@ -762,7 +762,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Ends the call with an error, even if its handler is still running. No effect after the end. */
   refuse(error: unknown): void {
     if (this.#state !== "running") return;
-    const { status, text } = error instanceof GrpcError ? error : this.#connection.mapError(error);
+    const mapped = this.#connection.mapError(error); // the mapper sees every error, so that it can log its cause
+    const { status, text } = error instanceof GrpcError ? error : mapped;
     const trailers: OutgoingField[] = [
       { name: "grpc-status", value: String(status), reused: true },
       { name: "grpc-message", value: encodeStatusText(text) },

@@ -143,7 +143,10 @@ const messageBytesMax = ({ member }: ClientPortDependencies): number =>
   member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
 
 function errorMapper({ member }: ClientPortDependencies): (thrown: unknown) => ClientError {
-  return (thrown) => clientErrorIn(answersOf(member), thrown);
+  return (thrown) => {
+    member.access.denied?.onError(thrown);
+    return clientErrorIn(answersOf(member), thrown);
+  };
 }
 
 /** HTTP for clients: version, health, metrics, and the gateway. */

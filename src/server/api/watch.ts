@@ -248,6 +248,7 @@ class WatchCall implements WatchStreamReceiver {
     if (created) this.#watchAccount?.onCreateResponse(refusal);
     this.#guarded(() => {
       const header = { ...this.#member.requests.header(), revision };
+      this.#member.access.denied?.onError(refusal);
       const cancelReason = refusal === undefined ? "" : cancelReasonOf(refusal);
       const response = {
         header,

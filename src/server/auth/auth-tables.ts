@@ -33,7 +33,7 @@ import type {
 } from "../../base/proto/generated/etcdserverpb/auth.js";
 import { type Caller, ROOT } from "./caller.js";
 import type { Tokens } from "./credentials.js";
-import { AuthError } from "./errors.js";
+import { AuthError, DeniedError, type Need } from "./errors.js";
 import { isValidPermissionRange, PermittedRanges } from "./permitted-ranges.js";
 
 export const AUTH_BUCKET = "auth";
@@ -53,9 +53,6 @@ interface Rights {
   readonly write: PermittedRanges;
 }
 
-/** Kind of access to keys. */
-type Access = "read" | "write";
-
 export class AuthTables {
   readonly #table: BucketTable;
   readonly #tokens: Pick<Tokens, "enable" | "disable" | "invalidate">;
@@ -64,6 +61,8 @@ export class AuthTables {
   #revision: number;
   /** Cache by user name, for the current revision. */
   readonly #rights = new Map<string, Rights>();
+  /** The same for the number of users that have each role. */
+  readonly #holders = new Map<string, number>();
 
   /** Reads the state from `db`; its buckets must exist. An empty table gets its first revision. */
   constructor(table: BucketTable, tokens: Pick<Tokens, "enable" | "disable" | "invalidate">, log: Log) {
@@ -260,7 +259,7 @@ export class AuthTables {
     if (username === "") throw userMissing();
     const rights = this.#rightsOf(username);
     if (rights === undefined) throw new AuthError("AUTH_USER_NOT_FOUND", `no user ${JSON.stringify(username)}`);
-    if (!rights.isRoot) throw denied(username);
+    if (!rights.isRoot) throw new DeniedError(username, []);
   }
 
   isAdmin({ username }: Caller): boolean {
@@ -268,29 +267,51 @@ export class AuthTables {
   }
 
   /** @throws AuthError unless the caller may read, or write, the whole span */
-  assertPermission(access: Access, caller: Caller, key: Uint8Array, rangeEnd: Uint8Array): void {
+  assertPermission(access: Need["access"], caller: Caller, key: Uint8Array, rangeEnd: Uint8Array): void {
     if (!this.#isEnabled) return;
-    const rights = this.#currentRights(caller);
-    if (rights.isRoot || rights[access].covers(latin1FromBytes(key), latin1FromBytes(rangeEnd))) return;
-    throw denied(caller.username);
+    this.#assertRange(access, caller, latin1FromBytes(key), latin1FromBytes(rangeEnd));
   }
 
   /** The same for reads of the single key `bytes[start, end)`. */
   assertKeyReadPermission(caller: Caller, bytes: Uint8Array, start: number, end: number): void {
     if (!this.#isEnabled) return;
     const rights = this.#currentRights(caller);
-    if (!rights.isRoot && !rights.read.hasKeyIn(bytes, start, end)) throw denied(caller.username);
+    if (rights?.isRoot === true || rights?.read.hasKeyIn(bytes, start, end) === true) return;
+    throw new DeniedError(caller.username, [{ access: "read", key: latin1FromBytes(bytes, start, end), rangeEnd: "" }]);
   }
 
   /** The same for reads of a span given as latin1 text. */
   assertRangeReadPermission(caller: Caller, key: string, rangeEnd: string): void {
-    if (!this.#isEnabled) return;
-    const rights = this.#currentRights(caller);
-    if (!rights.isRoot && !rights.read.covers(key, rangeEnd)) throw denied(caller.username);
+    if (this.#isEnabled) this.#assertRange("read", caller, key, rangeEnd);
   }
 
-  /** @throws AuthError when there is no user, the user was deleted, or authentication or permissions have changed since the caller's revision */
-  #currentRights({ username, revision }: Caller): Rights {
+  #assertRange(access: Need["access"], caller: Caller, key: string, rangeEnd: string): void {
+    const rights = this.#currentRights(caller);
+    if (rights?.isRoot === true || rights?.[access].covers(key, rangeEnd) === true) return;
+    throw new DeniedError(caller.username, [{ access, key, rangeEnd }]);
+  }
+
+  /** Whether the roles of a user have a permission now. For reports: it does not check the caller's revision. */
+  permits(username: string, { access, key, rangeEnd }: Need): boolean {
+    const rights = this.#rightsOf(username);
+    return rights !== undefined && (rights.isRoot || rights[access].covers(key, rangeEnd));
+  }
+
+  /** A role that no other user has, preferably that of the user's name. If the user has none, a name for a new one. */
+  roleOnlyOf(username: string): string {
+    if (this.#holders.size === 0) {
+      for (const role of this.userNames().flatMap((name) => this.user(name)?.roles ?? []))
+        this.#holders.set(role, (this.#holders.get(role) ?? 0) + 1);
+    }
+    const own = this.mustUser(username).roles.filter((role) => this.#holders.get(role) === 1);
+    if (own.length > 0) return own.includes(username) ? username : own[0]!;
+    let name = username;
+    for (let number = 2; this.role(name) !== undefined; number++) name = `${username}-${number}`;
+    return name;
+  }
+
+  /** Undefined for an unknown user. @throws AuthError when there is no user, or authentication or permissions have changed since the caller's revision */
+  #currentRights({ username, revision }: Caller): Rights | undefined {
     if (revision === 0) throw userMissing();
     if (revision < this.#revision) {
       throw new AuthError(
@@ -298,9 +319,7 @@ export class AuthTables {
         `the caller was authenticated at revision ${revision}, the current one is ${this.#revision}`,
       );
     }
-    const rights = this.#rightsOf(username);
-    if (rights === undefined) throw denied(username);
-    return rights;
+    return this.#rightsOf(username);
   }
 
   #rightsOf(username: string): Rights | undefined {
@@ -344,6 +363,7 @@ export class AuthTables {
   #changed(): void {
     this.#revision++;
     this.#rights.clear();
+    this.#holders.clear();
     const bytes = new Uint8Array(8);
     writeUint64BE(bytes, 0, this.#revision);
     this.#table.put(AUTH_BUCKET, REVISION_KEY, bytes);
@@ -377,10 +397,6 @@ function decodeHash(text: string): Uint8Array {
   const digits = text.replaceAll(/[\r\n]/g, "");
   if (digits.length % 4 === 0 && BASE64.test(digits)) return bytesFromBase64(digits);
   throw new AuthError("AUTH_NO_PASSWORD_USER", "the hash of the password is not base64");
-}
-
-function denied(username: string): AuthError {
-  return new AuthError("AUTH_PERMISSION_DENIED", `${JSON.stringify(username)} may not do this`);
 }
 
 function userMissing(): AuthError {

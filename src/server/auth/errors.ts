@@ -27,3 +27,23 @@ export type AuthErrorCode =
 export class AuthError extends CodedError<AuthErrorCode> {
   override readonly name = "AuthError";
 }
+
+/** A permission that a call needs. The keys are latin1 text, with the meaning that they have in a request. */
+export interface Need {
+  readonly access: "read" | "write";
+  readonly key: string;
+  readonly rangeEnd: string;
+}
+
+/** A user lacks a permission. Only the operator learns which: a key of a lease may belong to another user. */
+export class DeniedError extends AuthError {
+  readonly user: string;
+  /** The user lacks at least one of them. Empty if the call needs the role root. */
+  readonly needs: readonly Need[];
+
+  constructor(user: string, needs: readonly Need[]) {
+    super("AUTH_PERMISSION_DENIED", `${JSON.stringify(user)} may not do this`);
+    this.user = user;
+    this.needs = needs;
+  }
+}

@@ -2,6 +2,7 @@
 export * from "./auth-tables.js";
 export * from "./caller.js";
 export * from "./credentials.js";
+export * from "./denied-calls.js";
 export * from "./errors.js";
 export * from "./permitted-ranges.js";
 export * from "./request-checks.js";

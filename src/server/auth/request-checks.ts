@@ -9,6 +9,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import type { Steps } from "../../base/steps.js";
+import { latin1FromBytes } from "../../base/text.js";
 import type {
   DeleteRangeRequest,
   PutRequest,
@@ -18,6 +19,7 @@ import type {
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { AuthTables } from "./auth-tables.js";
 import type { Caller } from "./caller.js";
+import { DeniedError, type Need } from "./errors.js";
 
 /** The keys attached to leases. */
 export interface LeaseKeys {
@@ -45,18 +47,51 @@ export class RequestChecks {
     this.#tables.assertPermission("read", caller, key, rangeEnd);
   }
 
-  put(caller: Caller, { key, lease, prevKv }: PutRequest): void {
+  put(caller: Caller, request: PutRequest): void {
+    this.#explained(this.#put, caller, request);
+  }
+
+  deleteRange(caller: Caller, request: DeleteRangeRequest): void {
+    this.#explained(this.#deleteRange, caller, request);
+  }
+
+  txn(caller: Caller, request: TxnRequest): void {
+    this.#explained(this.#txn, caller, request, maybeLockPrefix);
+  }
+
+  /** Runs a check. If it fails, the error names all that the request needs, so that the operator need not find it one permission at a time. */
+  #explained<Request>(
+    check: (this: RequestChecks, caller: Caller, request: Request) => void,
+    caller: Caller,
+    request: Request,
+    lockPrefixOf?: (request: Request) => string | undefined,
+  ): void {
+    try {
+      check.call(this, caller, request);
+    } catch (error) {
+      if (!(error instanceof DeniedError)) throw error;
+      const needs = [...error.needs];
+      const assertPermission: Tables["assertPermission"] = (access, _, key, rangeEnd) =>
+        void needs.push({ access, key: latin1FromBytes(key), rangeEnd: latin1FromBytes(rangeEnd) });
+      // As an administrator, it skips the keys of leases, which may be millions.
+      check.call(new RequestChecks({ assertPermission, isAdmin: () => true }, this.#leases), caller, request);
+      const prefix = lockPrefixOf?.(request);
+      throw new DeniedError(error.user, prefix === undefined ? needs : needs.map((need) => forLock(need, prefix)));
+    }
+  }
+
+  #put(caller: Caller, { key, lease, prevKv }: PutRequest): void {
     this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
     if (lease !== 0n) this.leaseWrite(caller, lease);
     if (prevKv) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
   }
 
-  deleteRange(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
+  #deleteRange(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
     this.#tables.assertPermission("write", caller, key, rangeEnd);
     if (prevKv) this.#tables.assertPermission("read", caller, key, rangeEnd);
   }
 
-  txn(caller: Caller, { compare, success, failure }: TxnRequest): void {
+  #txn(caller: Caller, { compare, success, failure }: TxnRequest): void {
     for (const { key, rangeEnd } of compare) this.#tables.assertPermission("read", caller, key, rangeEnd);
     for (const operation of success) this.#operation(caller, operation);
     for (const operation of failure) this.#operation(caller, operation);
@@ -68,13 +103,13 @@ export class RequestChecks {
         this.range(caller, request.value);
         return;
       case "requestPut":
-        this.put(caller, request.value);
+        this.#put(caller, request.value);
         return;
       case "requestDeleteRange":
-        this.deleteRange(caller, request.value);
+        this.#deleteRange(caller, request.value);
         return;
       case "requestTxn":
-        this.txn(caller, request.value);
+        this.#txn(caller, request.value);
         return;
       case undefined:
     }
@@ -101,4 +136,17 @@ export class RequestChecks {
     if (this.#tables.isAdmin(caller)) return;
     for (const key of this.#leases.keysOf(lease)) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
   }
+}
+
+/** `NAME/` for the transaction that enters the queue of a lock or an election, with the key `NAME/LEASE`. */
+function maybeLockPrefix({ success: [first] }: TxnRequest): string | undefined {
+  if (first?.request?.$case !== "requestPut" || first.request.value.lease === 0n) return undefined;
+  const [key, id] = [latin1FromBytes(first.request.value.key), first.request.value.lease.toString(16)];
+  return key.endsWith(`/${id}`) ? key.slice(0, -id.length) : undefined;
+}
+
+/** A permission for the key of one lease would not help the next call. */
+function forLock(need: Need, prefix: string): Need {
+  const isInQueue = need.rangeEnd === "" && need.key.startsWith(prefix);
+  return isInQueue ? { access: need.access, key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` } : need;
 }

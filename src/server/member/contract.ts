@@ -1,4 +1,5 @@
 /** The arguments and answers of the calls that a member serves. `services.ts` has the calls. */
+import type { DeniedCalls } from "../auth/index.js";
 import type {
   AuthDisableRequest,
   AuthDisableResponse,
@@ -135,6 +136,8 @@ export interface AccessChecks {
    * @returns a function to call when the call has ended
    */
   hold?(context: CallContext): () => void;
+  /** @internal Logs the calls that these checks or the log have denied. */
+  readonly denied?: Pick<DeniedCalls, "onError" | "recent">;
   /** Whether this user exists. */
   hasUser?(name: string): boolean;
   /** Any user. For granting leases, listing leases without keys, members and alarms. */

@@ -10,7 +10,7 @@
  * A token that is still unknown may be in use on another member (`token-sharing.ts`).
  */
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
-import type { Tokens } from "../../auth/index.js";
+import { DeniedCalls, type Tokens } from "../../auth/index.js";
 import { EMPTY_BYTES } from "../../../base/bytes.js";
 import { bytesFromLatin1 } from "../../../base/text.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
@@ -30,7 +30,7 @@ export interface AccessDependencies {
   readonly sharing: TokenSharing;
   readonly own: OwnVersion;
   readonly confirmations: Pick<LinearizableReads, "waitWithCallback">;
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Pick<Clock, "after" | "now" | "wallNow">;
   readonly log: Log;
 }
 
@@ -55,6 +55,7 @@ interface Waiting {
 }
 
 export class Access implements AccessChecks, WatchPermissions {
+  readonly denied: DeniedCalls;
   readonly #d: AccessDependencies;
   readonly #options: AccessOptions;
   readonly #waiting = new Set<Waiting>();
@@ -64,6 +65,7 @@ export class Access implements AccessChecks, WatchPermissions {
   constructor(dependencies: AccessDependencies, options: AccessOptions) {
     this.#d = dependencies;
     this.#options = options;
+    this.denied = new DeniedCalls(dependencies);
   }
 
   /**

@@ -34,6 +34,7 @@ export const CHECK_NAMES = [
   "peer-certificates",
   "authorities",
   "folder",
+  "permissions",
   "disks",
   "autopilot",
   "backup",

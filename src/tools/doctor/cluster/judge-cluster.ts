@@ -11,6 +11,7 @@ import { checkDisks } from "./checks/disks.js";
 import { checkFolder, showsFolder } from "./checks/folder.js";
 import { checkHashes } from "./checks/hashes.js";
 import { checkLearners, checkMembers } from "./checks/members.js";
+import { checkPermissions, deniedBy } from "./checks/permissions.js";
 import { checkQuorum } from "./checks/quorum.js";
 import { checkQuotas, showsQuotas } from "./checks/quotas.js";
 import { checkLag, checkLeader } from "./checks/replication.js";
@@ -38,6 +39,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   "peer-certificates": checkPeerCertificates,
   authorities: checkAuthorities,
   folder: checkFolder,
+  permissions: checkPermissions,
   disks: checkDisks,
   autopilot: checkAutopilot,
   backup: checkBackup,
@@ -74,6 +76,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
     authorities: facts.members.some(issuesCertificates),
     folder: facts.members.some(showsFolder),
     quotas: facts.members.some(showsQuotas),
+    permissions: facts.members.some((member) => deniedBy(member).length > 0),
     autopilot: facts.autopilot.length > 0,
     backup: facts.members.some(backupOf),
   };

@@ -122,7 +122,8 @@ test("what a user may not read comes from the metrics, or is not checked; a wron
   const admin = new Client({ endpoints: [etcd.url], ...PATIENT, user: { name: "root", password: "secret" } });
   t.after(() => admin.close());
   await raiseNoSpace(admin);
-  assert.deepEqual([codesOf(await as("root")), codesOf(await as("ann"))], [["alarm-nospace"], ["alarm-nospace"]]);
+  assert.deepEqual(codesOf(await as("root")), ["alarm-nospace", "permission-denied"]); // ann's check has tried calls for root
+  assert.deepEqual(codesOf(await as("ann")), ["alarm-nospace"]);
 });
 
 test("it ends when a port accepts connections and says nothing", async (t) => {

@@ -1,4 +1,5 @@
 /** Reads the page `/walnut/security`. No I/O. */
+import type { DeniedCall } from "../../../../base/denied-call.js";
 import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
 import type { CertificateSummary, FolderFile, PortSecurity, SecurityPage } from "../../../../base/security-page.js";
 
@@ -7,7 +8,7 @@ const text = (value: unknown): string => textOf(value) ?? "";
 
 /** Null for any other page, such as that of a proxy. */
 export function parseSecurityPage(body: string): SecurityPage | null {
-  const { isAuthEnabled, plainClientUrls, client, peer, folder } = fieldsOf(maybeJson(body));
+  const { isAuthEnabled, plainClientUrls, client, peer, folder, denied } = fieldsOf(maybeJson(body));
   if (typeof isAuthEnabled !== "boolean") return null;
   return {
     isAuthEnabled,
@@ -15,7 +16,16 @@ export function parseSecurityPage(body: string): SecurityPage | null {
     client: portOf(client),
     peer: portOf(peer),
     ...(Array.isArray(folder) ? { folder: folder.map(fileOf) } : {}),
+    denied: listOf(denied).map(deniedOf),
   };
+}
+
+function deniedOf(value: unknown): DeniedCall {
+  const { user, action, at, grant } = fieldsOf(value);
+  const { role, isNewRole, type, flags, keys } = fieldsOf(grant);
+  const words = { role: text(role), type: text(type), flags: listOf(flags).map(text), keys: listOf(keys).map(text) };
+  const call = { user: text(user), action: text(action), at: text(at) };
+  return role === undefined ? call : { ...call, grant: { ...words, isNewRole: isNewRole === true } };
 }
 
 function fileOf(value: unknown): FolderFile {

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type LogFields, silentLog } from "../../base/platform/log.js";
+import { Permission_Type as PermissionType } from "../../base/proto/generated/authpb/auth.js";
+import { bytesFromLatin1 as bytes } from "../../base/text.js";
+import { AuthTables } from "./auth-tables.js";
+import { DeniedCalls } from "./denied-calls.js";
+import { DeniedError, type Need } from "./errors.js";
+import { MemoryTable } from "./testing/memory-table.js";
+
+/** `app` has a role of its own, which may read `a`. `one` and `two` share the role `one`. */
+function setUp() {
+  const ignore = (): void => undefined;
+  const auth = new AuthTables(new MemoryTable(), { enable: ignore, disable: ignore, invalidate: ignore }, silentLog);
+  for (const name of ["app", "one"]) auth.addRole(name);
+  for (const [name, role] of Object.entries({ root: "root", app: "app", one: "one", two: "one" })) {
+    auth.addUser({ name, password: "", hashedPassword: "", options: undefined });
+    auth.grantRole({ user: name, role });
+  }
+  auth.grantPermission({ name: "app", perm: { permType: PermissionType.READ, key: bytes("a"), rangeEnd: bytes("") } });
+  auth.enable();
+  const time = { ms: 0 };
+  const lines: LogFields[] = [];
+  const calls = new DeniedCalls({
+    current: { tables: { auth } },
+    clock: { now: () => time.ms, wallNow: () => time.ms },
+    log: { warn: (_, fields) => void lines.push(fields!) },
+  });
+  /** @returns the commands of the last line */
+  const deny = (user: string, access: Need["access"], key: string, rangeEnd = ""): unknown => {
+    calls.onError(new DeniedError(user, [{ access, key, rangeEnd }]));
+    return lines.at(-1)!["allow-with"];
+  };
+  return { calls, lines, time, deny };
+}
+
+const GRANT = "walnut role grant-permission";
+
+test("the grant covers only the denied range, and takes no permission away", () => {
+  const { deny } = setUp();
+  assert.equal(deny("app", "write", "a", "a\0"), `${GRANT} app readwrite a`);
+  assert.equal(deny("app", "write", "b"), `${GRANT} app write b`);
+  assert.equal(deny("app", "read", "b"), `${GRANT} app readwrite b`);
+  assert.equal(deny("app", "read", "b", "x y"), `${GRANT} app read b 'x y'`);
+  assert.equal(deny("app", "read", "-b", "\0"), `${GRANT} --from-key -- app read -b`);
+  assert.equal(deny("app", "read", "\0", "\0"), `${GRANT} --prefix app read ''`);
+});
+
+test("a role that other users have is not changed", () => {
+  const added = "walnut role add one-2; walnut user grant-role one one-2";
+  assert.equal(setUp().deny("one", "read", "b"), `${added}; ${GRANT} one-2 read b`);
+});
+
+test("there is no command for an unknown user, an empty range, or a key that no argument can hold", () => {
+  const { deny, lines } = setUp();
+  deny("gone", "read", "b");
+  deny("app", "read", "c", "b");
+  deny("app", "read", "b\0c");
+  deny("app", "read", "k".repeat(1_000_000));
+  assert.deepEqual(
+    lines.map((line) => [line["action"], line["allow-with"]]),
+    [
+      ['read the key "b", because there is no such user', undefined],
+      ['read the range ["c", "b")', undefined],
+      [String.raw`read the key "b\x00c"`, undefined],
+      [`read the key "${"k".repeat(512)}"…`, undefined],
+    ],
+  );
+});
+
+test("a flood is bounded in the log and in memory, hides no other user, and is forgotten after an hour", () => {
+  const { calls, deny, lines, time } = setUp();
+  deny("one", "read", "b");
+  for (let i = 0; i < 1_000; i++) deny("app", "read", `key${i}`);
+  deny("one", "read", "b");
+  deny("two", "read", "b");
+  assert.deepEqual([lines.length, lines.at(-1)!["omitted-denials"], calls.recent().length], [12, 991, 12]);
+  time.ms += 60_000;
+  for (let i = 0; i < 1_000; i++) deny(`user${i}`, "read", "b");
+  assert.deepEqual([lines.length, calls.recent().length], [212, 20]);
+  time.ms += 3_600_000;
+  assert.deepEqual(calls.recent(), []);
+});

@@ -1,0 +1,37 @@
+/** The calls that the members have denied. They are notes: a denial may be right, and no client must be able to fail the check. */
+import { type DeniedCall, type Grant, grantCommands } from "../../../../base/denied-call.js";
+import { groupsOf } from "../../../../base/majority.js";
+import { type ClusterView, counted, idsOf } from "../cluster-view.js";
+import { type MemberFacts, securityOf } from "../facts.js";
+import { type Outcome, type Problem, step } from "../finding.js";
+
+/** The check applies if a member has some. */
+export const deniedBy = (member: MemberFacts): readonly DeniedCall[] => securityOf(member)?.denied ?? [];
+
+export function checkPermissions(cluster: ClusterView): Outcome {
+  const all = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at.localeCompare(b.at));
+  const findings = groupsOf(all, ({ user }) => user).map((calls) => problemOf(cluster, calls));
+  return { seen: `calls of ${counted(findings.length, "user")} were denied in the last hour`, findings };
+}
+
+function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem {
+  const { user, at } = calls.at(-1)!;
+  const actions = [...new Set(calls.map(({ action }) => action))].join("; ");
+  const begin = (name: readonly string[]): string => cluster.command(name, cluster.contacts());
+  const commands = [...new Set(grantsOf(calls).flatMap((grant) => grantCommands(user, grant, begin)))];
+  return {
+    code: "permission-denied",
+    severity: "note",
+    members: idsOf(cluster.facts.members.filter((member) => deniedBy(member).some((call) => call.user === user))),
+    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${at.replace(/\.\d+/, "")}, to ${actions}.`,
+    steps: commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)],
+  };
+}
+
+/** One member may have denied a read of a range, and another a write. The second grant would replace the first. */
+function grantsOf(calls: readonly DeniedCall[]): Grant[] {
+  const grants = calls.flatMap(({ grant }) => grant ?? []);
+  return groupsOf(grants, (grant) => JSON.stringify({ ...grant, type: "" })).map(([first, ...others]) =>
+    others.every(({ type }) => type === first!.type) ? first! : { ...first!, type: "readwrite" },
+  );
+}

@@ -6,6 +6,9 @@ export const SECURITY_PATH = "/walnut/security";
 /** The organization in the certificate that a command issues for itself with `--cluster-dir`. */
 export const COMMAND_ORGANIZATION = "walnut command";
 
+/** The revocation list of a cluster directory. A member reads it, if it exists, from the folder of `--trusted-ca-file`. */
+export const REVOKED_CLIENTS_FILE = "revoked-clients.crl";
+
 export interface SecurityPage {
   readonly isAuthEnabled: boolean;
   /** The listen URLs for clients without TLS. */
@@ -44,6 +47,8 @@ export interface PortCertificates {
   readonly authorities: readonly (CertificateSummary & { readonly id: string; readonly isSigner: boolean })[];
   /** The certificates of the other side of open connections, and those of clients within a day. */
   readonly inUse: readonly UsedCertificate[];
+  /** The serial numbers in `REVOKED_CLIENTS_FILE`. Undefined for a member of an earlier release, which ignores that file. */
+  readonly revoked?: readonly string[] | undefined;
 }
 
 export interface CertificateSummary {

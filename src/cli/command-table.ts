@@ -308,7 +308,7 @@ export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, E
       load: async () => (await import("./cluster-dir/certificate.js")).certificate,
     },
     authority: {
-      summary: "Replace the authorities of a cluster directory, or all its secrets, in three steps",
+      summary: "List and revoke certificates, or replace the authorities of a cluster directory",
       commands: {
         add: {
           summary: "Step 1: add new authorities beside the old ones",
@@ -339,6 +339,20 @@ export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, E
           arguments: {},
           flags: { "--force": "do not ask the members whether the step is safe", ...OWN_ENDPOINTS, ...CONNECTION },
           load: async () => (await import("./cluster-dir/authority.js")).authorityRemove,
+        },
+        list: {
+          summary: "List the certificates that were issued to clients",
+          examples: ["walnut authority list --cluster-dir prod"],
+          arguments: {},
+          flags: CLUSTER_DIR,
+          load: async () => (await import("./cluster-dir/issued.js")).authorityList,
+        },
+        revoke: {
+          summary: "Revoke a client's certificate, and keep its user",
+          examples: ["walnut authority revoke shop/cert.pem --cluster-dir prod"],
+          arguments: { "<certificates...>": "the file of each certificate, or its serial number" },
+          flags: { "--force": "accept a serial number that `walnut authority list` does not show", ...CLUSTER_DIR },
+          load: async () => (await import("./cluster-dir/issued.js")).authorityRevoke,
         },
       },
     },

@@ -25,7 +25,7 @@ const WAYS_OUT = {
   peer: "require certificates of members, or let only members through a firewall",
 } as const;
 
-const NO_CERTIFICATES: PortCertificates = { authorities: [], inUse: [] };
+const NO_CERTIFICATES: PortCertificates = { authorities: [], inUse: [], revoked: [] };
 
 /** Call it for the client port only while authentication is disabled. */
 export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Log): void {
@@ -54,12 +54,13 @@ export function securityEndpoint(
     const refusal = await refusalUnlessRoot(access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const { client, peer } = ports();
-    const { authorities, inUse } = certificates(client);
+    const { authorities, inUse, revoked } = certificates(client);
     const page: SecurityPage = {
       isAuthEnabled: access.isEnabled,
       plainClientUrls: client.urls.filter((url) => url.startsWith("http:")),
       client: {
         authorities,
+        revoked,
         inUse: inUse.filter((used) => !isWithdrawn(used)),
         openUrls: access.isEnabled ? [] : openUrls(client),
       },

@@ -1,8 +1,9 @@
 /** The TLS options of a port, for a program and for the server's flags, and the checks before anything is opened. */
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { dirname, join } from "node:path";
 import { wallNow } from "../base/platform/node/real-time.js";
-import { hostOfUrl } from "../base/security-page.js";
+import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../base/security-page.js";
 import {
   autoTls,
   issue,
@@ -131,6 +132,10 @@ export async function tlsSettings(
     ...file("clientKey", tls.clientKeyFile),
     ...peerTrustSettings(tls),
     ...file("revocationList", tls.crlFile),
+    ...(own.port === "client" &&
+      tls.trustedCaFile !== undefined && {
+        optionalRevocationList: join(dirname(tls.trustedCaFile), REVOKED_CLIENTS_FILE),
+      }),
     clientCertificateRequired: tls.clientCertAuth ?? false,
     allowedNames: tls.allowedCommonNames ?? [],
     allowedHostnames: tls.allowedHostnames ?? [],

@@ -148,7 +148,8 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["archive", "run", missing, "--to", "archive"],
     ["init", "prod", `m1${CONTROLS}`],
     ["certificate", `shop${CONTROLS}`, "--cluster-dir", missing],
-    ...["add", "switch", "remove"].map((step) => ["authority", step, "--cluster-dir", missing]),
+    ...["add", "switch", "remove", "list"].map((step) => ["authority", step, "--cluster-dir", missing]),
+    ["authority", "revoke", `shop${CONTROLS}`, "--cluster-dir", missing],
     ["archive", "fetch", "fetched", "--restore-command", String.raw`printf '\033[2J'; false`],
   ];
   const all = [...succeeding, ...failing];

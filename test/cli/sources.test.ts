@@ -402,6 +402,8 @@ test("the table has every command that reads a source", () => {
     "authority add",
     "authority switch",
     "authority remove",
+    "authority list",
+    "authority revoke",
   ];
   assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !withoutSource.includes(name)).sort());
 });

@@ -37,6 +37,8 @@ const WORDS: Readonly<Record<string, string>> = {
   "authority add": "--cluster-dir PATH",
   "authority switch": "--cluster-dir PATH",
   "authority remove": "--cluster-dir PATH",
+  "authority list": "--cluster-dir PATH",
+  "authority revoke": "PATH --cluster-dir PATH",
   "autopilot restore": "PATH PATH",
   certificate: "shop",
   "check switch": "--base PATH",

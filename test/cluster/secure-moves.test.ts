@@ -62,6 +62,17 @@ for (const former of ["etcd", "Walnut with autopilot"]) {
       await writes.goOn();
       await site.start("m1");
       await writes.check(site);
+
+      const files = "--cacert lost/ca.pem --cert lost/cert.pem --key lost/key.pem";
+      const atEtcd = `walnut get /shop/0 --endpoints ${site.urls[2]} ${files}`;
+      await site.must(`walnut certificate shop --cluster-dir prod -o lost; ${atEtcd}`);
+      await site.must(
+        "walnut authority revoke lost/cert.pem --cluster-dir prod; cp prod/revoked-clients.crl 'for etcd'",
+      );
+      await site.fails(`curl -sS --noproxy '*' ${files} ${site.urls[2]}/version`, /^curl: /);
+      const isRejected = (): boolean => site.log("m3").some((line) => /certificate serial \w+ revoked/.test(line));
+      await until(isRejected, () => `etcd's rejection\n${site.describe()}`, PATIENTLY);
+      await site.must(atEtcd.replaceAll("lost/", "shop/"));
     },
   );
 }

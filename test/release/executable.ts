@@ -54,6 +54,8 @@ const OTHERS = [
   "authority add",
   "authority switch",
   "authority remove",
+  "authority list",
+  "authority revoke",
 ];
 
 function bareMachine(): Root {

@@ -90,6 +90,16 @@ export async function checkClients(t: TestContext, site: SecureSite): Promise<vo
     await site.fails("openssl verify -CAfile shop/ca.pem -purpose sslserver shop/cert.pem", /certificate purpose/);
   });
 
+  await t.test("OpenSSL accepts the revocation list, and finds only the revoked certificate in it", async () => {
+    await site.must(`
+      cp -r prod copy; walnut certificate shop --cluster-dir copy -o lost
+      walnut authority revoke lost/cert.pem --cluster-dir copy; walnut authority list --cluster-dir copy | grep revoked
+      openssl crl -inform DER -in copy/revoked-clients.crl -out list.pem`);
+    const verify = "openssl verify -x509_strict -crl_check -CRLfile list.pem -CAfile shop/ca.pem";
+    await site.must(`${verify} shop/cert.pem`);
+    await site.fails(`${verify} lost/cert.pem`, /certificate revoked/);
+  });
+
   await t.test("deleting a user withdraws its certificate, and its name is not used again", async () => {
     const add = "walnut certificate intern --cluster-dir prod --read /shop/ --force";
     const printed = /^ +walnut .*/m.exec(await site.must(add))![0];

@@ -1,10 +1,10 @@
 /** `walnut certificate`: the files of a client, with its user and role, or those with which etcd can replace a member. */
-import { randomBytes } from "node:crypto";
-import { resolve } from "node:path";
+import { randomBytes, X509Certificate } from "node:crypto";
+import { join, resolve } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
 import { textOfFile } from "../../base/text-file.js";
-import { issue, MEMBER_NAME, summaryOfPem } from "../../net/tls/index.js";
+import { issue, MEMBER_NAME, serialOf, summaryOfPem } from "../../net/tls/index.js";
 import { openClient } from "../connection/global-flags.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf } from "../connection/client-flags.js";
@@ -12,6 +12,7 @@ import { note, print } from "../print/print.js";
 import { ClientUser, type Rights } from "./client-user.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { etcdFiles, etcdSteps } from "./etcd-files.js";
+import { listWith, maybeIssuedBy, recordIssued, revokedIn } from "./issued.js";
 import { FILES, mustClusterDir, refuse } from "./layout.js";
 import { type Files, namesIn, writeFiles } from "./write-files.js";
 import type { OwnContext } from "../command-line/command.js";
@@ -40,7 +41,10 @@ export async function certificate(_context: OwnContext, [name]: [string], flags:
   else if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(flags.secret))
     refuse(`--secret: "${flags.secret}" cannot be the name of a Secret: use lowercase letters, digits, - and .`);
   if (!flags.etcdMember) return forClient(folder, name, output, flags);
-  await writeFiles(output, etcdFiles(folder, name, output, flags.validFor));
+  const files = etcdFiles(folder, name, output, flags.validFor);
+  // etcd rejects all clients if its list is missing, so it gets an empty one if need be.
+  await writeFiles(output, { ...files, [FILES.revoked]: listWith(folder, []) });
+  recordIssued(folder, new X509Certificate(files["cert.pem"]!), wallNow());
   print(...etcdSteps(name, output));
 }
 
@@ -69,6 +73,7 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
     const user = await ClientUser.check(client, name, flags, isForGateway);
     const password = user.isNew && isForGateway ? randomBytes(20).toString("hex") : undefined;
     const secrets = password === undefined ? {} : { password };
+    const replaced = flags.secret === undefined ? maybeReplaced(folder, output) : undefined;
     if (flags.secret === undefined) {
       await writeFiles(output, { "ca.pem": ca, "cert.pem": cert, "key.pem": key, ...secrets }, () =>
         user.save(password),
@@ -90,6 +95,17 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
           ...secretLines(`${flags.secret}-password`, "kubernetes.io/basic-auth", { username: name, password }),
         );
     }
+    if (replaced !== undefined) recordIssued(folder, replaced); // its file is gone, and an earlier release has not recorded it
+    recordIssued(folder, new X509Certificate(cert), wallNow());
+    if (replaced !== undefined)
+      note(
+        "the replaced certificate still works. When no client uses it, revoke it with " +
+          `\`walnut authority revoke ${serialOf(replaced)}${dirFlagOf(flags)}\``,
+      );
+    else if (!user.isNew)
+      note(
+        `earlier certificates of ${name} still work. \`walnut authority list${dirFlagOf(flags)}\` shows them, and \`walnut authority revoke\` revokes one`,
+      );
     if (isForGateway && !user.isNew) note(`the password of ${name} is unchanged; \`walnut user passwd\` sets another`);
     if (all.length > 1)
       note(
@@ -104,14 +120,26 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
   }
 }
 
+/** The certificate in the output folder, unless it is revoked. A file that is missing or damaged has none. */
+function maybeReplaced(folder: ClusterDir, output: string): X509Certificate | undefined {
+  const revoked = revokedIn(folder);
+  try {
+    const certificate = maybeIssuedBy(folder, join(output, "cert.pem"));
+    return certificate === undefined || revoked.has(serialOf(certificate)) ? undefined : certificate;
+  } catch {
+    return undefined;
+  }
+}
+
+const dirFlagOf = ({ clusterDir }: CertificateFlags): string =>
+  clusterDir === undefined ? "" : ` --cluster-dir ${shellPath(clusterDir)}`;
+
 function usageLines(name: string, flags: CertificateFlags, endpoints: readonly string[]): string[] {
   const path = (file: string): string => shellPath(`${flags.output || name}/${file}`);
   const files = `--cacert ${path("ca.pem")} --cert ${path("cert.pem")} --key ${path("key.pem")}`;
-  const dir = flags.clusterDir === undefined ? "" : ` --cluster-dir ${shellPath(flags.clusterDir)}`;
-  const withdrawal =
-    name === "root"
-      ? "Only a new authority withdraws a certificate of root."
-      : `\`walnut user delete ${name}${dir}\` withdraws its access.`;
+  const dir = dirFlagOf(flags);
+  const deletion = name === "root" ? "" : ` \`walnut user delete ${name}${dir}\` withdraws its access.`;
+  const withdrawal = `\`walnut authority revoke ${path("cert.pem")}${dir}\` revokes this certificate.${deletion}`;
   if (flags.gateway === true) {
     const login = `'{"name":"${name}","password":"'"$(cat ${path("password")})"'"}'`;
     return [

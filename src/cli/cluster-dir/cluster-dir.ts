@@ -29,10 +29,10 @@ export class ClusterDir {
     return join(this.path, file);
   }
 
-  read(file: string): Buffer {
+  read(file: string, bytesMax = FILE_BYTES_MAX): Buffer {
     const path = this.pathOf(file);
     try {
-      if (statSync(path).size > FILE_BYTES_MAX) throw new Error(`it has more than ${FILE_BYTES_MAX} bytes`);
+      if (statSync(path).size > bytesMax) throw new Error(`it has more than ${bytesMax} bytes`);
       return readFileSync(path);
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;

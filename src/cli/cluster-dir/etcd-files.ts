@@ -50,6 +50,7 @@ export function etcdFiles(folder: ClusterDir, name: string, output: string, life
   addPair("", "client", { hosts: hostsOf("client"), uses: ["server", "client"] }); // etcd's gateway is a client of its own port
   addPair("peer-", "peer", { hosts: hostsOf("peer"), uses: ["server"] });
   addPair("peer-client-", "peer", { uses: ["client"] });
+  if (!set.has("client-crl-file")) flags.set("client-crl-file", join(output, FILES.revoked));
   const ofEtcd = [...flags].filter(([flag]) => flagDescription(flag).isOwn !== true);
   return {
     ...files,
@@ -66,6 +67,7 @@ export function etcdSteps(name: string, output: string): string[] {
     `With systemd, ${VARIABLES_FILE} is an EnvironmentFile.`,
     "",
     "etcd must not be older than the cluster's version, which `walnut endpoint status` shows.",
+    `After each \`walnut authority revoke\`, copy ${FILES.revoked} from the cluster directory into this folder.`,
     "It does not renew these certificates, and it has no autopilot and no backup.",
   ];
 }

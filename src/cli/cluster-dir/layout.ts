@@ -1,5 +1,6 @@
 /** The files of a cluster directory, and how a command names one (docs/start/secure-cluster.md). It loads nothing else. */
 import { CodedError } from "../../base/errors.js";
+import { REVOKED_CLIENTS_FILE } from "../../base/security-page.js";
 import type { Environment } from "../environment.js";
 
 export const PORTS = ["peer", "client"] as const;
@@ -19,6 +20,9 @@ export const FILES = {
   newRootPassword: "root-password.new",
   newBackupKey: "backup-key.new.txt",
   oldBackupKeys: "backup-key.old.txt",
+  /** These two exist only after the first certificate, and after the first revocation. */
+  issued: "issued-clients.jsonl",
+  revoked: REVOKED_CLIENTS_FILE,
   peer: { certificates: "peer-ca.pem", keys: "peer-ca-key.pem" },
   client: { certificates: "client-ca.pem", keys: "client-ca-key.pem" },
 } as const;

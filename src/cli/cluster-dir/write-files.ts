@@ -1,9 +1,9 @@
 /** Writes keys and certificates. Each file appears complete, and none appears before all are on the disk. */
 import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { describeError } from "../../base/errors.js";
 import { NodeDisk } from "../../base/platform/node/index.js";
-import { refuse } from "./layout.js";
+import { FILES, refuse } from "./layout.js";
 
 /** Contents by name, in the order in which the files appear. */
 export type Files = Readonly<Record<string, string>>;
@@ -14,12 +14,16 @@ export function namesIn(folder: string): Promise<string[]> {
 }
 
 /**
- * Only the owner can read a new file or folder. A replaced file keeps its owner and its mode, so that its service can still read it.
+ * Only the owner can read a new file or folder, except for a revocation list. A replaced file keeps its owner and its mode, so that its service can still read it.
  *
  * @param prepare runs when the files are known to be writable. If it throws, no file is changed.
  * @throws ClusterDirError, or the error of `prepare`
  */
-export async function writeFiles(folder: string, files: Files, prepare?: () => Promise<void>): Promise<void> {
+export async function writeFiles(
+  folder: string,
+  files: Readonly<Record<string, string | Uint8Array>>,
+  prepare?: () => Promise<void>,
+): Promise<void> {
   const temporary = (name: string): string => join(folder, `.${name}.tmp`);
   const failed = (error: unknown): never => fail(folder, error);
   await mkdir(folder, { recursive: true, mode: 0o700 }).catch(failed);
@@ -34,7 +38,7 @@ export async function writeFiles(folder: string, files: Files, prepare?: () => P
   }
 }
 
-async function stage(temporary: string, path: string, text: string): Promise<void> {
+async function stage(temporary: string, path: string, text: string | Uint8Array): Promise<void> {
   const replaced = await stat(path).catch(() => undefined);
   await rm(temporary, { force: true });
   const file = await open(temporary, "wx", 0o600);
@@ -43,6 +47,8 @@ async function stage(temporary: string, path: string, text: string): Promise<voi
     if (replaced !== undefined) {
       await file.chown(replaced.uid, replaced.gid);
       await file.chmod(replaced.mode);
+    } else if (basename(path) === FILES.revoked) {
+      await file.chmod(0o644); // it is no secret, and a member that cannot read it rejects all clients
     }
     await file.sync();
   } finally {

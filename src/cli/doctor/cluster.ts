@@ -37,10 +37,11 @@ async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
   if (path === undefined) return undefined;
   const { ClusterDir } = await import("../cluster-dir/cluster-dir.js");
   const { fingerprintsOf } = await import("../cluster-dir/fingerprints.js");
+  const { readableRevocations } = await import("../cluster-dir/issued.js");
   const folder = new ClusterDir(path);
   const files = fingerprintsOf(folder);
   const hasList = files.some(({ name, fingerprint }) => name === FILES.members && fingerprint !== null);
-  return { path: folder.path, files, members: hasList ? folder.members() : [] };
+  return { path: folder.path, files, revoked: readableRevocations(folder), members: hasList ? folder.members() : [] };
 }
 
 /** How to print a report on this terminal, for this command line. */

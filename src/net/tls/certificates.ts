@@ -116,7 +116,8 @@ function keyIdentifiers(own: Issuer, issuer: Issuer): Uint8Array[] {
   ];
 }
 
-function extension(id: string, value: Uint8Array, critical = false): Uint8Array {
+/** An encoded extension of a certificate or a revocation list. */
+export function extension(id: string, value: Uint8Array, critical = false): Uint8Array {
   const flag = critical ? [Uint8Array.of(Tag.boolean, 1, 0xff)] : [];
   return sequence(oid(id), ...flag, tlv(Tag.octets, value));
 }

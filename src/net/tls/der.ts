@@ -32,8 +32,9 @@ export function tlv(tag: number, value: Uint8Array): Uint8Array {
 
 function lengthBytes(length: number): number[] {
   if (length < 0x80) return [length];
-  if (length < 0x100) return [0x81, length];
-  return [0x82, length >> 8, length & 0xff];
+  const bytes = [];
+  for (let left = length; left > 0; left >>>= 8) bytes.unshift(left & 0xff);
+  return [0x80 | bytes.length, ...bytes];
 }
 
 export function sequence(...parts: readonly Uint8Array[]): Uint8Array {

@@ -10,7 +10,7 @@ import { cipherList, http2CipherProblem } from "./cipher-suites.js";
 import { fieldsOf, integer, sequence, Tag, time, tlv } from "./der.js";
 import { RenewedFiles } from "./renewed-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
-import { revokedSerials, RevocationList } from "./revocations.js";
+import { revokedSerials, Revocations } from "./revocations.js";
 import { type TlsSettings, versionsProblem } from "./settings.js";
 import { TestAuthority } from "./testing/authority.js";
 import { loadTls } from "./load-tls.js";
@@ -197,7 +197,7 @@ test("revoked certificates are rejected as long as they are listed; all are reje
   const certificate = ({ certificate: { path } }: { certificate: { path: string } }): X509Certificate =>
     new X509Certificate(readFileSync(path));
   const path = join(authority.folder, "crl.pem");
-  const list = new RevocationList({ path });
+  const list = new Revocations({ revocationList: { path } });
   assert.match(list.rejectionReason([certificate(one)])!, /crl\.pem cannot be read/);
   authority.revoke(path, [one]);
   const serial = certificate(one).serialNumber.toLowerCase();

@@ -2,6 +2,7 @@
 import type { Log } from "../../base/platform/index.js";
 import { CertificateFiles } from "./certificate-files.js";
 import { type ClientTls, RenewedClientTls } from "./client-tls.js";
+import { Revocations } from "./revocations.js";
 import { RenewedServerTls, type ServerTls } from "./server-tls.js";
 import { assertConsistent, type TlsSettings } from "./settings.js";
 import { VerifiedConnections } from "./verified-connections.js";
@@ -16,7 +17,7 @@ export interface Tls {
 export function loadTls(settings: TlsSettings, log: Log): Tls {
   assertConsistent(settings);
   const files = new CertificateFiles(settings, log);
-  const connections = new VerifiedConnections(files, log);
+  const connections = new VerifiedConnections(files, log, new Revocations(settings));
   return {
     server: new RenewedServerTls(settings, files, connections, log),
     client: new RenewedClientTls(settings, files, connections),

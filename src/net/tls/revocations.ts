@@ -1,13 +1,17 @@
 /**
- * Reads certificate revocation lists (RFC 5280, 5) like etcd: only the serial numbers count. The signature and age of
+ * Writes certificate revocation lists (RFC 5280, 5), and reads them like etcd: only the serial numbers count. The signature and age of
  * the list, and the issuer of a certificate, are ignored.
  */
-import type { X509Certificate } from "node:crypto";
-import { fieldsOf, type DerField, Tag } from "./der.js";
+import { sign, type X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { concatBytes } from "../../base/bytes.js";
+import type { Authority } from "./authority.js";
+import { extension, signatureOf } from "./certificates.js";
+import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv } from "./der.js";
 import { describeError } from "../../base/errors.js";
 import { invalid } from "./errors.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
-import type { PemSource } from "./settings.js";
+import type { PemSource, TlsSettings } from "./settings.js";
 
 const PEM = /^-----BEGIN X509 CRL-----\s([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;
 
@@ -16,6 +20,48 @@ const PEM = /^-----BEGIN X509 CRL-----\s([A-Za-z0-9+/=\s]*)-----END X509 CRL----
  * invalid
  */
 export function revokedSerials(bytes: Uint8Array): ReadonlySet<string> {
+  return new Set(entriesOf(bytes).map(serialOfEntry));
+}
+
+/**
+ * A list with further serial numbers. It is in DER, because etcd 3.6 reads no other form.
+ *
+ * @param before undefined for the first list
+ * @param now milliseconds since 1970
+ * @throws TlsError `TLS_INVALID`
+ */
+export function withRevoked(
+  before: Uint8Array | undefined,
+  serials: readonly string[],
+  { certificate, key }: Authority,
+  now: number,
+): Uint8Array {
+  const entries = [
+    ...(before === undefined ? [] : entriesOf(before)).map(({ tag, value }) => tlv(tag, value)),
+    ...serials.map((serial) => sequence(integerOf(serial), time(now))),
+  ];
+  const { subject, keyId, notAfter } = certificate;
+  const extensions = [
+    ...(keyId === undefined ? [] : [extension("2.5.29.35", sequence(tlv(Tag.context(0), keyId)))]),
+    extension("2.5.29.20", integerOf(hexOf(entries.length.toString(16)))), // the list's number, which must grow
+  ];
+  const { hash, algorithm } = signatureOf(key);
+  const body = sequence(
+    integer(Uint8Array.of(1)), // version 2
+    algorithm,
+    sequence(Buffer.from(subject, "hex")),
+    time(now),
+    time(notAfter.getTime()), // no update is due
+    ...(entries.length === 0 ? [] : [tlv(Tag.sequence, concatBytes(entries))]),
+    tlv(Tag.explicit(0), sequence(...extensions)),
+  );
+  return sequence(body, algorithm, bitString(sign(hash, body, key)));
+}
+
+/** A first bit that is set would make it negative. */
+const integerOf = (hex: string): Uint8Array => integer(Buffer.from(/^[0-7]/.test(hex) ? hex : `00${hex}`, "hex"));
+
+function entriesOf(bytes: Uint8Array): DerField[] {
   const text = PEM.exec(Buffer.from(bytes).toString("latin1"))?.[1];
   const [list, ...extra] = fieldsOf(text === undefined ? bytes : Buffer.from(text, "base64"));
   const [body] = list?.tag === Tag.sequence ? fieldsOf(list.value) : [];
@@ -29,8 +75,7 @@ export function revokedSerials(bytes: Uint8Array): ReadonlySet<string> {
   }
   if (isTime(rest[0])) rest.shift();
   const [entries] = rest;
-  if (entries?.tag !== Tag.sequence) return new Set();
-  return new Set(fieldsOf(entries.value).map(serialOfEntry));
+  return entries?.tag === Tag.sequence ? fieldsOf(entries.value) : [];
 }
 
 const isTime = (field: DerField | undefined): boolean => field?.tag === Tag.utcTime || field?.tag === Tag.time;
@@ -47,32 +92,72 @@ function hexOf(digits: string): string {
   return number.length % 2 === 0 ? number : `0${number}`;
 }
 
-function serialOf(certificate: X509Certificate): string {
+/** The serial number of a certificate, in hexadecimal. */
+export function serialOf(certificate: X509Certificate): string {
   const digits = certificate.serialNumber;
   return hexOf(digits.length % 2 === 0 ? digits : `0${digits}`);
 }
 
-/** A revocation list file, which is reloaded when it changes. */
-export class RevocationList {
-  readonly #source: PemSource;
-  readonly #files: RenewedFiles;
-  #texts: readonly Buffer[] | undefined;
-  #serials: ReadonlySet<string> = new Set();
+/** The revocation lists of a port. */
+export class Revocations {
+  readonly #optional: RevocationList | undefined;
+  readonly #lists: readonly RevocationList[];
 
-  constructor(source: PemSource) {
-    this.#source = source;
-    this.#files = new RenewedFiles([source]);
+  constructor({ revocationList, optionalRevocationList: path }: TlsSettings) {
+    this.#optional = path === undefined ? undefined : new RevocationList({ path }, () => !existsSync(path));
+    const required = revocationList && new RevocationList(revocationList, () => false);
+    this.#lists = [required, this.#optional].filter((list) => list !== undefined);
+  }
+
+  /** The serial numbers that the file of the optional list had at the last `reload`. */
+  get optionalSerials(): string[] {
+    return this.#optional === undefined || this.#optional.isAbsent() ? [] : [...this.#optional.serials];
+  }
+
+  /** Reads the lists that have changed. @returns why one of them cannot be read */
+  reload(): string | undefined {
+    return this.#lists.map((list) => list.reload()).find((why) => why !== undefined);
+  }
+
+  /** The serial number of one of these certificates that was revoked at the last `reload`. */
+  maybeRevoked(certificates: readonly X509Certificate[]): string | undefined {
+    const lists = this.#lists.filter(({ serials }) => serials.size > 0);
+    if (lists.length === 0) return undefined;
+    return certificates.map(serialOf).find((serial) => lists.some(({ serials }) => serials.has(serial)));
   }
 
   /** Why a client with these certificates is rejected; undefined if none is revoked. */
   rejectionReason(certificates: readonly X509Certificate[]): string | undefined {
+    const unreadable = this.reload(); // such a list could contain any certificate
+    const revoked = this.maybeRevoked(certificates);
+    return unreadable ?? (revoked === undefined ? undefined : `transport: certificate serial ${revoked} revoked`);
+  }
+}
+
+/** A revocation list file, which is reloaded when it changes. */
+class RevocationList {
+  readonly #source: PemSource;
+  readonly #files: RenewedFiles;
+  readonly isAbsent: () => boolean;
+  #texts: readonly Buffer[] | undefined;
+  /** Those of the last valid content: a file that is deleted or damaged revives no certificate. */
+  serials: ReadonlySet<string> = new Set();
+
+  /** @param isAbsent whether the file is missing, and may be */
+  constructor(source: PemSource, isAbsent: () => boolean) {
+    this.#source = source;
+    this.#files = new RenewedFiles([source]);
+    this.isAbsent = isAbsent;
+  }
+
+  /** @returns why the file cannot be read */
+  reload(): string | undefined {
     try {
-      this.#renew();
+      if (!this.isAbsent()) this.#renew();
+      return undefined;
     } catch (error) {
-      return describeError(error); // an unreadable list could contain any certificate
+      return describeError(error);
     }
-    const revoked = certificates.map(serialOf).find((serial) => this.#serials.has(serial));
-    return revoked === undefined ? undefined : `transport: certificate serial ${revoked} revoked`;
   }
 
   #renew(): void {
@@ -80,7 +165,7 @@ export class RevocationList {
     if (texts === this.#texts) return;
     this.#texts = undefined;
     try {
-      this.#serials = revokedSerials(texts[0]!);
+      this.serials = revokedSerials(texts[0]!);
     } catch (cause) {
       throw invalid(`${describeSource(this.#source)}: ${describeError(cause)}`, cause);
     }

@@ -22,7 +22,6 @@ import type { CertificateFiles } from "./certificate-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
-import { RevocationList } from "./revocations.js";
 import type { LoadedCertificates } from "./loaded-certificates.js";
 import type { TlsSettings } from "./settings.js";
 import type { VerifiedConnections } from "./verified-connections.js";
@@ -74,7 +73,6 @@ export class RenewedServerTls implements ServerTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
-  readonly #revoked: RevocationList | undefined;
   /** The files that each server currently uses. */
   readonly #used = new WeakMap<Server, LoadedCertificates>();
 
@@ -82,9 +80,7 @@ export class RenewedServerTls implements ServerTls {
     this.#settings = settings;
     this.#files = files;
     this.#connections = connections;
-    if (settings.revocationList === undefined) return;
-    this.#revoked = new RevocationList(settings.revocationList);
-    const why = this.#revoked.rejectionReason([]);
+    const why = connections.revocations.reload();
     if (why !== undefined) log.warn("all clients are rejected until the revocation list can be read", { error: why });
   }
 
@@ -140,7 +136,7 @@ export class RenewedServerTls implements ServerTls {
       return why;
     }
     const conclude = (whyElsewhere: string | undefined): string | undefined => {
-      const reason = whyElsewhere ?? this.#revoked?.rejectionReason(sent);
+      const reason = whyElsewhere ?? this.#connections.revocations.rejectionReason(sent);
       if (reason === undefined) this.#connections.add(socket, sent, "client", trusted);
       return reason;
     };

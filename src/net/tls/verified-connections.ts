@@ -1,7 +1,7 @@
 /**
- * The connections of a port, by the certificate of the other side. They are closed when its authority is no longer trusted.
+ * The connections of a port, by the certificate of the other side. They are closed when it is revoked, or its authority is no longer trusted.
  *
- * Invariant: a connection is closed only for a file that was the same at two checks in a row. A file that is being copied closes nothing.
+ * Invariant: a file that is being copied closes nothing. The authorities must be the same at two checks in a row, and a revocation list must be valid.
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -12,6 +12,7 @@ import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/security
 import { DAY_MS } from "./authority.js";
 import type { CertificateFiles } from "./certificate-files.js";
 import { summaryOf } from "./certificate-summary.js";
+import { Revocations } from "./revocations.js";
 import type { Purpose } from "./x509/chain.js";
 import { isTrustedAt } from "./x509/connection.js";
 import type { TrustedCertificates } from "./x509/trusted.js";
@@ -35,6 +36,7 @@ interface Use {
 }
 
 export class VerifiedConnections {
+  readonly revocations: Revocations;
   readonly #files: CertificateFiles;
   readonly #log: Log;
   /** By purpose and fingerprints. */
@@ -46,7 +48,8 @@ export class VerifiedConnections {
   #timer: NodeJS.Timeout | undefined;
   #trustedBefore: TrustedCertificates | undefined;
 
-  constructor(files: CertificateFiles, log: Log) {
+  constructor(files: CertificateFiles, log: Log, revocations = new Revocations({})) {
+    this.revocations = revocations;
     this.#files = files;
     this.#log = log;
   }
@@ -85,6 +88,7 @@ export class VerifiedConnections {
 
   /** Called at intervals. A certificate that has only expired keeps its connections, as in etcd. */
   closeUntrusted(): void {
+    this.#closeRevoked();
     const { trusted, pem } = this.#files.current().authorities;
     const isSettled = trusted === this.#trustedBefore;
     this.#trustedBefore = trusted;
@@ -100,18 +104,33 @@ export class VerifiedConnections {
     }
   }
 
+  #closeRevoked(): void {
+    this.revocations.reload();
+    for (const { sent, purpose, sockets } of this.#open.values()) {
+      const serial = purpose === "client" ? this.revocations.maybeRevoked(sent) : undefined;
+      if (serial === undefined) continue;
+      const fields = { subject: summaryOf(sent[0]!).subject, serial, connections: sockets.size };
+      this.#log.info("closing connections whose certificate is revoked", fields);
+      for (const socket of sockets) socket.destroy();
+    }
+  }
+
   report(): PortCertificates {
+    this.revocations.reload();
     const { own } = this.#files.current();
     const authorities = own?.all.map(({ certificate }) => certificate.x509) ?? [];
     const recent = [...this.#recent.values()].filter(({ seenAt }) => wallNow() - seenAt < DAY_MS);
+    const uses = [...new Set([...this.#open.values(), ...recent])];
     return {
       authorities: authorities.map((each) => ({
         ...summaryOf(each),
         id: each.fingerprint256,
         isSigner: each === own?.signer.certificate.x509,
       })),
-      inUse: [...new Set([...this.#open.values(), ...recent])].map(
-        ({ sent: [leaf], address, firstConnectedAt, connectedAt, sockets, tokenUsers }) => ({
+      revoked: this.revocations.optionalSerials,
+      inUse: uses
+        .filter(({ sent }) => this.revocations.maybeRevoked(sent) === undefined)
+        .map(({ sent: [leaf], address, firstConnectedAt, connectedAt, sockets, tokenUsers }) => ({
           ...summaryOf(leaf!),
           authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
           address,
@@ -119,8 +138,7 @@ export class VerifiedConnections {
           firstConnectedAt: new Date(firstConnectedAt).toISOString(),
           connections: sockets.size,
           tokenUsers: [...tokenUsers],
-        }),
-      ),
+        })),
     };
   }
 

@@ -71,6 +71,8 @@ export interface OwnFolder {
   /** Absolute. */
   readonly path: string;
   readonly files: readonly FolderFile[];
+  /** The serial numbers in its revocation list. */
+  readonly revoked?: readonly string[] | undefined;
   /** The lines of its file `members`; empty if that file is invalid. */
   readonly members: readonly Pick<MemberFacts, "name" | "peerUrls">[];
 }

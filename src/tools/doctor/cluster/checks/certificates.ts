@@ -4,6 +4,7 @@ import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../fac
 import type { Outcome, Problem } from "../finding.js";
 import { clientsInUse } from "./authorities.js";
 import { unfinishedMoveProblems, openPortProblems } from "./open-ports.js";
+import { revocationProblems } from "./revocations.js";
 
 const DAY_MS = 24 * 3_600_000;
 const NOTICE_MS = 30 * DAY_MS;
@@ -50,6 +51,7 @@ function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
         isKnown(each.validity) ? (problemOf(cluster, each, each.validity) ?? []) : [],
       ),
       ...open,
+      ...(port === "client" ? revocationProblems(cluster) : []),
     ],
     gaps: certificates.flatMap(({ validity }) => (isKnown(validity) ? [] : [validity.unknown])),
   };

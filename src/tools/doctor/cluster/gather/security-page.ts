@@ -40,8 +40,9 @@ function fileOf(value: unknown): FolderFile {
 }
 
 function portOf(value: unknown): PortSecurity {
-  const { openUrls, authorities, inUse } = fieldsOf(value);
+  const { openUrls, authorities, inUse, revoked } = fieldsOf(value);
   return {
+    ...(Array.isArray(revoked) ? { revoked: revoked.map(text) } : {}),
     openUrls: listOf(openUrls).map(text),
     authorities: listOf(authorities)
       .map(fieldsOf)

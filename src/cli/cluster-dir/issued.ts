@@ -1,0 +1,162 @@
+/**
+ * The client certificates that a cluster directory has issued, and those that it has revoked: `walnut authority list` and `walnut authority revoke`.
+ *
+ * Members read only the revocation list. The list of issued certificates is a record for the operator, with a JSON object in each line.
+ */
+import { X509Certificate } from "node:crypto";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { describeError } from "../../base/errors.js";
+import { fieldsOf, maybeJson, textOf } from "../../base/json.js";
+import { wallNow } from "../../base/platform/node/real-time.js";
+import { shellPath } from "../../base/shell-word.js";
+import { pemBlocks, revokedSerials, serialOf, summaryOf, TlsError, withRevoked } from "../../net/tls/index.js";
+import type { OwnContext } from "../command-line/command.js";
+import { cleanEnvironment } from "../environment.js";
+import { note, print } from "../print/print.js";
+import { ClusterDir } from "./cluster-dir.js";
+import { ClusterDirError, FILES, mustClusterDir, refuse } from "./layout.js";
+import { writeFiles } from "./write-files.js";
+
+export interface IssuedFlags {
+  readonly clusterDir?: string;
+  readonly force?: boolean;
+}
+
+/** Times are in ISO 8601. `issuedAt` is "-" for a certificate that was recorded later. */
+type Issued = Readonly<Record<(typeof FIELDS)[number], string>>;
+const FIELDS = ["serial", "subject", "issuer", "issuedAt", "notAfter"] as const;
+
+/** Adds a certificate to the record. A folder may be read-only, so a failure is only a note. @param issuedAt milliseconds since 1970 */
+export function recordIssued(folder: ClusterDir, certificate: X509Certificate, issuedAt?: number): void {
+  const { subject, issuer, notAfter } = summaryOf(certificate);
+  const serial = serialOf(certificate);
+  const time = issuedAt === undefined ? "-" : new Date(issuedAt).toISOString().replace(/\.\d+/, "");
+  const row: Issued = { serial, subject, issuer, issuedAt: time, notAfter };
+  try {
+    appendFileSync(folder.pathOf(FILES.issued), `${JSON.stringify(row)}\n`, { mode: 0o644 });
+  } catch (error) {
+    note(`\`walnut authority list\` will not show the certificate ${serial}: ${describeError(error)}`);
+  }
+}
+
+/** The certificate in a file, if the client authority has issued it. @throws Error if the file cannot be read or has no certificate */
+export function maybeIssuedBy(folder: ClusterDir, path: string): X509Certificate | undefined {
+  const certificate = new X509Certificate(readFileSync(path));
+  return !certificate.ca && trustedOf(folder).some((each) => certificate.verify(each.publicKey))
+    ? certificate
+    : undefined;
+}
+
+/** The serial numbers in the folder's revocation list; none if it has no list. @throws ClusterDirError */
+export function revokedIn(folder: ClusterDir): ReadonlySet<string> {
+  const list = maybeList(folder);
+  try {
+    return list === undefined ? new Set() : revokedSerials(list);
+  } catch (cause) {
+    if (!(cause instanceof TlsError)) throw cause;
+    const detail = `${folder.pathOf(FILES.revoked)} is damaged (${cause.detail}): copy it again from another machine`;
+    throw new ClusterDirError("CLUSTER_DIR_INVALID", detail, { cause });
+  }
+}
+
+/** The same for `walnut doctor`, which must work with a damaged folder: such a list has none. */
+export function readableRevocations(folder: ClusterDir): string[] {
+  try {
+    return [...revokedIn(folder)];
+  } catch (error) {
+    if (!(error instanceof ClusterDirError)) throw error;
+    return [];
+  }
+}
+
+/** The revocation list with further serial numbers, signed by the client authority. @throws ClusterDirError, TlsError */
+export function listWith(folder: ClusterDir, serials: readonly string[]): Uint8Array {
+  const revoked = revokedIn(folder);
+  const added = [...new Set(serials)].filter((serial) => !revoked.has(serial));
+  return withRevoked(maybeList(folder), added, folder.authorities("client").signer, wallNow());
+}
+
+/** @throws ClusterDirError, TlsError */
+export async function authorityList(_context: OwnContext, _args: [], flags: IssuedFlags): Promise<void> {
+  const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
+  const [issued, revoked] = [readIssued(folder), revokedIn(folder)];
+  const issuers = trustedOf(folder).map((each) => summaryOf(each).subject);
+  const stateOf = ({ serial, issuer, notAfter }: Issued): string => {
+    if (revoked.has(serial)) return "revoked";
+    if (!issuers.includes(issuer)) return "untrusted";
+    return Date.parse(notAfter) < wallNow() ? "expired" : "valid";
+  };
+  const unlisted = [...revoked].filter((serial) => !issued.some((each) => each.serial === serial));
+  const rows = [
+    ["SERIAL", "STATE", "ISSUED", "EXPIRES", "SUBJECT"],
+    ...unlisted.map((serial) => [serial, "revoked", "-", "-", "-"]),
+    ...issued.map((each) => [each.serial, stateOf(each), each.issuedAt, each.notAfter, each.subject]),
+  ];
+  const widths = [32, 9, 20, 20, 0];
+  print(...rows.map((row) => row.map((cell, i) => cell.padEnd(widths[i]!)).join("  ")));
+  note(
+    "certificates that an earlier release or another copy of the folder has issued are missing here. " +
+      "To revoke one, give its file to `walnut authority revoke`",
+  );
+}
+
+/** @param words serial numbers and files @throws ClusterDirError, TlsError; the revocation list is unchanged then */
+export async function authorityRevoke({ rejectUrl }: OwnContext, words: string[], flags: IssuedFlags): Promise<void> {
+  for (const word of words) rejectUrl("<certificates>", word);
+  const dir = mustClusterDir(flags.clusterDir, cleanEnvironment());
+  const folder = new ClusterDir(dir);
+  const issued = readIssued(folder);
+  const given = words.map((word) =>
+    existsSync(word) ? mustBeIssued(folder, word) : mustBeSerial(word, issued, flags),
+  );
+  const serials = given.map((each) => (typeof each === "string" ? each : serialOf(each)));
+  await writeFiles(folder.path, { [FILES.revoked]: listWith(folder, serials) });
+  for (const each of given) if (typeof each !== "string") recordIssued(folder, each);
+  const subjects = new Map(readIssued(folder).map(({ serial, subject }) => [serial, ` (${subject})`]));
+  print(
+    ...serials.map((serial) => `Added ${serial}${subjects.get(serial) ?? ""} to the revocation list in ${dir}.`),
+    "",
+    "1. Copy the folder to each machine, and to your copy off the machines. A member needs no restart, and closes the certificate's connections.",
+    `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(dir)}\`.`,
+    "3. If the client's password has leaked too, change it with `walnut user passwd`.",
+  );
+}
+
+function mustBeIssued(folder: ClusterDir, path: string): X509Certificate {
+  let certificate;
+  try {
+    certificate = maybeIssuedBy(folder, path);
+  } catch (error) {
+    if (error instanceof ClusterDirError) throw error;
+    refuse(`no certificate can be read from ${path} (${describeError(error)}): give the client's cert.pem`);
+  }
+  const wayOut = "give the client's cert.pem. Only `walnut authority add` replaces an authority or a peer certificate";
+  return certificate ?? refuse(`${path} is not a client certificate of ${folder.path}: ${wayOut}`);
+}
+
+/** A mistyped number must not look like a success. */
+function mustBeSerial(word: string, issued: readonly Issued[], { force }: IssuedFlags): string {
+  const serial = /^(?:00)*((?:[\da-f]{2}){1,20})$/.exec(word.replaceAll(":", "").toLowerCase())?.[1];
+  if (serial === undefined)
+    return refuse(`"${word}" is neither a file nor a serial number: \`walnut authority list\` shows the numbers`);
+  if (!force && !issued.some((each) => each.serial === serial))
+    refuse(`\`walnut authority list\` has no certificate ${serial}: check the number, give its file, or add --force`);
+  return serial;
+}
+
+const trustedOf = (folder: ClusterDir): X509Certificate[] =>
+  pemBlocks(folder.read(FILES.client.certificates)).map(({ bytes }) => new X509Certificate(bytes));
+
+const maybeList = (folder: ClusterDir): Buffer | undefined =>
+  existsSync(folder.pathOf(FILES.revoked)) ? folder.read(FILES.revoked, Infinity) : undefined;
+
+/** The first record of each certificate. A line that a crash has cut is skipped. */
+function readIssued(folder: ClusterDir): Issued[] {
+  const text = existsSync(folder.pathOf(FILES.issued)) ? folder.read(FILES.issued, Infinity).toString() : "";
+  const bySerial = new Map<string, Issued>();
+  for (const fields of text.split("\n").map((line) => fieldsOf(maybeJson(line)))) {
+    const row = Object.fromEntries(FIELDS.map((name) => [name, textOf(fields[name]) ?? "-"])) as Issued;
+    if (row.serial !== "-" && !bySerial.has(row.serial)) bySerial.set(row.serial, row);
+  }
+  return [...bySerial.values()];
+}

@@ -1,0 +1,35 @@
+/** Whether each member, and the user's cluster directory, has all the revocations that any of them has. */
+import { groupsOf } from "../../../../base/majority.js";
+import { REVOKED_CLIENTS_FILE } from "../../../../base/security-page.js";
+import { type ClusterView, counted, idsOf, namesOf } from "../cluster-view.js";
+import { type MemberFacts, securityOf } from "../facts.js";
+import { type Problem, step } from "../finding.js";
+
+const revokedOn = (member: MemberFacts): readonly string[] | undefined => securityOf(member)?.client.revoked;
+
+export function revocationProblems(cluster: ClusterView): Problem[] {
+  const members = cluster.facts.members.filter((member) => securityOf(member) !== undefined);
+  const own = cluster.facts.folder?.revoked;
+  const all = new Set([...(own ?? []), ...members.flatMap((member) => revokedOn(member) ?? [])]);
+  const lacking = members.filter((member) => (revokedOn(member)?.length ?? 0) < all.size);
+  const problems = groupsOf(lacking, (member) => revokedOn(member) === undefined).map((group): Problem => {
+    const remedy =
+      revokedOn(group[0]!) === undefined
+        ? `Upgrade ${namesOf(group)}, because earlier releases do not read ${REVOKED_CLIENTS_FILE}`
+        : `Copy the newest ${REVOKED_CLIENTS_FILE} into the cluster directory of ${namesOf(group)}`;
+    return {
+      code: "revocations-missing",
+      severity: "warning",
+      members: idsOf(group),
+      summary: `The newest revocation list is missing on ${namesOf(group)}, where a revoked certificate may still work.`,
+      steps: [cluster.checkAgain(`${remedy}. Then check again`)],
+    };
+  });
+  if (own === undefined || own.length === all.size) return problems;
+  const known = new Set(own);
+  const missing = [...all].filter((serial) => !known.has(serial));
+  const add = cluster.command(["authority", "revoke", ...missing], [], { flags: { force: "" } });
+  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has. If you copy it to that member, a revoked certificate may work again.`;
+  const steps = [step("Add what is missing to your list, and then copy it to all machines", add)];
+  return [{ code: "revocations-outdated", severity: "warning", members: [], summary, steps }, ...problems];
+}

@@ -1,0 +1,79 @@
+/** One certificate is revoked, and the other certificates of its user keep working. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { until } from "../../src/base/testing/until.js";
+import { PATIENTLY, SecureSite } from "../support/secure-site.js";
+
+const DIR = "--cluster-dir prod";
+const REJECTED = /^curl: \(/;
+
+const filesOf = (name: string): string => `--cacert prod/client-ca.pem --cert ${name}/cert.pem --key ${name}/key.pem`;
+const version = (site: SecureSite, name: string): string =>
+  `curl -sS --noproxy '*' ${filesOf(name)} ${site.urls[0]}/version`;
+
+test("a revocation ends a certificate's watch without a restart, and outlasts a restore and a new authority", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  await site.must(`walnut certificate shop ${DIR} --readwrite /shop/; cp -r shop old; cp -r prod stale`);
+  await site.must(`rm prod/issued-clients.jsonl; walnut snapshot save before.db ${DIR}`); // as if an earlier release had issued it
+  const renewal = await site.must(`walnut certificate shop ${DIR} --force 2>&1`);
+  const events: string[] = [];
+  const watch = await site.client("old").watch("/shop/a");
+  const watching = (async (): Promise<void> => {
+    for await (const { key } of watch) events.push(key);
+  })().catch(() => undefined);
+  await site.client("shop").put("/shop/a", "1");
+  await until(() => events.length === 1, "the first event", PATIENTLY);
+
+  await site.must(/still works.*`(walnut authority revoke .*)`/.exec(renewal)![1]!);
+  assert.match(
+    await site.must(`walnut authority list ${DIR}`),
+    /^SERIAL.*\n\w+ +revoked .*CN=shop\n\w+ +valid .*CN=shop\n$/,
+  );
+  assert.match((await site.findings()).join("\n"), /^revocations-missing: .* on m1, .* Copy the newest/);
+  site.copy(["m1"]);
+  const isClosed = (): boolean => site.log("m1").some((line) => line.includes("whose certificate is revoked"));
+  await until(isClosed, "the end of the connection", PATIENTLY);
+  await site.client("shop").put("/shop/a", "2");
+  await site.fails(version(site, "old"), REJECTED);
+  assert.deepEqual(await site.findings(), []);
+  watch.close();
+  await watching;
+  assert.equal(events.length, 1);
+
+  const { stdout } = await site.shell("walnut doctor --cluster-dir stale --skip hashes,disks");
+  await site.must(`${/walnut authority revoke .*/.exec(stdout)![0]}; test -s stale/revoked-clients.crl`);
+
+  await site.wipe("m1");
+  await site.must(`cd m1; walnut snapshot restore ../before.db ${DIR} --name m1 --data-dir data`);
+  await site.start("m1");
+  await site.must(`walnut authority add --only client ${DIR}`);
+  site.copy(["m1"]);
+  await site.must(`for name in new lost; do walnut certificate shop ${DIR} -o $name; done`);
+  await site.must(`${version(site, "shop")}; walnut authority revoke lost/cert.pem shop/cert.pem ${DIR}`);
+  for (const step of ["switch", "remove"]) {
+    site.copy(["m1"]);
+    for (const name of ["old", "shop", "lost"]) await site.fails(version(site, name), REJECTED);
+    await site.must(`walnut authority ${step} ${DIR}`); // a revoked certificate of the old authority holds up nothing
+  }
+  site.copy(["m1"]);
+  await site.fails(version(site, "lost"), REJECTED);
+  await site.must(version(site, "new"));
+});
+
+test("revoke rejects what is no client certificate of the folder, and a damaged list", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.must(`walnut certificate m1 --etcd-member ${DIR} -o member`);
+  const revoke = (words: string): string => `walnut authority revoke ${words} ${DIR}`;
+  await site.fails(revoke("prod/client-ca.pem"), /is not a client certificate of/);
+  await site.fails(revoke("member/peer-client-cert.pem"), /is not a client certificate of/);
+  await site.fails(revoke("member"), /no certificate can be read from member/);
+  await site.fails(revoke("shop"), /neither a file nor a serial number/);
+  await site.fails(revoke("member/cert.pem AB:CD"), /has no certificate abcd: .* --force/);
+  await site.must(`test ! -e prod/revoked-clients.crl; ${revoke("AB:CD --force")}`);
+  assert.match(await site.must(`walnut authority list ${DIR}`), /^abcd +revoked.*\n\w+ +valid .*walnut-member$/m);
+  await site.must("truncate -s 50 prod/revoked-clients.crl");
+  await site.fails(revoke("member/cert.pem"), /is damaged .* copy it again/);
+});

@@ -7,8 +7,8 @@ export interface DeniedCall {
   readonly user: string;
   /** Completes "the user may not". */
   readonly action: string;
-  /** The time of the last one, in ISO 8601. */
-  readonly at: string;
+  /** The time of the last one, in milliseconds since 1970. */
+  readonly at: number;
   /** Undefined if no command line can allow them. */
   readonly grant?: Grant | undefined;
 }

@@ -1,4 +1,4 @@
-/** The page on which a member tells root how its ports are protected, for `walnut doctor` and `walnut authority`. Times are in ISO 8601. */
+/** The page on which a member tells root how its ports are protected, for `walnut doctor` and `walnut authority`. Times are in ISO 8601 unless noted. */
 import type { DeniedCall } from "./denied-call.js";
 
 export const SECURITY_PATH = "/walnut/security";

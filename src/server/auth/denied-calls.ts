@@ -124,7 +124,7 @@ const rangeIdOf = ({ key, rangeEnd }: Need): string =>
   JSON.stringify([key.slice(0, KEY_BYTES_MAX), rangeEnd.slice(0, KEY_BYTES_MAX)]);
 
 function describe({ user, needs, at }: Denial, auth: AuthTables): DeniedCall {
-  const call = { user, at: new Date(at).toISOString() };
+  const call = { user, at };
   const [need] = needs;
   if (need === undefined) return { ...call, action: "make a call that needs the role root" };
   const { text, flags, keys } = formOf(need);

@@ -1,6 +1,7 @@
 /** The calls that the members have denied. They are notes: a denial may be right, and no client must be able to fail the check. */
 import { type DeniedCall, type Grant, grantCommands } from "../../../../base/denied-call.js";
 import { groupsOf } from "../../../../base/majority.js";
+import { utcText } from "../../../../base/utc-time.js";
 import { type ClusterView, counted, idsOf } from "../cluster-view.js";
 import { type MemberFacts, securityOf } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
@@ -9,7 +10,7 @@ import { type Outcome, type Problem, step } from "../finding.js";
 export const deniedBy = (member: MemberFacts): readonly DeniedCall[] => securityOf(member)?.denied ?? [];
 
 export function checkPermissions(cluster: ClusterView): Outcome {
-  const all = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at.localeCompare(b.at));
+  const all = cluster.facts.members.flatMap(deniedBy).toSorted((a, b) => a.at - b.at);
   const findings = groupsOf(all, ({ user }) => user).map((calls) => problemOf(cluster, calls));
   return { seen: `calls of ${counted(findings.length, "user")} were denied in the last hour`, findings };
 }
@@ -23,7 +24,7 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
     code: "permission-denied",
     severity: "note",
     members: idsOf(cluster.facts.members.filter((member) => deniedBy(member).some((call) => call.user === user))),
-    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${at.replace(/\.\d+/, "")}, to ${actions}.`,
+    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(at)}, to ${actions}.`,
     steps: commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)],
   };
 }

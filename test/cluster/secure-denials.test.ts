@@ -66,5 +66,5 @@ test("each kind of denied call is logged, and only root learns of them and of th
   assert.equal(severity, "note");
   await site.must([...steps[0]!.commands, ...calls, "test ! -e hacked"].join("\n"));
   const left = (await doctor()).findings.find(({ code }) => code === "permission-denied")!;
-  assert.match(left.summary, /, to make a call that needs the role root\.$/);
+  assert.match(left.summary, /last at 20[\d-]+T[\d:]+Z, to make a call that needs the role root\.$/);
 });

@@ -48,34 +48,29 @@ export class RequestChecks {
   }
 
   put(caller: Caller, request: PutRequest): void {
-    this.#explained(this.#put, caller, request);
+    this.#explained((checks) => checks.#put(caller, request));
   }
 
   deleteRange(caller: Caller, request: DeleteRangeRequest): void {
-    this.#explained(this.#deleteRange, caller, request);
+    this.#explained((checks) => checks.#deleteRange(caller, request));
   }
 
   txn(caller: Caller, request: TxnRequest): void {
-    this.#explained(this.#txn, caller, request, maybeLockPrefix);
+    this.#explained((checks) => checks.#txn(caller, request), request);
   }
 
   /** Runs a check. If it fails, the error names all that the request needs, so that the operator need not find it one permission at a time. */
-  #explained<Request>(
-    check: (this: RequestChecks, caller: Caller, request: Request) => void,
-    caller: Caller,
-    request: Request,
-    lockPrefixOf?: (request: Request) => string | undefined,
-  ): void {
+  #explained(check: (checks: RequestChecks) => void, txn?: TxnRequest): void {
     try {
-      check.call(this, caller, request);
+      check(this);
     } catch (error) {
       if (!(error instanceof DeniedError)) throw error;
       const needs = [...error.needs];
       const assertPermission: Tables["assertPermission"] = (access, _, key, rangeEnd) =>
         void needs.push({ access, key: latin1FromBytes(key), rangeEnd: latin1FromBytes(rangeEnd) });
       // As an administrator, it skips the keys of leases, which may be millions.
-      check.call(new RequestChecks({ assertPermission, isAdmin: () => true }, this.#leases), caller, request);
-      const prefix = lockPrefixOf?.(request);
+      check(new RequestChecks({ assertPermission, isAdmin: () => true }, this.#leases));
+      const prefix = txn && maybeLockPrefix(txn);
       throw new DeniedError(error.user, prefix === undefined ? needs : needs.map((need) => forLock(need, prefix)));
     }
   }

@@ -24,7 +24,7 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
     code: "permission-denied",
     severity: "note",
     members: idsOf(cluster.facts.members.filter((member) => deniedBy(member).some((call) => call.user === user))),
-    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(at)}, to ${actions}.`,
+    summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(Math.floor(at / 1000))}Z, to ${actions}.`,
     steps: commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)],
   };
 }

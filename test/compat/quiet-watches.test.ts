@@ -6,7 +6,9 @@ import { until } from "../../src/base/testing/until.js";
 import { Client, WatchCreateRequest } from "../../src/client/index.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
+import { freePort } from "../support/ports.js";
 import { launchCommand, TestServers } from "../support/servers.js";
+import { TcpProxy } from "../support/tcp-proxy.js";
 import { PYTHON, run, skipWithoutPython } from "../support/tools.js";
 
 const skip = skipReason() || skipWithoutPython("etcd3", "python3-etcd3");
@@ -14,56 +16,68 @@ const skip = skipReason() || skipWithoutPython("etcd3", "python3-etcd3");
 /** `watch_once` fails at a response without events. */
 const WATCH_ONCE = `import etcd3, sys; print(etcd3.client(*sys.argv[1].split(":")).watch_once("quiet").value.decode())`;
 
-test("quiet watches survive a compaction and a kill, and other clients get no empty response", { skip }, async (t) => {
-  const { etcdctl } = reference();
-  const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), reference()], {
-    placement: ({ name }) =>
-      Promise.resolve({ flags: name === "m2" ? ["--autopilot=space", "--quota-backend-bytes=8388608"] : [] }),
-  });
-  const [killed, piloted, etcd] = [cluster.members[0]!, cluster.members[1]!, cluster.members[2]!];
-  const start = (...command: string[]): string[] => {
-    const { child, log } = launchCommand(command, {});
-    t.after(() => child.kill("SIGKILL"));
-    return log;
-  };
-  const go = start(etcdctl, "--endpoints", killed.address, "watch", "quiet");
-  const python = start(PYTHON, "-c", WATCH_ONCE, piloted.address);
-  const node = new Etcd3({ hosts: killed.address });
-  const own = new Client({ endpoints: [`http://${killed.address}`], dialTimeoutMs: 30_000, callTimeoutMs: 30_000 });
-  t.after(() => [node, own].forEach((client) => client.close()));
-  const seen: string[] = [];
-  const watcher = await node.watch().key("quiet").create();
-  t.after(() => void watcher.cancel()); // it would reconnect for ever
-  watcher.on("put", () => seen.push("node")).on("error", (error) => seen.push(String(error)));
-  const watch = own.watch(WatchCreateRequest.create({ key: Buffer.from("quiet") }));
-  const first = watch.answers().next();
-  for (const [member, count] of [
-    [killed, 3],
-    [piloted, 1],
-  ] as const) {
-    const metrics = async (): Promise<string> => (await fetch(`http://${member.address}/metrics`)).text();
-    await until(async () => (await metrics()).includes(`mvcc_watcher_total ${count}\n`), "all clients watch");
-  }
+test(
+  "quiet watches survive a compaction, a kill and a move, and other clients get no empty response",
+  { skip },
+  async (t) => {
+    const { etcdctl } = reference();
+    const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), reference()], {
+      placement: ({ name }) =>
+        Promise.resolve({ flags: name === "m2" ? ["--autopilot=space", "--quota-backend-bytes=8388608"] : [] }),
+    });
+    const [killed, piloted, etcd] = [cluster.members[0]!, cluster.members[1]!, cluster.members[2]!];
+    const start = (...command: string[]): string[] => {
+      const { child, log } = launchCommand(command, {});
+      t.after(() => child.kill("SIGKILL"));
+      return log;
+    };
+    const go = start(etcdctl, "--endpoints", killed.address, "watch", "quiet");
+    const other = { host: "127.0.0.1", port: await freePort() }; // leads to etcd after the kill
+    const moved = start(etcdctl, "--endpoints", `${killed.address},${other.host}:${other.port}`, "watch", "quiet");
+    const python = start(PYTHON, "-c", WATCH_ONCE, piloted.address);
+    const node = new Etcd3({ hosts: killed.address });
+    const own = new Client({ endpoints: [`http://${killed.address}`], dialTimeoutMs: 30_000, callTimeoutMs: 30_000 });
+    t.after(() => [node, own].forEach((client) => client.close()));
+    const seen: string[] = [];
+    const watcher = await node.watch().key("quiet").create();
+    t.after(() => void watcher.cancel()); // it would reconnect for ever
+    watcher.on("put", () => seen.push("node")).on("error", (error) => seen.push(String(error)));
+    const watch = own.watch(WatchCreateRequest.create({ key: Buffer.from("quiet") }));
+    const first = watch.answers().next();
+    for (const [member, count] of [
+      [killed, 4],
+      [piloted, 1],
+    ] as const) {
+      const metrics = async (): Promise<string> => (await fetch(`http://${member.address}/metrics`)).text();
+      await until(async () => (await metrics()).includes(`mvcc_watcher_total ${count}\n`), "all clients watch");
+    }
 
-  for (let i = 0; i < 20; i++) await piloted.client.put("busy", Buffer.alloc(500_000));
-  await until(() => go.some((line) => line.startsWith("progress notify")), "autopilot compacts");
-  await cluster.sameHash("after the compaction");
-  await killed.kill();
-  await cluster.restart(killed);
-  await cluster.leader();
-  await etcd.client.put("quiet", "changed");
-
-  for (const log of [go, python])
+    for (let i = 0; i < 20; i++) await piloted.client.put("busy", Buffer.alloc(500_000));
+    await until(() => go.some((line) => line.startsWith("progress notify")), "autopilot compacts");
+    await cluster.sameHash("after the compaction");
+    await killed.kill();
+    const proxy = await TcpProxy.listen(other, { ...other, port: etcd.server.memberConfig.clientPort });
+    t.after(() => proxy.close());
+    await cluster.leader();
+    await etcd.client.put("quiet", "changed");
     await until(
-      () => log.includes("changed"),
-      () => log.join("\n"),
+      () => moved.includes("changed"),
+      () => moved.join("\n"),
     );
-  await until(() => seen.length > 0, "etcd3 gets a response");
-  assert.deepEqual(seen, ["node"]);
-  const answer = await first;
-  assert.equal(answer.done !== true && answer.value.events.length, 1);
-  watch.close();
-  await watcher.cancel();
-  const missed = await run(etcdctl, ["--endpoints", killed.address, "watch", "--rev=2", "busy"]);
-  assert.match(missed.stderr, /required revision has been compacted/);
-});
+    await cluster.restart(killed);
+
+    for (const log of [go, python])
+      await until(
+        () => log.includes("changed"),
+        () => log.join("\n"),
+      );
+    await until(() => seen.length > 0, "etcd3 gets a response");
+    assert.deepEqual(seen, ["node"]);
+    const answer = await first;
+    assert.equal(answer.done !== true && answer.value.events.length, 1);
+    watch.close();
+    await watcher.cancel();
+    const missed = await run(etcdctl, ["--endpoints", killed.address, "watch", "--rev=2", "busy"]);
+    assert.match(missed.stderr, /required revision has been compacted/);
+  },
+);

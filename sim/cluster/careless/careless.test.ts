@@ -19,6 +19,7 @@ test("seeds with a careless operator have no violation, and the same trace when 
 const FOUND = [
   [278, "the first choice counts the writes that a waiting member has not applied"],
   [728, "an owner takes its backup back from a fork right after the oldest snapshot"],
+  [1708, "the first choice counts the writes that a forced clone has replaced"],
 ] as const;
 
 for (const [seed, title] of FOUND)

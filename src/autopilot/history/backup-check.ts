@@ -86,7 +86,10 @@ export class BackupCheck {
   async investigate(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
     const { relation, end } = facts;
     if (end === undefined) return facts;
-    if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined)
+    // A forced copy removes members, and may have replaced the end of this log with entries of the same term.
+    const isMissing = ({ id }: { readonly id: bigint }): boolean => end.memberIds?.includes(memberIdText(id)) === false;
+    const mayBeCopy = relation === "behind" && this.#member.steering.logged().members.some(isMissing);
+    if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined || mayBeCopy)
       return { ...facts, weights: await this.#weigh() };
     const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
     if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;

@@ -269,7 +269,8 @@ const toMinify = new Set(chunks.filter(isMinified).map(({ fileName }) => fileNam
 const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !== "chunk-messages.cjs" } });
 const minified = (name, code) =>
   toMinify.has(name) && without !== "minify" ? minifySync(name, code, minifyOptions(name)).code : code;
-const codes = lazy.map(([name, code]) => [name, minified(name, code)]);
+// The bundler's indentation is a twentieth of the text. The lines keep their numbers.
+const codes = lazy.map(([name, code]) => [name, minified(name, code).replace(/^\t+/gm, "")]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);

@@ -41,8 +41,8 @@ export function threadFiles(codes, entry) {
   const files = {};
   const add = (name) => {
     if (name in files) return;
-    // The bundler's indentation and its names of modules are over a tenth of the text. The lines keep their numbers.
-    files[name] = codes.get(name.slice("./".length)).replace(/^\t+|^\/\/ \S+\.[cm]?js$/gm, "");
+    // The bundler's names of modules are in the package's own files. The lines keep their numbers.
+    files[name] = codes.get(name.slice("./".length)).replace(/^\/\/ \S+\.[cm]?js$/gm, "");
     for (const [, other] of files[name].matchAll(/\b(?:require|codeOfThread)\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
   };
   add(`./${entry}`);

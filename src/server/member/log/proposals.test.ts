@@ -285,6 +285,17 @@ test("requests that were given up do not pile up without a leader", () => {
   assert.equal(proposals.size, 0);
 });
 
+test("a lost message is resent before a later proposal is forwarded", () => {
+  const { proposals, given, state } = fixture();
+  state.role = "follower";
+  void propose(proposals, 1);
+  proposals.flush();
+  state.activeSince = 7;
+  void propose(proposals, 2);
+  proposals.flush();
+  assert.deepEqual(given, ["1", "resent 1 in 1", "2"]);
+});
+
 test("a follower resends a message once for each new connection, while its term goes on and all its callers wait", () => {
   const { proposals, given, state } = fixture();
   state.role = "follower";

@@ -154,6 +154,9 @@ export class Proposals implements OutcomeReceiver {
     for (const { id, onlyTerm } of this.#pending)
       if (onlyTerm !== 0 && onlyTerm !== term) this.#waiters.refuse(id, leaderChanged());
     this.#rejectAbandoned();
+    // The same holds for those that a broken connection has lost.
+    if (this.#forwarded.length > 0 && this.#forwarded[0]!.activeSince !== this.#d.links.activeSince(leader))
+      this.#resendForwarded();
     let accepted = 0;
     while (accepted < this.#pending.length) {
       const batch = this.#nextBatch(accepted);

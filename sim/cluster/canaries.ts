@@ -673,7 +673,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "nested-transactions-not-checked",
     what: "permissions are not checked in nested transactions",
-    changes: [change("src/server/auth/request-checks.js", "this.txn(caller, request.value);", "")],
+    changes: [change("src/server/auth/request-checks.js", "this.#txn(caller, request.value);", "")],
     hasAuth: true,
   },
   {

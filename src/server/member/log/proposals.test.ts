@@ -285,7 +285,7 @@ test("requests that were given up do not pile up without a leader", () => {
   assert.equal(proposals.size, 0);
 });
 
-test("a lost message is resent before a later proposal is forwarded", () => {
+test("a lost message is resent before a later proposal is forwarded, and not after that one was answered", () => {
   const { proposals, given, state } = fixture();
   state.role = "follower";
   void propose(proposals, 1);
@@ -294,6 +294,10 @@ test("a lost message is resent before a later proposal is forwarded", () => {
   void propose(proposals, 2);
   proposals.flush();
   assert.deepEqual(given, ["1", "resent 1 in 1", "2"]);
+  proposals.onOutcome({ high: 0, low: 2 }, { kind: "answer", response: undefined });
+  state.activeSince = 8;
+  proposals.onTick();
+  assert.equal(given.length, 3);
 });
 
 test("a follower resends a message once for each new connection, while its term goes on and all its callers wait", () => {

@@ -200,9 +200,11 @@ export class Proposals implements OutcomeReceiver {
     const { node, links, metrics } = this.#d;
     const { id, term, leader } = node.basicStatus();
     const isAwaited = ({ wait, context }: Proposal): boolean => !wait.isSettled && !isAbandoned(context);
-    this.#forwarded = this.#forwarded.filter(
-      (each) => each.term === term && each.resends < RESENDS_MAX && each.proposals.every(isAwaited),
-    );
+    // A message that a later one has overtaken would overwrite newer values.
+    const answered = this.#forwarded.findLastIndex(({ proposals }) => proposals.every(({ wait }) => wait.isSettled));
+    this.#forwarded = this.#forwarded
+      .slice(answered + 1)
+      .filter((each) => each.term === term && each.resends < RESENDS_MAX && each.proposals.every(isAwaited));
     const activeSince = links.activeSince(leader);
     if (activeSince === undefined) return;
     for (const each of this.#forwarded) {

@@ -49,6 +49,8 @@ export interface PortCertificates {
   readonly inUse: readonly UsedCertificate[];
   /** The serial numbers in `REVOKED_CLIENTS_FILE`. Undefined for a member of an earlier release, which ignores that file. */
   readonly revoked?: readonly string[] | undefined;
+  /** Those that the file has lost. The member rejects them until it restarts. */
+  readonly revokedEarlier?: readonly string[] | undefined;
 }
 
 export interface CertificateSummary {

@@ -54,13 +54,12 @@ export function securityEndpoint(
     const refusal = await refusalUnlessRoot(access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const { client, peer } = ports();
-    const { authorities, inUse, revoked } = certificates(client);
+    const { inUse, ...others } = certificates(client);
     const page: SecurityPage = {
       isAuthEnabled: access.isEnabled,
       plainClientUrls: client.urls.filter((url) => url.startsWith("http:")),
       client: {
-        authorities,
-        revoked,
+        ...others,
         inUse: inUse.filter((used) => !isWithdrawn(used)),
         openUrls: access.isEnabled ? [] : openUrls(client),
       },

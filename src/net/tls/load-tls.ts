@@ -17,7 +17,7 @@ export interface Tls {
 export function loadTls(settings: TlsSettings, log: Log): Tls {
   assertConsistent(settings);
   const files = new CertificateFiles(settings, log);
-  const connections = new VerifiedConnections(files, log, new Revocations(settings));
+  const connections = new VerifiedConnections(files, log, new Revocations(settings, log));
   return {
     server: new RenewedServerTls(settings, files, connections, log),
     client: new RenewedClientTls(settings, files, connections),

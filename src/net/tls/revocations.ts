@@ -5,6 +5,8 @@
 import { sign, type X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { concatBytes } from "../../base/bytes.js";
+import type { Log } from "../../base/platform/index.js";
+import type { PortCertificates } from "../../base/security-page.js";
 import type { Authority } from "./authority.js";
 import { extension, signatureOf } from "./certificates.js";
 import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv } from "./der.js";
@@ -13,6 +15,7 @@ import { invalid } from "./errors.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource, TlsSettings } from "./settings.js";
 
+const NO_SERIALS: ReadonlySet<string> = new Set();
 const PEM = /^-----BEGIN X509 CRL-----\s([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;
 
 /**
@@ -100,18 +103,19 @@ export function serialOf(certificate: X509Certificate): string {
 
 /** The revocation lists of a port. */
 export class Revocations {
-  readonly #optional: RevocationList | undefined;
-  readonly #lists: readonly RevocationList[];
+  readonly #optional: OptionalList | undefined;
+  readonly #lists: readonly (RevocationList | OptionalList)[];
 
-  constructor({ revocationList, optionalRevocationList: path }: TlsSettings) {
-    this.#optional = path === undefined ? undefined : new RevocationList({ path }, () => !existsSync(path));
-    const required = revocationList && new RevocationList(revocationList, () => false);
-    this.#lists = [required, this.#optional].filter((list) => list !== undefined);
+  constructor({ revocationList, optionalRevocationList: path }: TlsSettings, log: Pick<Log, "warn">) {
+    this.#optional = path === undefined ? undefined : new OptionalList(path, log);
+    this.#lists = [revocationList && new RevocationList(revocationList), this.#optional].filter(
+      (list) => list !== undefined,
+    );
   }
 
-  /** The serial numbers that the file of the optional list had at the last `reload`. */
-  get optionalSerials(): string[] {
-    return this.#optional === undefined || this.#optional.isAbsent() ? [] : [...this.#optional.serials];
+  /** The optional list at the last `reload`. */
+  report(): Pick<PortCertificates, "revoked" | "revokedEarlier"> {
+    return { revoked: [...(this.#optional?.listed ?? [])], revokedEarlier: this.#optional?.lost ?? [] };
   }
 
   /** Reads the lists that have changed. @returns why one of them cannot be read */
@@ -134,26 +138,59 @@ export class Revocations {
   }
 }
 
+/** The list of a cluster directory, which may be missing. It only grows, so that a copy of an older folder revives no certificate. */
+class OptionalList {
+  readonly #path: string;
+  readonly #file: RevocationList;
+  readonly #log: Pick<Log, "warn">;
+  /** All that the file has ever had. */
+  readonly serials = new Set<string>();
+  /** Those that it has now, and the others. */
+  listed = NO_SERIALS;
+  lost: readonly string[] = [];
+
+  constructor(path: string, log: Pick<Log, "warn">) {
+    this.#path = path;
+    this.#file = new RevocationList({ path });
+    this.#log = log;
+  }
+
+  /** @returns why the file cannot be read */
+  reload(): string | undefined {
+    const exists = existsSync(this.#path);
+    const why = exists ? this.#file.reload() : undefined;
+    const listed = exists ? this.#file.serials : NO_SERIALS;
+    if (why !== undefined || listed === this.listed) return why;
+    this.listed = listed;
+    for (const serial of listed) this.serials.add(serial);
+    this.lost = [...this.serials].filter((serial) => !listed.has(serial));
+    if (this.lost.length > 0)
+      this.#log.warn("the revocation list has lost certificates; they are rejected only until this member restarts", {
+        path: this.#path,
+        certificates: this.lost.length,
+        advice: "`walnut doctor --cluster-dir` prints the command that adds them again",
+      });
+    return undefined;
+  }
+}
+
 /** A revocation list file, which is reloaded when it changes. */
 class RevocationList {
   readonly #source: PemSource;
   readonly #files: RenewedFiles;
-  readonly isAbsent: () => boolean;
   #texts: readonly Buffer[] | undefined;
   /** Those of the last valid content: a file that is deleted or damaged revives no certificate. */
-  serials: ReadonlySet<string> = new Set();
+  serials = NO_SERIALS;
 
-  /** @param isAbsent whether the file is missing, and may be */
-  constructor(source: PemSource, isAbsent: () => boolean) {
+  constructor(source: PemSource) {
     this.#source = source;
     this.#files = new RenewedFiles([source]);
-    this.isAbsent = isAbsent;
   }
 
   /** @returns why the file cannot be read */
   reload(): string | undefined {
     try {
-      if (!this.isAbsent()) this.#renew();
+      this.#renew();
       return undefined;
     } catch (error) {
       return describeError(error);

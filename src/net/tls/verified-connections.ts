@@ -48,7 +48,7 @@ export class VerifiedConnections {
   #timer: NodeJS.Timeout | undefined;
   #trustedBefore: TrustedCertificates | undefined;
 
-  constructor(files: CertificateFiles, log: Log, revocations = new Revocations({})) {
+  constructor(files: CertificateFiles, log: Log, revocations = new Revocations({}, log)) {
     this.revocations = revocations;
     this.#files = files;
     this.#log = log;
@@ -127,7 +127,7 @@ export class VerifiedConnections {
         id: each.fingerprint256,
         isSigner: each === own?.signer.certificate.x509,
       })),
-      revoked: this.revocations.optionalSerials,
+      ...this.revocations.report(),
       inUse: uses
         .filter(({ sent }) => this.revocations.maybeRevoked(sent) === undefined)
         .map(({ sent: [leaf], address, firstConnectedAt, connectedAt, sockets, tokenUsers }) => ({

@@ -1,7 +1,9 @@
 /** Whether every member of the list runs, and whether learners wait for their promotion. */
+import { REVOKED_CLIENTS_FILE } from "../../../../base/security-page.js";
 import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
+import { showsFolder } from "./folder.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
 
 /** Members that do not answer, and endpoints that belong to no member. */
@@ -44,7 +46,11 @@ function isWaiting(cluster: ClusterView, member: MemberFacts): Problem {
 /** It may be a part of the quorum, so its removal is not offered. */
 function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
   const name = nameOf(member);
-  const title = `Make sure that this machine reaches the client URL of ${name}. If it does, the process may hang: read its log, and restart it. Then check again`;
+  const remedy =
+    cluster.facts.folder === undefined && !cluster.answering.some(showsFolder)
+      ? "the process may hang: read its log, and restart it"
+      : `read its log: a member rejects all clients while its ${REVOKED_CLIENTS_FILE} is empty or damaged, so copy that file again. If the log names no cause, the process may hang: restart it`;
+  const title = `Make sure that this machine reaches the client URL of ${name}. If it does, ${remedy}. Then check again`;
   return {
     code: "member-unreachable",
     severity: "warning",

@@ -10,7 +10,8 @@ const revokedOn = (member: MemberFacts): readonly string[] | undefined => securi
 export function revocationProblems(cluster: ClusterView): Problem[] {
   const members = cluster.facts.members.filter((member) => securityOf(member) !== undefined);
   const own = cluster.facts.folder?.revoked;
-  const all = new Set([...(own ?? []), ...members.flatMap((member) => revokedOn(member) ?? [])]);
+  const lost = members.flatMap((member) => securityOf(member)!.client.revokedEarlier ?? []);
+  const all = new Set([...(own ?? []), ...lost, ...members.flatMap((member) => revokedOn(member) ?? [])]);
   const lacking = members.filter((member) => (revokedOn(member)?.length ?? 0) < all.size);
   const problems = groupsOf(lacking, (member) => revokedOn(member) === undefined).map((group): Problem => {
     const remedy =
@@ -21,7 +22,7 @@ export function revocationProblems(cluster: ClusterView): Problem[] {
       code: "revocations-missing",
       severity: "warning",
       members: idsOf(group),
-      summary: `The newest revocation list is missing on ${namesOf(group)}, where a revoked certificate may still work.`,
+      summary: `The newest revocation list is missing on ${namesOf(group)}, where a revoked certificate may work now or after a restart.`,
       steps: [cluster.checkAgain(`${remedy}. Then check again`)],
     };
   });
@@ -29,7 +30,7 @@ export function revocationProblems(cluster: ClusterView): Problem[] {
   const known = new Set(own);
   const missing = [...all].filter((serial) => !known.has(serial));
   const add = cluster.command(["authority", "revoke", ...missing], [], { flags: { force: "" } });
-  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has. If you copy it to that member, a revoked certificate may work again.`;
+  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has seen. With your list, a revoked certificate works again when that member restarts.`;
   const steps = [step("Add what is missing to your list, and then copy it to all machines", add)];
   return [{ code: "revocations-outdated", severity: "warning", members: [], summary, steps }, ...problems];
 }

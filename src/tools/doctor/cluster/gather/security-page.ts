@@ -40,9 +40,10 @@ function fileOf(value: unknown): FolderFile {
 }
 
 function portOf(value: unknown): PortSecurity {
-  const { openUrls, authorities, inUse, revoked } = fieldsOf(value);
+  const { openUrls, authorities, inUse, revoked, revokedEarlier } = fieldsOf(value);
   return {
     ...(Array.isArray(revoked) ? { revoked: revoked.map(text) } : {}),
+    revokedEarlier: listOf(revokedEarlier).map(text),
     openUrls: listOf(openUrls).map(text),
     authorities: listOf(authorities)
       .map(fieldsOf)

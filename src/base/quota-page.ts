@@ -15,6 +15,13 @@ export interface PrefixQuota {
   readonly limitBytes: number;
 }
 
+/** A prefix to which a member has rejected writes. */
+export interface QuotaRejection {
+  readonly prefix: string;
+  /** The time of the last one, in milliseconds since 1970. */
+  readonly at: number;
+}
+
 /** The quotas of one member. */
 export interface QuotaPage {
   /** Path of the file. */
@@ -25,6 +32,10 @@ export interface QuotaPage {
   readonly isCounting: boolean;
   /** The fullest first. A line with `*` has a row for each of its largest children, or one under its own name if it has none. */
   readonly quotas: readonly PrefixQuota[];
+  /** The lines that are in effect. A pattern is a prefix as it is written, with its `*`. */
+  readonly rules: readonly { readonly pattern: string; readonly limitBytes: number }[];
+  /** Those of the last hour, since the last change of the rules. */
+  readonly rejections: readonly QuotaRejection[];
 }
 
 /** The use of a quota: 1 or more for a full prefix. */
@@ -37,6 +48,8 @@ const QUOTA_PAGE = object<QuotaPage>({
   fault: textOf,
   isCounting: flag,
   quotas: list(object<PrefixQuota>({ prefix: text, line: count, usedBytes: count, limitBytes: count })),
+  rules: list(object<QuotaPage["rules"][number]>({ pattern: text, limitBytes: count })),
+  rejections: list(object<QuotaRejection>({ prefix: text, at: count })),
 });
 
 /** Null for any other page, such as that of a proxy. */

@@ -4,6 +4,7 @@
  * Invariant: no fingerprint lets anybody test a guessed password, unless they have the client authority's key, and so are root already.
  */
 import { createHash, createHmac } from "node:crypto";
+import { existsSync } from "node:fs";
 import { CodedError } from "../../base/errors.js";
 import { passwordOfFile } from "../../base/password-file.js";
 import type { FolderFile } from "../../base/security-page.js";
@@ -31,9 +32,17 @@ export function fingerprintsOf(folder: ClusterDir): FolderFile[] {
     return key === "" || text === "" ? "" : createHmac("sha256", key).update(text).digest("hex");
   };
   const members = (): string[] => folder.members().map((member) => JSON.stringify(member));
+  // A missing file is a valid one without quotas. A # within a prefix begins no comment.
+  const quotas = (): string[] =>
+    existsSync(folder.pathOf(FILES.quotas))
+      ? textOfFile(folder.read(FILES.quotas))
+          .split("\n")
+          .flatMap((line) => line.replace(/(?:^|\s)#.*/, "").trim() || [])
+      : [];
   return [
     file(FILES.configuration, () => settings().sort().join("\n")),
     file(FILES.members, () => members().sort().join()),
+    file(FILES.quotas, () => JSON.stringify(quotas().sort())),
     ...[FILES.peer, FILES.client].flatMap(({ certificates, keys }) => [file(certificates), file(keys)]),
     file(FILES.backupKey),
     { ...file(FILES.rootPassword, password), keyedWith: FILES.client.keys },

@@ -94,5 +94,20 @@ test("a changed file takes effect; a mistake in it lifts no limit and stops no s
   await assert.rejects(f.put("/b/1", 11), { code: FULL.code });
   await f.setQuotas("");
   await f.put("/b/1", 11);
-  assert.deepEqual(f.report(), { file: FILE, fault: null, isCounting: false, quotas: [] });
+  assert.deepEqual(f.report(), { file: FILE, fault: null, isCounting: false, quotas: [], rules: [], rejections: [] });
+});
+
+test("rejections are logged once a minute for each of 20 prefixes, and reported", async (t) => {
+  const f = await started(t);
+  await f.setQuotas("/*/=100");
+  const reject = (prefix: string) => assert.rejects(f.put(prefix, 101), { code: FULL.code });
+  const lines = () => f.machine.log.lines.filter(({ message }) => message.includes("exceed a prefix quota"));
+  await reject("/a/");
+  await reject("/a/");
+  assert.deepEqual([lines().length, f.report().rejections.map(({ prefix }) => prefix)], [1, ["/a/"]]);
+  for (let i = 0; i < 25; i++) await reject(`/${i}/`);
+  assert.deepEqual([lines().length, f.report().rejections.length], [20, 20]);
+  await f.machine.clock.run(60_000);
+  await reject("/a/");
+  assert.deepEqual(lines().at(-1)!.fields, { prefix: "/a/", "limit-bytes": 100, "omitted-rejections": 6 });
 });

@@ -21,11 +21,14 @@ import { readSettingFile } from "../setting-file.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import { type Limited, PrefixUse } from "./prefix-use.js";
 import { parseQuotaFile, type QuotaRule } from "./quota-file.js";
+import { RejectedWrites } from "./rejected-writes.js";
 
 /** Interval between two readings of the file. */
 export const QUOTA_FILE_MS = 5_000;
 const CHILDREN_SHOWN = 20;
 const FLAG = "--prefix-quota-file";
+
+const textOf = (prefix: string): string => textFromUtf8(bytesFromLatin1(prefix));
 
 export interface PrefixQuotasDependencies {
   readonly platform: Pick<Platform, "disk" | "clock" | "log">;
@@ -45,6 +48,7 @@ interface Count {
 export class PrefixQuotas {
   readonly #d: PrefixQuotasDependencies;
   readonly #path: string;
+  readonly #rejected: RejectedWrites;
   #rules: readonly QuotaRule[] = [];
   #fault: string | undefined;
   #count: Count | undefined;
@@ -56,6 +60,7 @@ export class PrefixQuotas {
   constructor(d: PrefixQuotasDependencies, path: string) {
     this.#d = d;
     this.#path = path;
+    this.#rejected = new RejectedWrites(d.platform);
   }
 
   /** Reads the file. The keys are counted in the background. */
@@ -93,6 +98,7 @@ export class PrefixQuotas {
     else checks.txn(caller, request);
     const { prefix, rule } = exceeded;
     metrics.count("walnut_prefix_quota_rejected_total", 1, { line: String(rule.line) });
+    this.#rejected.add(textOf(prefix), rule.limitBytes, caller?.username ?? "");
     throw new RequestError(
       "SERVER_PREFIX_FULL",
       `${quoteBytes(bytesFromLatin1(prefix))} may hold ${humanBytes(rule.limitBytes)}; delete keys with this prefix, or raise its quota`,
@@ -105,11 +111,17 @@ export class PrefixQuotas {
     const quotas = (count?.use.largest(CHILDREN_SHOWN) ?? []).flatMap(({ rule, sums }): PrefixQuota[] => {
       const { line, limitBytes, pattern } = rule;
       if (sums.length === 0) return [{ prefix: pattern, line, usedBytes: 0, limitBytes }];
-      const textOf = (prefix: string): string => textFromUtf8(bytesFromLatin1(prefix));
       return sums.map(([prefix, usedBytes]) => ({ prefix: textOf(prefix), line, usedBytes, limitBytes }));
     });
     quotas.sort((a, b) => quotaShare(b) - quotaShare(a));
-    return { file: this.#path, fault: this.#fault ?? null, isCounting: count?.isComplete === false, quotas };
+    return {
+      file: this.#path,
+      fault: this.#fault ?? null,
+      isCounting: count?.isComplete === false,
+      quotas,
+      rules: this.#rules.map(({ pattern, limitBytes }) => ({ pattern, limitBytes })),
+      rejections: this.#rejected.recent(),
+    };
   }
 
   #exceededBy(request: PutRequest | TxnRequest): Limited | undefined {
@@ -157,6 +169,7 @@ export class PrefixQuotas {
   #adopt(rules: readonly QuotaRule[]): void {
     if (JSON.stringify(rules) === JSON.stringify(this.#rules)) return;
     this.#rules = rules;
+    this.#rejected.forget();
     this.#d.platform.log.info("read the prefix quotas", { path: this.#path, quotas: rules.length });
     if (this.#count?.use.tryUpdate(rules) === true) return;
     this.#count?.store.dropSizes();

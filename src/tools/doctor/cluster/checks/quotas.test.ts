@@ -4,10 +4,11 @@ import type { QuotaPage } from "../../../../base/quota-page.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
 import { sampleFacts } from "../testing/sample-facts.js";
 
-const NONE: QuotaPage = { file: "/prod/quotas", fault: null, isCounting: false, quotas: [] };
+const NONE: QuotaPage = { file: "/prod/quotas", fault: null, isCounting: false, quotas: [], rules: [], rejections: [] };
 const using = (usedBytes: number): QuotaPage => ({
   ...NONE,
   quotas: [{ prefix: "/shop/", line: 1, usedBytes, limitBytes: 1000 }],
+  rules: [{ pattern: "/shop/", limitBytes: 1000 }],
 });
 
 function judge(...pages: readonly (QuotaPage | null)[]): ClusterReport {
@@ -32,4 +33,18 @@ test("a mistake in the file, a member with other quotas and an unfinished count 
   assert.deepEqual(codes(judge({ ...NONE, fault: "line 1: why" }, NONE, NONE)), ["quota-file-invalid"]);
   assert.deepEqual(codes(judge(using(1), using(1), NONE)), ["quotas-differ"]);
   assert.equal(judge(using(1), using(1), { ...using(1), isCounting: true }).verdict, "incomplete");
+});
+
+test("differences are shown without choosing a side, also beside a mistake in the file", () => {
+  const typo = { ...using(1), fault: "line 1: why" };
+  const report = judge({ ...typo, rules: [{ pattern: "/mail/", limitBytes: 1000 }] }, typo, typo);
+  assert.deepEqual(codes(report), ["quota-file-invalid", "quotas-differ"]);
+  assert.match(report.findings[1]!.summary, /: \/shop\/=1000 on m2 and m3; \/mail\/=1000 on m1\./);
+});
+
+test("rejected writes and a quota without keys are notes", () => {
+  const rejected = judge(using(580), { ...using(580), rejections: [{ prefix: "/shop/", at: 0 }] }, using(580));
+  assert.deepEqual([rejected.verdict, codes(rejected)], ["healthy", ["prefix-quota-exceeded"]]);
+  assert.deepEqual(codes(judge(using(0), using(0), using(0))), ["quota-unused"]);
+  assert.deepEqual(codes(judge(using(0), using(0), { ...using(0), isCounting: true })), []);
 });

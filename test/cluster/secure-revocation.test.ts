@@ -42,7 +42,12 @@ test("a revocation ends a certificate's watch without a restart, and outlasts a 
   await watching;
   assert.equal(events.length, 1);
 
+  await site.must("rm m1/prod/revoked-clients.crl"); // m1 now has the stale folder too
+  await site.fails(version(site, "old"), REJECTED);
+  await site.must("echo /shop/=1MiB > stale/quotas");
   const { stdout } = await site.shell("walnut doctor --cluster-dir stale --skip hashes,disks");
+  assert.match(stdout, /of m1 differs from yours in quotas\./);
+  assert.ok(site.log("m1").some((line) => /"warn".*has lost certificates.*revoked-clients\.crl/.test(line)));
   await site.must(`${/walnut authority revoke .*/.exec(stdout)![0]}; test -s stale/revoked-clients.crl`);
 
   await site.wipe("m1");
@@ -60,6 +65,25 @@ test("a revocation ends a certificate's watch without a restart, and outlasts a 
   site.copy(["m1"]);
   await site.fails(version(site, "lost"), REJECTED);
   await site.must(version(site, "new"));
+});
+
+test("certificate and revoke say what they mean for this user and for others", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1");
+  const output = (words: string): Promise<string> => site.must(`walnut ${words} ${DIR} 2>&1`);
+  await output("certificate ten --readwrite /ten --gateway");
+  assert.match(
+    await output("certificate pay --readwrite /tenant2/ --read /t --read /te0 --read /teo"),
+    /(?:the prefix "\/t(?:enant2\/)?" overlaps .*: ten may read and write the prefix "\/ten"\n[^"]*){2}$/,
+  );
+  for (const words of ["ten -o pay", "m1 --etcd-member -o ten"])
+    await site.fails(`walnut certificate ${words} --force ${DIR}`, /has the certificate of (pay|ten), not of/);
+  assert.match(await output("authority revoke pay/cert.pem"), /^Added [^]*no other valid certificate of pay/);
+  assert.match(await output("authority revoke pay/cert.pem"), /^The revocation list in prod already has/);
+  assert.doesNotMatch(await output("certificate pay --force"), /still work/);
+  assert.match(await output("certificate pay -o second"), /earlier certificates of pay still work/);
+  assert.doesNotMatch(await output("authority revoke pay/cert.pem"), /no other valid/);
 });
 
 test("revoke rejects what is no client certificate of the folder, and a damaged list", async (t) => {

@@ -1,5 +1,6 @@
 /** `walnut certificate`: the files of a client, with its user and role, or those with which etcd can replace a member. */
 import { randomBytes, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
@@ -12,7 +13,7 @@ import { note, print } from "../print/print.js";
 import { ClientUser, type Rights } from "./client-user.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { etcdFiles, etcdSteps } from "./etcd-files.js";
-import { listWith, maybeIssuedBy, recordIssued, revokedIn } from "./issued.js";
+import { issuedBy, listWith, maybeIssuedBy, recordIssued, revokedIn, userOf } from "./issued.js";
 import { FILES, mustClusterDir, refuse } from "./layout.js";
 import { type Files, namesIn, writeFiles } from "./write-files.js";
 import type { OwnContext } from "../command-line/command.js";
@@ -37,7 +38,7 @@ export async function certificate(_context: OwnContext, [name]: [string], flags:
   if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ -`);
   if (name === MEMBER_NAME) refuse(`the certificates of members have the name ${MEMBER_NAME}: choose another`);
   const output = resolve(flags.output || name);
-  if (flags.secret === undefined) await checkOutput(output, flags);
+  if (flags.secret === undefined) await checkOutput(output, name, flags);
   else if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(flags.secret))
     refuse(`--secret: "${flags.secret}" cannot be the name of a Secret: use lowercase letters, digits, - and .`);
   if (!flags.etcdMember) return forClient(folder, name, output, flags);
@@ -48,12 +49,24 @@ export async function certificate(_context: OwnContext, [name]: [string], flags:
   print(...etcdSteps(name, output));
 }
 
-async function checkOutput(output: string, { force }: CertificateFlags): Promise<void> {
+async function checkOutput(output: string, name: string, { force, etcdMember }: CertificateFlags): Promise<void> {
   const names = await namesIn(output);
   if (names.includes(FILES.client.keys))
     refuse(`${output} has the keys of a cluster, which no client may get: give another --output`);
   if (names.length > 0 && !force)
     refuse(`${output} is not empty: give another --output, or --force to replace the certificate in it`);
+  const owner = maybeOwner(output);
+  if (owner !== undefined && owner !== (etcdMember ? MEMBER_NAME : name))
+    refuse(`${output} has the certificate of ${owner}, not of ${name}: give another --output`);
+}
+
+/** The user of the certificate in a folder. A file that is missing or damaged has none. */
+function maybeOwner(output: string): string | undefined {
+  try {
+    return userOf(summaryOfPem(readFileSync(join(output, "cert.pem"), "utf8")).subject);
+  } catch {
+    return undefined;
+  }
 }
 
 async function forClient(folder: ClusterDir, name: string, output: string, flags: CertificateFlags): Promise<void> {
@@ -74,6 +87,8 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
     const password = user.isNew && isForGateway ? randomBytes(20).toString("hex") : undefined;
     const secrets = password === undefined ? {} : { password };
     const replaced = flags.secret === undefined ? maybeReplaced(folder, output) : undefined;
+    const earlier = issuedBy(folder).filter((each) => userOf(each.subject) === name);
+    const overlaps = await user.describeOverlaps();
     if (flags.secret === undefined) {
       await writeFiles(output, { "ca.pem": ca, "cert.pem": cert, "key.pem": key, ...secrets }, () =>
         user.save(password),
@@ -102,10 +117,13 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
         "the replaced certificate still works. When no client uses it, revoke it with " +
           `\`walnut authority revoke ${serialOf(replaced)}${dirFlagOf(flags)}\``,
       );
-    else if (!user.isNew)
+    else if (earlier.some(({ state }) => state === "valid"))
       note(
         `earlier certificates of ${name} still work. \`walnut authority list${dirFlagOf(flags)}\` shows them, and \`walnut authority revoke\` revokes one`,
       );
+    else if (!user.isNew && earlier.length === 0)
+      note(`if ${name} has earlier certificates, they still work. \`walnut authority revoke\` revokes one by its file`);
+    for (const overlap of overlaps) note(overlap);
     if (isForGateway && !user.isNew) note(`the password of ${name} is unchanged; \`walnut user passwd\` sets another`);
     if (all.length > 1)
       note(
@@ -120,12 +138,13 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
   }
 }
 
-/** The certificate in the output folder, unless it is revoked. A file that is missing or damaged has none. */
+/** The certificate in the output folder, unless it is revoked or has expired. A file that is missing or damaged has none. */
 function maybeReplaced(folder: ClusterDir, output: string): X509Certificate | undefined {
   const revoked = revokedIn(folder);
   try {
     const certificate = maybeIssuedBy(folder, join(output, "cert.pem"));
-    return certificate === undefined || revoked.has(serialOf(certificate)) ? undefined : certificate;
+    if (certificate === undefined || revoked.has(serialOf(certificate))) return undefined;
+    return Date.parse(certificate.validTo) < wallNow() ? undefined : certificate;
   } catch {
     return undefined;
   }

@@ -6,6 +6,7 @@ import { type Client, prefixEnd, RpcError } from "../../client/index.js";
 import { refuse } from "./layout.js";
 
 const { methods } = AuthDefinition;
+const OVERLAPS_NAMED_MAX = 5;
 
 /** What a user gets in addition to what it has: prefixes of keys, and roles. */
 export interface Rights {
@@ -91,14 +92,45 @@ export class ClientUser {
     const { roles } = await this.#client.auth(methods.userGet, { name: this.#name });
     if (roles.includes("root")) return ["do everything"];
     const answers = await Promise.all(roles.map((role) => this.#client.auth(methods.roleGet, { role })));
-    return answers
-      .flatMap(({ perm }) => perm)
-      .map(({ permType, key, rangeEnd }) => {
-        const keys =
-          rangeEnd.length === 0 ? "the key" : equalBytes(rangeEnd, prefixEnd(key)) ? "the prefix" : "a range from";
-        return `${["read", "write", "read and write"][permType]} ${keys} ${quoteBytes(key)}`;
-      });
+    return answers.flatMap(({ perm }) => perm).map(describePermission);
   }
+
+  /** A sentence for each wanted prefix that has keys in common with the permissions of other users. Root and roles that are shared on purpose do not count. */
+  async describeOverlaps(): Promise<string[]> {
+    const client = this.#client;
+    const { read = [], readwrite = [], role: shared = [] } = this.#rights;
+    if (read.length + readwrite.length === 0) return [];
+    const { users } = await client.auth(methods.userList, {});
+    const ignored = new Set(["root", this.#name, ...shared]);
+    const held: { user: string; permission: authpb.Permission }[] = [];
+    for (const user of users.filter((each) => each !== this.#name)) {
+      const { roles } = await client.auth(methods.userGet, { name: user });
+      for (const role of roles.filter((each) => !ignored.has(each)))
+        for (const permission of (await client.auth(methods.roleGet, { role })).perm) held.push({ user, permission });
+    }
+    return [...new Set([...read, ...readwrite])].flatMap((prefix) => {
+      const key = Buffer.from(prefix);
+      const found = held.filter(({ permission }) => overlaps(key, permission));
+      const named = found
+        .slice(0, OVERLAPS_NAMED_MAX)
+        .map(({ user, permission }) => `${user} may ${describePermission(permission)}`);
+      if (found.length > named.length) named.push(`and ${found.length - named.length} more`);
+      return found.length === 0
+        ? []
+        : `the prefix ${quoteBytes(key)} overlaps the permissions of other users: ${named.join("; ")}`;
+    });
+  }
+}
+
+function describePermission({ permType, key, rangeEnd }: authpb.Permission): string {
+  const keys = rangeEnd.length === 0 ? "the key" : equalBytes(rangeEnd, prefixEnd(key)) ? "the prefix" : "a range from";
+  return `${["read", "write", "read and write"][permType]} ${keys} ${quoteBytes(key)}`;
+}
+
+/** Whether the permission begins within the prefix, or begins before it and reaches it. */
+function overlaps(prefix: Buffer, { key, rangeEnd }: authpb.Permission): boolean {
+  if (prefix.equals(key.subarray(0, prefix.length))) return true;
+  return prefix.compare(key) > 0 && (prefix.compare(rangeEnd) < 0 || equalBytes(rangeEnd, Uint8Array.of(0)));
 }
 
 /** Only the error of a login tells. */

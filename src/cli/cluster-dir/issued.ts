@@ -9,7 +9,15 @@ import { describeError } from "../../base/errors.js";
 import { fieldsOf, maybeJson, textOf } from "../../base/json.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath } from "../../base/shell-word.js";
-import { pemBlocks, revokedSerials, serialOf, summaryOf, TlsError, withRevoked } from "../../net/tls/index.js";
+import {
+  MEMBER_NAME,
+  pemBlocks,
+  revokedSerials,
+  serialOf,
+  summaryOf,
+  TlsError,
+  withRevoked,
+} from "../../net/tls/index.js";
 import type { OwnContext } from "../command-line/command.js";
 import { cleanEnvironment } from "../environment.js";
 import { note, print } from "../print/print.js";
@@ -25,6 +33,7 @@ export interface IssuedFlags {
 /** Times are in ISO 8601. `issuedAt` is "-" for a certificate that was recorded later. */
 type Issued = Readonly<Record<(typeof FIELDS)[number], string>>;
 const FIELDS = ["serial", "subject", "issuer", "issuedAt", "notAfter"] as const;
+type State = "valid" | "expired" | "revoked" | "untrusted";
 
 /** Adds a certificate to the record. A folder may be read-only, so a failure is only a note. @param issuedAt milliseconds since 1970 */
 export function recordIssued(folder: ClusterDir, certificate: X509Certificate, issuedAt?: number): void {
@@ -76,27 +85,37 @@ export function listWith(folder: ClusterDir, serials: readonly string[]): Uint8A
   return withRevoked(maybeList(folder), added, folder.authorities("client").signer, wallNow());
 }
 
-/** @throws ClusterDirError, TlsError */
-export async function authorityList(_context: OwnContext, _args: [], flags: IssuedFlags): Promise<void> {
-  const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
-  const [issued, revoked] = [readIssued(folder), revokedIn(folder)];
+/** The recorded certificates, each with its state. @throws ClusterDirError */
+export function issuedBy(folder: ClusterDir): (Issued & { readonly state: State })[] {
+  const revoked = revokedIn(folder);
   const issuers = trustedOf(folder).map((each) => summaryOf(each).subject);
-  const stateOf = ({ serial, issuer, notAfter }: Issued): string => {
+  const stateOf = ({ serial, issuer, notAfter }: Issued): State => {
     if (revoked.has(serial)) return "revoked";
     if (!issuers.includes(issuer)) return "untrusted";
     return Date.parse(notAfter) < wallNow() ? "expired" : "valid";
   };
+  return readIssued(folder).map((each) => ({ ...each, state: stateOf(each) }));
+}
+
+/** The user that a subject names. A certificate for etcd's gateway has it as its organization. */
+export const userOf = (subject: string): string | undefined =>
+  (/(?:^|, ?)CN=([^,]+)/.exec(subject) ?? /^O=([^,]+)$/.exec(subject))?.[1];
+
+/** @throws ClusterDirError, TlsError */
+export async function authorityList(_context: OwnContext, _args: [], flags: IssuedFlags): Promise<void> {
+  const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
+  const [issued, revoked] = [issuedBy(folder), revokedIn(folder)];
   const unlisted = [...revoked].filter((serial) => !issued.some((each) => each.serial === serial));
   const rows = [
     ["SERIAL", "STATE", "ISSUED", "EXPIRES", "SUBJECT"],
     ...unlisted.map((serial) => [serial, "revoked", "-", "-", "-"]),
-    ...issued.map((each) => [each.serial, stateOf(each), each.issuedAt, each.notAfter, each.subject]),
+    ...issued.map((each) => [each.serial, each.state, each.issuedAt, each.notAfter, each.subject]),
   ];
   const widths = [32, 9, 20, 20, 0];
   print(...rows.map((row) => row.map((cell, i) => cell.padEnd(widths[i]!)).join("  ")));
   note(
-    "certificates that an earlier release or another copy of the folder has issued are missing here. " +
-      "To revoke one, give its file to `walnut authority revoke`",
+    "if an earlier release or another copy of the folder has issued a certificate, it is not listed. " +
+      "To revoke it, give its file to `walnut authority revoke`",
   );
 }
 
@@ -110,16 +129,30 @@ export async function authorityRevoke({ rejectUrl }: OwnContext, words: string[]
     existsSync(word) ? mustBeIssued(folder, word) : mustBeSerial(word, issued, flags),
   );
   const serials = given.map((each) => (typeof each === "string" ? each : serialOf(each)));
-  await writeFiles(folder.path, { [FILES.revoked]: listWith(folder, serials) });
+  const before = revokedIn(folder);
+  const added = new Set(serials.filter((serial) => !before.has(serial)));
+  if (added.size > 0) await writeFiles(folder.path, { [FILES.revoked]: listWith(folder, serials) });
   for (const each of given) if (typeof each !== "string") recordIssued(folder, each);
-  const subjects = new Map(readIssued(folder).map(({ serial, subject }) => [serial, ` (${subject})`]));
+  const all = issuedBy(folder);
+  const subjects = new Map(all.map(({ serial, subject }) => [serial, ` (${subject})`]));
+  const lineOf = (serial: string): string =>
+    added.has(serial)
+      ? `Added ${serial}${subjects.get(serial) ?? ""} to the revocation list in ${dir}.`
+      : `The revocation list in ${dir} already has ${serial}${subjects.get(serial) ?? ""}.`;
   print(
-    ...serials.map((serial) => `Added ${serial}${subjects.get(serial) ?? ""} to the revocation list in ${dir}.`),
+    ...[...new Set(serials)].map(lineOf),
     "",
     "1. Copy the folder to each machine, and to your copy off the machines. A member needs no restart, and closes the certificate's connections.",
     `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(dir)}\`.`,
     "3. If the client's password has leaked too, change it with `walnut user passwd`.",
   );
+  const users = new Set(all.flatMap(({ serial, subject }) => (added.has(serial) && userOf(subject)) || []));
+  for (const { state, subject } of all) if (state === "valid") users.delete(userOf(subject) ?? "");
+  users.delete(MEMBER_NAME);
+  for (const user of users)
+    note(
+      `this folder knows no other valid certificate of ${user}. If that client should go on, issue one with \`walnut certificate\``,
+    );
 }
 
 function mustBeIssued(folder: ClusterDir, path: string): X509Certificate {

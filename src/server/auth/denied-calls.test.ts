@@ -81,3 +81,15 @@ test("a flood is bounded in the log and in memory, hides no other user, and is f
   time.ms += 3_600_000;
   assert.deepEqual(calls.recent(), []);
 });
+
+test("a denial that is reported twice is not counted as omitted", () => {
+  const { calls, deny, lines } = setUp();
+  const error = new DeniedError("app", [{ access: "read", key: "b", rangeEnd: "" }]);
+  calls.onError(error);
+  calls.onError(new Error("mapped", { cause: error }));
+  deny("app", "read", "c");
+  assert.deepEqual(
+    lines.map((line) => line["omitted-denials"]),
+    [undefined, undefined],
+  );
+});

@@ -43,6 +43,8 @@ export class DeniedCalls {
   readonly #recent = new Map<string, Map<string, Denial>>();
   /** The lines of the current interval, by user. */
   readonly #logged = new Map<string, Set<string>>();
+  /** The gateway maps an error twice: as a gRPC status, and as an HTTP response. */
+  readonly #seen = new WeakSet<DeniedError>();
   #intervalBegan = -Infinity;
   #lines = 0;
   #omitted = 0;
@@ -51,9 +53,11 @@ export class DeniedCalls {
     this.#d = dependencies;
   }
 
-  /** Call it with each error that a client gets. It ignores those that no denial has caused. */
+  /** Call it with each error that a client gets. It ignores those that no denial has caused, and counts each denial once. */
   onError(error: unknown): void {
     if (!(error instanceof DeniedError)) return error instanceof Error ? this.onError(error.cause) : undefined;
+    if (this.#seen.has(error)) return;
+    this.#seen.add(error);
     const { user, needs } = error;
     const missing = needs.filter((need) => !this.#d.current.tables.auth.permits(user, need)).map(simplified);
     if (needs.length === 0) this.#add(user, []);

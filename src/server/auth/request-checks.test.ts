@@ -5,6 +5,8 @@ import { silentLog } from "../../base/platform/log.js";
 import { Permission_Type as PermissionType } from "../../base/proto/generated/authpb/auth.js";
 import {
   Compare,
+  Compare_CompareResult,
+  Compare_CompareTarget,
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
@@ -12,7 +14,7 @@ import {
   type TxnRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { AuthTables } from "./auth-tables.js";
-import { AuthError } from "./errors.js";
+import { AuthError, DeniedError } from "./errors.js";
 import { RequestChecks } from "./request-checks.js";
 import { MemoryTable } from "./testing/memory-table.js";
 
@@ -221,4 +223,42 @@ test("a put in a transaction is checked for its previous pair and its lease (3.5
     txn({ success: [operation.put("b1", { prevKv: true, lease: 8n })] }),
   ].map((request) => verdict((checks, alice) => checks.txn(alice, request)));
   assert.deepEqual(results, [DENIED, DENIED, DENIED, "done"]);
+});
+
+test("a denial names a prefix only for the whole transaction of a lock with a name", () => {
+  const missing = (key: string, fields: Partial<Compare> = {}): Compare => ({
+    ...compare(key),
+    target: Compare_CompareTarget.CREATE,
+    targetUnion: { $case: "createRevision", value: 0 },
+    ...fields,
+  });
+  const assertWrites = (key: string, fields: Partial<TxnRequest>, expected = [key, ""]): void => {
+    const success = [operation.put(key, { lease: 255n })];
+    const request = txn({ compare: [missing(key)], success, failure: [operation.range(key)], ...fields });
+    const verdict = checksFixture()((checks, alice) => {
+      try {
+        checks.txn(alice, request);
+      } catch (error) {
+        assert.ok(error instanceof DeniedError);
+        const need = error.needs.find(({ access }) => access === "write")!;
+        assert.deepEqual([need.key, need.rangeEnd], expected);
+        throw error;
+      }
+    });
+    assert.equal(verdict, DENIED);
+  };
+  assertWrites("/job/ff", {}, ["/job/", "/job0"]);
+  assertWrites("/ff", {});
+  assertWrites("/job/fe", {});
+  for (const fields of [
+    { compare: [] },
+    { compare: [compare("/job/ff")] },
+    { compare: [missing("/job/a")] },
+    { compare: [missing("/job/ff", { result: Compare_CompareResult.GREATER })] },
+    { compare: [missing("/job/ff", { targetUnion: { $case: "createRevision", value: 5 } })] },
+    { failure: [] },
+    { failure: [operation.range("/job/a")] },
+    { failure: [operation.range("/job/ff", "/job/fg")] },
+  ])
+    assertWrites("/job/ff", fields);
 });

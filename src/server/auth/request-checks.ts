@@ -10,12 +10,14 @@
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
-import type {
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
-  TxnRequest,
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  type TxnRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { AuthTables } from "./auth-tables.js";
 import type { Caller } from "./caller.js";
@@ -133,11 +135,22 @@ export class RequestChecks {
   }
 }
 
-/** `NAME/` for the transaction that enters the queue of a lock or an election, with the key `NAME/LEASE`. */
-function maybeLockPrefix({ success: [first] }: TxnRequest): string | undefined {
-  if (first?.request?.$case !== "requestPut" || first.request.value.lease === 0n) return undefined;
-  const [key, id] = [latin1FromBytes(first.request.value.key), first.request.value.lease.toString(16)];
-  return key.endsWith(`/${id}`) ? key.slice(0, -id.length) : undefined;
+/**
+ * `NAME/` for the transaction that enters the queue of a lock or an election: it creates the key `NAME/LEASE` if that is missing, and reads it otherwise.
+ * An empty name does not count, because `/` is the prefix of most keys.
+ */
+function maybeLockPrefix({ compare, success, failure }: TxnRequest): string | undefined {
+  const [condition, put, read] = [compare[0], success[0]?.request, failure[0]?.request];
+  if (compare.length !== 1 || put?.$case !== "requestPut" || read?.$case !== "requestRange") return undefined;
+  const { target, result, targetUnion } = condition!;
+  const isIfMissing =
+    target === Compare_CompareTarget.CREATE && result === Compare_CompareResult.EQUAL && targetUnion?.value === 0;
+  const [key, id] = [latin1FromBytes(put.value.key), put.value.lease.toString(16)];
+  const isOneKey = [condition!, read.value].every(
+    (range) => range.rangeEnd.length === 0 && latin1FromBytes(range.key) === key,
+  );
+  if (!isIfMissing || !isOneKey || put.value.lease === 0n) return undefined;
+  return key.endsWith(`/${id}`) && key !== `/${id}` ? key.slice(0, -id.length) : undefined;
 }
 
 /** A permission for the key of one lease would not help the next call. */

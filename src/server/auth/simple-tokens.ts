@@ -32,8 +32,12 @@ class Session implements Bearer {
   endsAt: number;
   /** Undefined until a client has sent it here. */
   token: string | undefined;
-  /** False while only the log has told of it. A member may apply an entry long after the login, so that time is not passed on. */
+  /**
+   * Whether its lifetime goes back to the login, here or through other members. A member may apply the entry of a login after the token has expired,
+   * so neither that entry nor a use here dates a session. Only dated sessions are shared.
+   */
   isDated = false;
+  isUsed = false;
   reportedAt = Number.NEGATIVE_INFINITY;
 
   constructor(digest: string, username: string, endsAt: number) {
@@ -94,6 +98,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
   }
 
   issue(assigned: string): Promise<string> {
+    this.prolong(this.digestOf(assigned));
     this.find(assigned); // the login is its first use
     return Promise.resolve(assigned);
   }
@@ -102,7 +107,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
     const session = this.#sessionOf(token);
     const now = this.#clock.now();
     if (session === undefined || !this.#use(session, now)) return undefined;
-    if (now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
+    if (session.isDated && now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
       session.reportedAt = now;
       this.#unreported.add(session);
     }
@@ -153,7 +158,9 @@ export class SimpleTokens implements Tokens, SharedTokens {
 
   prolong(digest: string): boolean {
     const session = this.#sessions.get(digest);
-    return session !== undefined && this.#use(session, this.#clock.now());
+    if (session === undefined || !this.#use(session, this.#clock.now())) return false;
+    session.isDated = true;
+    return true;
   }
 
   describe(digests: readonly string[], addsAll: boolean): SharedToken[] {
@@ -170,7 +177,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
     for (const { digest, username, remainingMs } of tokens) {
       const endsAt = askedAt + Math.min(remainingMs, this.#ttlMs);
       const session = this.#add(digest, username, endsAt);
-      session.endsAt = session.isDated ? Math.max(session.endsAt, endsAt) : endsAt;
+      session.endsAt = session.isDated || session.isUsed ? Math.max(session.endsAt, endsAt) : endsAt;
       session.isDated = true;
     }
   }
@@ -198,7 +205,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
   #use(session: Session, now: number): boolean {
     if (now > session.endsAt) return false;
     session.endsAt = now + this.#ttlMs;
-    session.isDated = true;
+    session.isUsed = true;
     return true;
   }
 

@@ -154,7 +154,7 @@ export class Access implements AccessChecks, WatchPermissions {
   async #lookUp(token: string, context: CallContext, applied: Promise<void> | undefined): Promise<Caller> {
     const { tokens, sharing } = this.#d;
     await applied;
-    if (tokens.find(token) === undefined) await sharing.lookUp(token);
+    if (tokens.find(token) === undefined) await sharing.lookUp(token, context.signal);
     return this.#callerOfBearer(await tokens.find(token), token, context);
   }
 

@@ -12,6 +12,8 @@ const digestOf = (token: string): string => createHash("sha256").update(token).d
 class Site {
   now = 0;
   hasLeader = true;
+  /** A read index waits for it. */
+  election = Promise.resolve();
   /** Each request and response. */
   readonly sent: string[] = [];
   /** Runs while a response is on its way. */
@@ -65,8 +67,7 @@ class Node {
         read: (read) => Promise.resolve(read(this.tables)),
       },
       confirmations: {
-        wait: () =>
-          site.hasLeader ? Promise.resolve() : Promise.reject(new RequestError("SERVER_TIMEOUT", "no leader")),
+        wait: () => (site.hasLeader ? site.election : Promise.reject(new RequestError("SERVER_TIMEOUT", "no leader"))),
       },
       membership: { members: () => site.nodes },
       leadership: { leader: 1n },
@@ -172,6 +173,71 @@ test("a member that applies a login late does not bring its expired token back t
   c.state = "up";
   await site.pass(2);
   assert.equal(await a.accepts(token), false);
+  await site.pass(TTL, () => assert.ok(c.tokens.find(token), "as in etcd"));
+  for (const node of [a, b]) assert.equal(await node.accepts(token), false);
+});
+
+test("a member that applies a login late shares the token once another member has confirmed it", async () => {
+  const [site, a, b, c] = siteFixture();
+  c.state = "down";
+  const token = site.login(a, [a, b]);
+  await site.pass(TTL - 10);
+  c.tokens.assign("alice", "secret", 1);
+  assert.ok(c.tokens.find(token));
+  c.state = "up";
+  await site.pass(20);
+  await site.pass(2 * TTL, () => assert.ok(c.tokens.find(token)));
+  assert.deepEqual([a.tokens.peek(token), b.tokens.peek(token)], ["alice", "alice"]);
+});
+
+/** Counts the look-ups that have ended. */
+function lookUps(node: Node, count: number, token: string, signal?: AbortSignal): { ended: number } {
+  const calls = { ended: 0 };
+  for (let i = 0; i < count; i++) void node.sharing.lookUp(token, signal).then(() => calls.ended++);
+  return calls;
+}
+
+test("a silent member delays an invalid token by three ticks, unless no member responds", async () => {
+  for (const state of ["up", "etcd", "silent"] as const) {
+    const [site, a, b, c] = siteFixture();
+    [b.state, c.state] = ["silent", state];
+    await site.pass(1);
+    const calls = lookUps(a, 1, "invented.1");
+    await site.pass(3);
+    assert.equal(calls.ended, 0);
+    await site.pass(1);
+    assert.equal(calls.ended, state === "silent" ? 0 : 1);
+    a.sharing.close();
+    await site.pass(1);
+    assert.equal(calls.ended, 1);
+  }
+});
+
+test("a token that another member has waits for a slow election", async () => {
+  const [site, a, b, c] = siteFixture();
+  const token = site.login(a, [a]);
+  c.state = "silent";
+  let elect = (): void => undefined;
+  site.election = new Promise((resolve) => (elect = resolve));
+  const calls = lookUps(b, 1, token);
+  await site.pass(10);
+  assert.equal(calls.ended, 0);
+  elect();
+  await site.pass(1);
+  assert.deepEqual([calls.ended, b.tokens.peek(token)], [1, "alice"]);
+});
+
+test("at most 1,000 calls wait for a look-up, and a canceled one frees its place", async () => {
+  const [site, a, b, c] = siteFixture();
+  [b.state, c.state] = ["silent", "silent"];
+  const caller = new AbortController();
+  const [canceled, others] = [lookUps(a, 1, "invented.1", caller.signal), lookUps(a, 1_004, "invented.1")];
+  await site.pass(1);
+  assert.deepEqual([canceled.ended, others.ended], [0, 5]);
+  caller.abort();
+  const [late, next] = [lookUps(a, 1, "invented.1", caller.signal), lookUps(a, 1, "invented.1")];
+  await site.pass(1);
+  assert.deepEqual([canceled.ended, late.ended, next.ended], [1, 1, 0]);
 });
 
 test("a member that is behind does not bring an ended token back", async () => {

@@ -12,6 +12,7 @@ import { CodedError } from "../../../base/errors.js";
 import { count, flag, list, object, readJson, text } from "../../../base/json.js";
 import type { Clock } from "../../../base/platform/index.js";
 import type { Peers } from "../../../storage/membership/peer-transport.js";
+import type { CallContext } from "../contract.js";
 import type { FailureHandler } from "../lifecycle.js";
 
 interface Question {
@@ -35,6 +36,10 @@ const ANSWER = object<Answer>({
 const DIGESTS_MAX = 500;
 /** A member is asked again if users, roles or the leader have changed while it responded. */
 const ATTEMPTS_MAX = 3;
+/** Limit of calls that wait for a look-up. Clients can invent tokens. */
+const WAITERS_MAX = 1_000;
+/** How long calls wait for a silent member if another one has responded. A client logs in again only after its token is rejected. */
+const SILENCE_TICKS = 3;
 
 interface Tables {
   readonly auth: { readonly isEnabled: boolean; readonly revision: number };
@@ -61,14 +66,29 @@ interface Link {
   isAbsent: boolean;
 }
 
-/** Called when a token is known or nobody has it; with an error if that could not be decided. */
-type Waiter = (error?: Error) => void;
+/** The requests of one tick. */
+class Round {
+  readonly wanted = new Set<string>();
+  /** The wanted digests that a member has. Their calls wait for the leader's confirmation, however long it takes. */
+  readonly offered = new Set<string>();
+  /** False while this member may be the one that is slow or cut off. */
+  hasResponse = false;
+  sentAtTick = Number.POSITIVE_INFINITY;
+}
+
+interface Waiter {
+  readonly digest: string;
+  readonly round: Round;
+  /** Takes an error if it could not be decided whether the token is valid. */
+  readonly resume: (error?: Error) => void;
+}
 
 export class TokenSharing {
   readonly #d: TokenSharingDependencies;
+  readonly #waiters = new Set<Waiter>();
   #links: Link[] = [];
-  /** For the next request, by digest. */
-  #wanted = new Map<string, Waiter[]>();
+  #next = new Round();
+  #ticks = 0;
   #isClosed = false;
 
   constructor(d: TokenSharingDependencies) {
@@ -76,13 +96,25 @@ export class TokenSharing {
   }
 
   /** Asks the other members for a token that is unknown here. Rejects if one has it, but no leader confirms that it is still valid. */
-  lookUp(token: string): Promise<void> {
+  lookUp(token: string, signal?: CallContext["signal"]): Promise<void> {
     const { shared } = this.#d.tokens;
     if (shared === undefined || this.#isClosed || this.#sharingLinks().length === 0) return Promise.resolve();
+    const digest = shared.digestOf(token);
+    if (signal?.aborted === true || this.#waiters.size >= WAITERS_MAX || !this.#want(digest)) return Promise.resolve();
     return new Promise((resolve, reject) => {
-      const waiters = this.#want(shared.digestOf(token));
-      if (waiters === undefined) resolve();
-      else waiters.push((error) => (error === undefined ? resolve() : reject(error)));
+      const onAbort = (): void => waiter.resume();
+      const waiter: Waiter = {
+        digest,
+        round: this.#next,
+        resume: (error) => {
+          this.#waiters.delete(waiter);
+          signal?.removeEventListener("abort", onAbort);
+          if (error === undefined) resolve();
+          else reject(error);
+        },
+      };
+      signal?.addEventListener("abort", onAbort, { once: true });
+      this.#waiters.add(waiter);
     });
   }
 
@@ -97,21 +129,24 @@ export class TokenSharing {
 
   onTick(): void {
     const { tokens, current, member } = this.#d;
-    if (tokens.shared === undefined || (!current.tables.auth.isEnabled && this.#wanted.size === 0)) return;
+    this.#ticks++;
+    for (const { digest, round, resume } of this.#waiters)
+      if (round.hasResponse && this.#ticks - round.sentAtTick >= SILENCE_TICKS && !round.offered.has(digest)) resume();
+    if (tokens.shared === undefined || (!current.tables.auth.isEnabled && this.#next.wanted.size === 0)) return;
     this.#exchange(tokens.shared).catch((error: unknown) => member.fail(error));
   }
 
   /** Resumes the waiting calls, because no more ticks come. */
   close(): void {
     this.#isClosed = true;
-    for (const waiters of this.#wanted.values()) for (const resume of waiters) resume();
-    this.#wanted.clear();
+    for (const { resume } of this.#waiters) resume();
   }
 
-  /** Undefined if the next request is full. */
-  #want(digest: string): Waiter[] | undefined {
-    if (!this.#wanted.has(digest) && this.#wanted.size < DIGESTS_MAX) this.#wanted.set(digest, []);
-    return this.#wanted.get(digest);
+  /** @returns false if the next request is full */
+  #want(digest: string): boolean {
+    const { wanted } = this.#next;
+    if (wanted.size < DIGESTS_MAX) wanted.add(digest);
+    return wanted.has(digest);
   }
 
   #sharingLinks(): Link[] {
@@ -128,16 +163,19 @@ export class TokenSharing {
 
   async #exchange(shared: SharedTokens): Promise<void> {
     const used = shared.takeUsed(DIGESTS_MAX);
-    const waiting = this.#wanted;
-    this.#wanted = new Map();
-    const wanted = [...waiting.keys()];
+    const links = this.#sharingLinks();
+    const round = this.#next;
+    this.#next = new Round();
+    round.sentAtTick = this.#ticks;
+    round.hasResponse = this.#links.some(({ isAbsent }) => isAbsent);
+    const wanted = [...round.wanted];
     let failure: Error | undefined;
     const exchangeWith = async (link: Link): Promise<void> => {
       const wantsAll = link.wantsAll && this.#d.leadership.leader !== 0n;
       if (!wantsAll && used.length + wanted.length === 0) return;
       if (wantsAll) link.wantsAll = false;
       try {
-        await this.#ask(shared, link, { used, wanted, wantsAll });
+        await this.#ask(shared, link, round, { used, wanted, wantsAll });
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         if (error instanceof AuthError) return; // a malformed response counts as none
@@ -145,20 +183,23 @@ export class TokenSharing {
         failure = error;
       }
       // A silent member must not delay a call whose token another one has.
-      for (const { digest } of shared.describe(wanted, false)) for (const resume of waiting.get(digest)!) resume();
+      const known = new Set(shared.describe(wanted, false).map(({ digest }) => digest));
+      for (const { digest, resume } of this.#waiters) if (known.has(digest)) resume();
     };
-    await Promise.all(this.#sharingLinks().map(exchangeWith));
-    for (const waiters of waiting.values()) for (const resume of waiters) resume(failure);
+    await Promise.all(links.map(exchangeWith));
+    for (const waiter of this.#waiters) if (waiter.round === round) waiter.resume(failure);
   }
 
-  async #ask(shared: SharedTokens, link: Link, question: Question, attempt = 1): Promise<void> {
+  async #ask(shared: SharedTokens, link: Link, round: Round, question: Question, attempt = 1): Promise<void> {
     const { links, clock, confirmations, current } = this.#d;
     const askedAt = clock.now(); // lifetimes count from here, so that passing a token on never prolongs it
     const reply = await links.peers.askTokens?.(link.id, JSON.stringify(question));
+    if (reply !== undefined) round.hasResponse = true;
     if (reply === "absent") link.isAbsent = true;
     if (reply === "absent" || reply === undefined) return;
     const { authRevision, tokens } = readJson(reply.text, ANSWER, "the response", malformed);
     if (tokens.length === 0) return;
+    for (const { digest } of tokens) if (round.wanted.has(digest)) round.offered.add(digest);
     try {
       await confirmations.wait();
       const isCurrent = await current.read(({ auth }) => {
@@ -169,7 +210,7 @@ export class TokenSharing {
     } catch (error) {
       if (!(error instanceof CodedError) || attempt === ATTEMPTS_MAX) throw error;
     }
-    await this.#ask(shared, link, { ...question, used: [] }, attempt + 1);
+    await this.#ask(shared, link, round, { ...question, used: [] }, attempt + 1);
   }
 }
 

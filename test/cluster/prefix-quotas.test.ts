@@ -99,7 +99,7 @@ test("an embedded member has quotas too", async (t) => {
   });
   try {
     await member.client.put(KEY, VALUE);
-    await assert.rejects(member.client.put(KEY, `${VALUE}x`), FULL);
+    await assert.rejects(member.client.put(`${KEY}2`, ""), FULL);
   } finally {
     await member.stop();
   }

@@ -210,6 +210,16 @@ export class KeyIndex {
     }
   }
 
+  /** Calls `callback` for each key of the span, deleted ones that are not compacted included, in order, until it returns false. */
+  visitRows(span: KeySpan, callback: (row: number) => boolean): void {
+    if (span.end === undefined) {
+      const row = this.findText(span.key);
+      if (row !== NO_ROW) callback(row);
+      return;
+    }
+    this.#sorted().visit(bytesFromLatin1(span.key), highOf(span), callback);
+  }
+
   /** Calls `callback` for each key of the span that exists at the revision `at`, in order, until it returns false. */
   visitAt(span: KeySpan, at: number, callback: KeyVisitor<boolean>): void {
     if (span.end === undefined) {

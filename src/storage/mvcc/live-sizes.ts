@@ -31,9 +31,9 @@ export class LiveSizes {
     return row === NO_ROW ? 0 : this.#sizes.get(row);
   }
 
-  /** Visits the live keys of a span until `visit` returns false. `row` identifies a key until the next write. */
+  /** Visits the keys of a span until `visit` returns false; deleted ones have 0 bytes. `row` identifies a key until the next write. */
   visit(span: KeySpan, visit: (bytes: number, row: number) => boolean): void {
-    this.#index.visitAt(span, Infinity, (row) => visit(this.#sizes.get(row), row));
+    this.#index.visitRows(span, (row) => visit(this.#sizes.get(row), row));
   }
 
   /** For the store. @param bytes 0 for a deletion */

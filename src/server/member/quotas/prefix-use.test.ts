@@ -3,10 +3,12 @@ import { test, type TestContext } from "node:test";
 import type { RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { latin1FromBytes } from "../../../base/text.js";
+import { LiveSizes } from "../../../storage/mvcc/live-sizes.js";
 import { ALL, storeFixture, type StoreFixture } from "../../../storage/mvcc/testing/fixture.js";
 import { bytesOf, deleteRequest, putRequest, txnRequest } from "../testing/fixture.js";
 import { PrefixUse, SUMS_MAX } from "./prefix-use.js";
 import { parseQuotaFile } from "./quota-file.js";
+import { STEPS_MAX } from "./txn-growth.js";
 
 /** A put whose key and value have this many bytes together. */
 const sized = (key: string, bytes: number) => putRequest(key, "x".repeat(bytes - key.length));
@@ -30,14 +32,56 @@ async function counted(
   return [use, fixture];
 }
 
+const times = <Item>(length: number, make: (at: number) => Item): Item[] => Array.from({ length }, (_, at) => make(at));
+
+/** Counts the keys that are visited in the index, and the readings of the operations that `watch` has wrapped. */
+function countWork(t: TestContext) {
+  const work = {
+    keys: 0,
+    operations: 0,
+    watch: ({ request }: RequestOp): RequestOp => ({
+      get request() {
+        work.operations++;
+        return request;
+      },
+    }),
+  };
+  const visit = Reflect.get(LiveSizes.prototype, "visit");
+  const counting: LiveSizes["visit"] = function (this: LiveSizes, span, each) {
+    visit.call(this, span, (bytes, row) => (work.keys++, each(bytes, row)));
+  };
+  t.mock.method(LiveSizes.prototype, "visit", counting);
+  return work;
+}
+
 test("a put may fill a prefix to the last byte, and passes beyond it unless it grows the prefix", async (t) => {
-  const [use] = await counted(t, "/a/=100\n/over/=10", { "/a/1": 60, "/over/1": 50 });
+  const [use] = await counted(t, "/a/=2000\n/over/=10", { "/a/1": 60, "/over/1": 2 ** 20 + 50 });
   const exceeded = (key: string, bytes: number) => use.exceededByPut(sized(key, bytes))?.prefix;
-  assert.deepEqual([exceeded("/a/2", 40), exceeded("/a/2", 41)], [undefined, "/a/"]);
-  assert.deepEqual([exceeded("/a/1", 100), exceeded("/a/1", 101)], [undefined, "/a/"]);
-  assert.deepEqual([exceeded("/over/1", 50), exceeded("/over/1", 51)], [undefined, "/over/"]);
+  assert.deepEqual([exceeded("/a/2", 1940), exceeded("/a/2", 1941)], [undefined, "/a/"]);
+  assert.deepEqual([exceeded("/a/1", 2000), exceeded("/a/1", 2001)], [undefined, "/a/"]);
+  assert.deepEqual([exceeded("/over/1", 2 ** 20 + 50), exceeded("/over/1", 2 ** 20 + 51)], [undefined, "/over/"]);
   assert.equal(use.exceededByPut(putRequest("/over/1", "", { ignoreValue: true })), undefined);
   assert.equal(exceeded("/a", 1000), undefined);
+});
+
+test("an overwrite may add 1 KiB to a full prefix, up to a quarter or 1 MiB above the limit", async (t) => {
+  const [use] = await counted(t, "/full/=100\n/small/=100\n/large/=8MiB", {
+    "/full/1": 50,
+    "/full/2": 50,
+    "/small/1": 90,
+    "/small/2": 2 ** 20,
+    "/large/1": 90,
+    "/large/2": 10 * 2 ** 20 - 100,
+  });
+  const passes = (...success: RequestOp[]): boolean => use.exceededByTxn(txnRequest({ success })) === undefined;
+  for (const [key, bytesMax] of Object.entries({ "/full/1": 50 + 1024, "/small/1": 100, "/large/1": 100 })) {
+    assert.equal(use.exceededByPut(sized(key, bytesMax)), undefined, key);
+    assert.notEqual(use.exceededByPut(sized(key, bytesMax + 1)), undefined, key);
+    assert.deepEqual([passes(put(key, bytesMax)), passes(put(key, bytesMax + 1))], [true, false], key);
+  }
+  assert.equal(use.exceededByPut(sized("/full/3", 7))?.prefix, "/full/");
+  assert.ok(passes(put("/full/1", 1000), put("/full/2", 1000), put("/other", 10)));
+  assert.ok(!passes(put("/full/1", 51), put("/full/3", 7)), "a new key never gets the reserve");
 });
 
 test("each child has the limit of a *, unless it has its own line; the limit of the parent holds too", async (t) => {
@@ -65,6 +109,44 @@ test("a transaction is judged by its larger branch, with what it deletes and ove
   assert.ok(!passes([nested([remove("/a/1")]), put("/a/3", 10)]));
   assert.ok(!passes([remove("/a/2", "/c"), put("/a/3", 51)]), "only keys of the prefix make room");
   assert.ok(!passes([remove("/a/1"), nested([remove("/a/", "/a/2")], [remove("/a/1")]), put("/a/3", 51)]), "only once");
+});
+
+test("the work for a transaction is linear in its operations, however many full prefixes it writes to", async (t) => {
+  const children = times(1_000, (at) => `/x/${at}/`);
+  const [use] = await counted(t, "/x/*/=50", Object.fromEntries(children.map((child) => [`${child}old`, 50])));
+  const work = countWork(t);
+  const passes = (operations: RequestOp[], stepsMax = 0): boolean => {
+    work.operations = 0;
+    const exceeded = use.exceededByTxn(txnRequest({ success: operations.map(work.watch) }));
+    assert.ok(work.operations <= 3 * operations.length + stepsMax, `${work.operations} operations were read`);
+    return exceeded === undefined;
+  };
+  const empty = times(30_000, () => nested([]));
+  assert.ok(!passes([...empty, put("/x/0/new", 50)]));
+  assert.ok(passes([...empty, remove("/x/0/old"), put("/x/0/new", 50)]));
+  assert.ok(passes(children.map((child) => put(`${child}old`, 50))));
+  const renames = children.flatMap((child) => [remove(`${child}old`), put(`${child}new`, 50)]);
+  assert.ok(passes(renames.slice(0, 128), STEPS_MAX));
+  assert.ok(!passes(renames, STEPS_MAX), "deletions that were not examined make no room");
+});
+
+test("the ranges that a transaction deletes are read only as far as needed, and never beyond a bound", async (t) => {
+  const keys = times(2_000, (at) => `/a/${at}`);
+  const [use, fixture] = await counted(t, "/a/=10", Object.fromEntries(keys.map((key) => [key, 10])));
+  const work = countWork(t);
+  const passes = (keysMax: number, ...success: RequestOp[]): boolean => {
+    work.keys = 0;
+    const exceeded = use.exceededByTxn(txnRequest({ success }));
+    assert.ok(work.keys <= keysMax, `${work.keys} keys were visited`);
+    return exceeded === undefined;
+  };
+  const all = remove("/a/", "/a0");
+  assert.ok(passes(10, all, put("/a/new", 100), put("/b/1", 50_000)));
+  assert.ok(!passes(STEPS_MAX + 500, ...times(500, () => all), put("/a/new", 50_000)));
+  assert.ok(!passes(STEPS_MAX + 1_000, ...times(500, () => nested([all], [all])), put("/a/new", 50_000)));
+  fixture.delete("/a/", "/a0");
+  assert.ok(!passes(STEPS_MAX + 500, ...times(500, () => all), put("/a/new", 11)));
+  assert.ok(work.keys > keys.length, "deleted keys count as steps");
 });
 
 test("the sums are those of the keys, although writes and a compaction run during the count", async (t) => {
@@ -114,4 +196,20 @@ test("of very many children only the largest are remembered, and each still has 
   assert.equal(use.exceededByPut(sized("/x/small/2", 90))?.prefix, "/x/small/");
   fixture.put("/x/small/2", "x".repeat(79));
   assert.deepEqual(use.largest(1)[0]!.sums, [["/x/small/", 100]]);
+});
+
+test("a forgotten child is added up once, also if all of its keys are deleted", async (t) => {
+  const [use, fixture] = await counted(t, "/x/*/=1MiB", {});
+  for (let i = 0; i < 500; i++) fixture.put(`/x/queue/${i}`, "");
+  fixture.delete("/x/queue/", "/x/queue0");
+  for (let i = 0; i < SUMS_MAX; i++) fixture.put(`/x/${i}/k`, "");
+  const work = countWork(t);
+  assert.equal(use.exceededByTxn(txnRequest({ success: times(128, (at) => put(`/x/queue/n${at}`, 20)) })), undefined);
+  for (let i = 0; i < 10; i++) {
+    assert.equal(use.exceededByPut(sized("/x/queue/next", 20)), undefined);
+    fixture.put("/x/queue/next", "");
+    fixture.delete("/x/queue/next");
+  }
+  assert.equal(work.keys, 500);
+  assert.ok(!new Map(use.largest(Infinity)[0]!.sums).has("/x/queue/"));
 });

@@ -3,17 +3,24 @@
  *
  * A line with `*` may have millions of children. It keeps the sums of the largest; that of any other is added up from the key index when it is needed.
  */
-import type { PutRequest, RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { latin1FromBytes } from "../../../base/text.js";
-import { type KeySpan, type LiveSizes, spanOf, type Store } from "../../../storage/mvcc/index.js";
+import type { LiveSizes, Store } from "../../../storage/mvcc/index.js";
 import { costOfTxn } from "../tables/quota.js";
+import { hasPrefix, rangeOfPrefix } from "./prefixes.js";
 import type { QuotaRule } from "./quota-file.js";
+import { TxnGrowth } from "./txn-growth.js";
 
 /** When a line has this many sums, it forgets the smaller half. */
 export const SUMS_MAX = 4_096;
 /** Children whose names begin with the same bytes of this number count as one, so that no name takes much memory. */
 const NAME_BYTES_MAX = 256;
 const SLASH = 0x2f;
+/** An overwrite that adds at most this may use the reserve above the limit: Kubernetes deletes many objects by first adding a field to them. */
+const SMALL_GROWTH_BYTES = 1_024;
+const RESERVE_SHARE = 0.25;
+/** Writes in flight alone could use up the share of a small limit. */
+const RESERVE_BYTES_MIN = 2 ** 20;
 
 /** A prefix, and the line that limits it. */
 export interface Limited {
@@ -23,7 +30,7 @@ export interface Limited {
 
 interface Line {
   rule: QuotaRule;
-  /** By prefix, without those of 0. */
+  /** By prefix. Sums of 0 are kept only after the line has forgotten some, when they save a scan of deleted keys. */
   readonly sums: Map<string, number>;
   /** Whether a prefix without a sum may have keys. */
   hasForgotten: boolean;
@@ -31,7 +38,16 @@ interface Line {
   lastChild: string | undefined;
 }
 
-type Branches = Pick<TxnRequest, "success" | "failure">;
+/** The puts of a transaction to one prefix, in all branches. */
+interface Demand {
+  readonly rule: QuotaRule;
+  readonly usedBytes: number;
+  /** Their keys and values. */
+  putBytes: number;
+  /** Their growth if all of them ran and nothing made room. */
+  growthMax: number;
+  mayUseReserve: boolean;
+}
 
 export class PrefixUse {
   /** Resolves when the keys that existed before are counted. @throws MvccError `MVCC_CLOSED` */
@@ -59,79 +75,64 @@ export class PrefixUse {
 
   /** For each line, its prefixes with the most bytes, the largest first. */
   largest(countMax: number): { readonly rule: QuotaRule; readonly sums: [prefix: string, bytes: number][] }[] {
-    return this.#lines.map(({ rule, sums }) => ({ rule, sums: bySize(sums).slice(0, countMax) }));
+    return this.#lines.map(({ rule, sums }) => ({
+      rule,
+      sums: bySize(sums)
+        .slice(0, countMax)
+        .filter(([, bytes]) => bytes > 0),
+    }));
   }
 
   /** A prefix that the put would grow beyond its limit. */
-  exceededByPut(put: PutRequest): Limited | undefined {
+  exceededByPut({ key, value, ignoreValue }: PutRequest): Limited | undefined {
+    if (ignoreValue) return undefined;
+    const bytes = key.length + value.length;
     for (const line of this.#lines) {
-      const prefix = this.#prefixOf(line, put.key);
-      if (prefix === undefined || put.key.length + put.value.length <= this.#room(line, prefix)) continue;
-      if (this.#growthByPut(put) > this.#room(line, prefix)) return { prefix, rule: line.rule };
+      const prefix = this.#prefixOf(line, key);
+      if (prefix === undefined) continue;
+      const { rule } = line;
+      const usedBytes = this.#usedBytes(line, prefix);
+      if (usedBytes + bytes <= rule.limitBytes) continue;
+      const before = this.#sizes.bytesOf(key);
+      if (bytes - before > roomOf(rule, usedBytes, isSmallOverwrite(before, bytes))) return { prefix, rule };
     }
     return undefined;
   }
 
   /** The same for any branch of a transaction: which one runs is known only when it is applied. */
   exceededByTxn(txn: TxnRequest): Limited | undefined {
-    const bytesMax = costOfTxn(txn);
-    let checked: Set<string> | undefined;
-    for (const { key } of putsOf(txn, [])) {
-      for (const line of this.#lines) {
-        const prefix = this.#prefixOf(line, key);
-        if (prefix === undefined || checked?.has(prefix) === true) continue;
-        const room = this.#room(line, prefix);
-        if (bytesMax <= room) continue;
-        if (this.#growthByTxn(txn, prefix, [], bytesMax) > room) return { prefix, rule: line.rule };
-        (checked ??= new Set()).add(prefix);
-      }
+    let growth: TxnGrowth | undefined;
+    for (const [prefix, { rule, usedBytes, putBytes, growthMax, mayUseReserve }] of this.#demandsOf(txn)) {
+      const room = roomOf(rule, usedBytes, mayUseReserve);
+      if (growthMax <= room) continue;
+      growth ??= new TxnGrowth(this.#sizes, txn);
+      if (growth.of(prefix, putBytes) > room) return { prefix, rule };
     }
     return undefined;
   }
 
-  #growthByPut({ key, value, ignoreValue }: PutRequest): number {
-    return ignoreValue ? 0 : key.length + value.length - this.#sizes.bytesOf(key);
-  }
-
-  /**
-   * The growth of a prefix by the branch that adds more.
-   *
-   * @param freed the keys whose present bytes earlier operations may have subtracted; it gains those of both branches
-   * @param enoughBytes what all puts together add at most
-   */
-  #growthByTxn({ success, failure }: Branches, prefix: string, freed: Set<number>[], enoughBytes: number): number {
-    const ofBranches: [Set<number>[], Set<number>[]] = [[...freed], [...freed]];
-    const growth = Math.max(
-      this.#growthByBranch(success, prefix, ofBranches[0], enoughBytes),
-      this.#growthByBranch(failure, prefix, ofBranches[1], enoughBytes),
-    );
-    freed.push(...ofBranches.flatMap((sets) => sets.slice(freed.length)));
-    return growth;
-  }
-
-  #growthByBranch(operations: readonly RequestOp[], prefix: string, freed: Set<number>[], enoughBytes: number): number {
-    const own = new Set<number>();
-    freed.push(own);
-    let growth = 0;
-    const subtract = (span: KeySpan | undefined): void => {
-      if (span === undefined) return;
-      this.#sizes.visit(span, (bytes, row) => {
-        if (freed.some((rows) => rows.has(row))) return true;
-        own.add(row);
-        return (growth -= bytes) > -enoughBytes;
-      });
-    };
-    for (const { request } of operations) {
-      if (request?.$case === "requestTxn") growth += this.#growthByTxn(request.value, prefix, freed, enoughBytes);
-      else if (request?.$case === "requestDeleteRange")
-        subtract(within(prefix, spanOf(request.value.key, request.value.rangeEnd)));
-      else if (request?.$case === "requestPut" && !request.value.ignoreValue && hasPrefix(request.value.key, prefix)) {
-        const { key, value } = request.value;
-        growth += key.length + value.length;
-        subtract({ key: latin1FromBytes(key), end: undefined });
+  /** By prefix. The demand stays 0 where the whole transaction would fit. */
+  #demandsOf(txn: TxnRequest): Map<string, Demand> {
+    const bytesMax = costOfTxn(txn);
+    const demands = new Map<string, Demand>();
+    for (const { key, value } of putsOf(txn, [])) {
+      for (const line of this.#lines) {
+        const prefix = this.#prefixOf(line, key);
+        if (prefix === undefined) continue;
+        let demand = demands.get(prefix);
+        if (demand === undefined) {
+          const usedBytes = this.#usedBytes(line, prefix);
+          demand = { rule: line.rule, usedBytes, putBytes: 0, growthMax: 0, mayUseReserve: true };
+          demands.set(prefix, demand);
+        }
+        if (demand.usedBytes + bytesMax <= demand.rule.limitBytes) continue;
+        const [before, bytes] = [this.#sizes.bytesOf(key), key.length + value.length];
+        demand.putBytes += bytes;
+        demand.growthMax += Math.max(0, bytes - before);
+        demand.mayUseReserve &&= isSmallOverwrite(before, bytes);
       }
     }
-    return growth;
+    return demands;
   }
 
   /** The prefix of the key that a line limits, if there is one. */
@@ -148,58 +149,52 @@ export class PrefixUse {
     return this.#named.has(child) ? undefined : (line.lastChild = child);
   }
 
-  #room(line: Line, prefix: string): number {
-    const used = line.sums.get(prefix) ?? (line.hasForgotten ? this.#addUp(prefix) : 0);
-    return Math.max(0, line.rule.limitBytes - used);
+  #usedBytes(line: Line, prefix: string): number {
+    return line.sums.get(prefix) ?? (line.hasForgotten ? this.#addUp(line, prefix) : 0);
   }
 
   #add(key: Uint8Array, bytes: number): void {
     for (const line of this.#lines) {
       const prefix = this.#prefixOf(line, key);
       if (prefix === undefined) continue;
-      const { sums } = line;
-      const before = sums.get(prefix);
-      const sum = before === undefined && line.hasForgotten ? this.#addUp(prefix) : (before ?? 0) + bytes;
-      if (sum === 0) sums.delete(prefix);
-      else sums.set(prefix, sum);
-      if (sums.size < SUMS_MAX) continue;
-      for (const [small] of bySize(sums).slice(SUMS_MAX / 2)) sums.delete(small);
-      line.hasForgotten = true;
+      const before = line.sums.get(prefix);
+      if (before === undefined && line.hasForgotten) this.#addUp(line, prefix);
+      else remember(line, prefix, (before ?? 0) + bytes);
     }
   }
 
-  #addUp(prefix: string): number {
+  /** Finds the sum of a forgotten child, and remembers it. */
+  #addUp(line: Line, prefix: string): number {
     let sum = 0;
-    this.#sizes.visit({ key: prefix, end: endOf(prefix) }, (bytes) => (sum += bytes) >= 0);
+    this.#sizes.visit(rangeOfPrefix(prefix), (bytes) => (sum += bytes) >= 0);
+    remember(line, prefix, sum);
     return sum;
   }
 }
 
+function remember(line: Line, prefix: string, sum: number): void {
+  const { sums } = line;
+  if (sum === 0 && !line.hasForgotten) sums.delete(prefix);
+  else sums.set(prefix, sum);
+  if (sums.size < SUMS_MAX) return;
+  for (const [small] of bySize(sums).slice(SUMS_MAX / 2)) sums.delete(small);
+  line.hasForgotten = true;
+}
+
+/** The bytes that a write may add to a prefix. */
+function roomOf({ limitBytes }: QuotaRule, usedBytes: number, mayUseReserve: boolean): number {
+  const reserveBytes = mayUseReserve ? Math.max(RESERVE_SHARE * limitBytes, RESERVE_BYTES_MIN) : 0;
+  return Math.max(0, limitBytes + reserveBytes - usedBytes);
+}
+
+const isSmallOverwrite = (before: number, bytes: number): boolean => before > 0 && bytes - before <= SMALL_GROWTH_BYTES;
+
 const bySize = (sums: ReadonlyMap<string, number>): [string, number][] => [...sums].sort((a, b) => b[1] - a[1]);
 
-function hasPrefix(key: Uint8Array, prefix: string): boolean {
-  if (key.length < prefix.length) return false;
-  for (let at = 0; at < prefix.length; at++) if (key[at] !== prefix.charCodeAt(at)) return false;
-  return true;
-}
-
-/** The first key after all that have the prefix; empty if there is none. */
-function endOf(prefix: string): string {
-  const stem = prefix.replace(/\xff+$/, "");
-  return stem === "" ? "" : stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
-}
-
-/** The part of a span that has the prefix. */
-function within(prefix: string, span: KeySpan): KeySpan | undefined {
-  if (span.end === undefined) return span.key.startsWith(prefix) ? span : undefined;
-  const [key, last] = [span.key > prefix ? span.key : prefix, endOf(prefix)];
-  const end = span.end === "" || (last !== "" && last < span.end) ? last : span.end;
-  return end === "" || key < end ? { key, end } : undefined;
-}
-
-function putsOf({ success, failure }: Branches, puts: PutRequest[]): PutRequest[] {
+/** The puts that set a value. */
+function putsOf({ success, failure }: TxnRequest, puts: PutRequest[]): PutRequest[] {
   for (const { request } of success.concat(failure)) {
-    if (request?.$case === "requestPut") puts.push(request.value);
+    if (request?.$case === "requestPut" && !request.value.ignoreValue) puts.push(request.value);
     else if (request?.$case === "requestTxn") putsOf(request.value, puts);
   }
   return puts;

@@ -23,6 +23,8 @@ export interface ExplorerDependencies {
   readonly wording: Wording;
   /** With it, the views show what is left of a damaged database. */
   readonly onDamage?: OnDamage;
+  /** How long the timeline waits for a server's newest revisions before it copies the database without them. Default: 800. */
+  readonly previewMs?: number;
 }
 
 /** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */

@@ -65,7 +65,9 @@ test("keys stay current after a compaction under the watch, a restart and a floo
 
   let state = "live";
   while (state !== "busy") {
-    await Promise.all(Array.from({ length: 8 }, () => etcd.client.put("large", "x".repeat(1_000_000))));
+    await Promise.all(
+      Array.from({ length: 8 }, () => etcd.client.put("large", "x".repeat(1_000_000), { timeoutMs: HANG_MS })),
+    );
     state = (await when<BrowseView>("browse", () => true)).following.state;
   }
   await etcd.client.put("d", "1");

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { quoteBytes } from "../../../base/go-quote.js";
 import { nodePlatform } from "../../../base/platform/node/index.js";
+import { HANG_MS } from "../../../base/testing/until.js";
 import { type ExplorerLocation, type ExplorerServer, Explorer, type LiveCluster, serveExplorer } from "../index.js";
 import type { AnswerLine } from "../views.js";
 import { CREDENTIAL } from "./sample-keys.js";
@@ -30,7 +31,7 @@ export class Fixture {
     };
     mkdirSync(scratch);
     const platform = nodePlatform({ log: { level: "error" } });
-    const explorer = await Explorer.open({ ...platform, wording }, place, scratch);
+    const explorer = await Explorer.open({ ...platform, wording, previewMs: HANG_MS }, place, scratch);
     const server = await serveExplorer(
       explorer,
       0,

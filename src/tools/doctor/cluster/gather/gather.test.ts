@@ -58,7 +58,7 @@ const raiseNoSpace = (client: Client): Promise<unknown> =>
 test("one endpoint leads to all members, everything is checked, and nothing is written", async (t) => {
   const cluster = await startCluster(3);
   t.after(() => cluster.stop());
-  await cluster.client.put("a", "1");
+  await cluster.client.put("a", "1", { timeoutMs: HANG_MS, idempotent: true });
   const { url } = cluster.leader;
   const client = clientOf(t, url);
   // The leader of a new cluster writes its version by itself.

@@ -18,12 +18,16 @@ const WAIT_MS_MAX = 800;
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /** Those that arrive within the limits, in their order. None for a small database. @throws RpcError */
-export async function readNewestRevisions(client: Client, endpoint: string): Promise<StoredRevision[]> {
+export async function readNewestRevisions(
+  client: Client,
+  endpoint: string,
+  waitMs = WAIT_MS_MAX,
+): Promise<StoredRevision[]> {
   const { dbSize, header } = await client.status(endpoint);
   const last = header?.revision ?? 0;
   if (dbSize < LARGE_BYTES) return [];
   const ended = new AbortController();
-  void pause(WAIT_MS_MAX, ended.signal).then(() => ended.abort());
+  void pause(waitMs, ended.signal).then(() => ended.abort());
   const read = (count: number): Promise<Watched> =>
     watchFrom(client, Math.max(2, last - count + 1), last, ended.signal);
   try {

@@ -130,7 +130,7 @@ export class Reading {
   async #showNewest(): Promise<void> {
     const { place, hasSnapshot } = this.#source;
     if (!("client" in place) || hasSnapshot) return;
-    this.#addRevisions(await readNewestRevisions(place.client, place.endpoint));
+    this.#addRevisions(await readNewestRevisions(place.client, place.endpoint, this.#d.previewMs));
     this.isPreview = this.table.length > 0;
     if (this.isPreview) await this.pace.showBefore("Copying the database");
   }

@@ -57,6 +57,7 @@ export const STEPS = [
   campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
   campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
   campaign("client-failover", "", "--only 'leader is killed'"),
+  campaign("applications", "", "coredns --fault killed"),
   campaign("blocked-host", "", "--blocks 1"),
   campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),

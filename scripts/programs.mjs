@@ -86,6 +86,11 @@ export const CAMPAIGNS = {
     "fails the member that clients use, in ten ways",
     "3 min",
   ),
+  applications: program(
+    "dist/test/campaigns/applications/main.js",
+    "fails each member under Patroni, Vault and others; needs scripts/install-applications.sh",
+    "6 min",
+  ),
   "blocked-host": program(
     "dist/test/campaigns/blocked-host.js",
     "blocks a program whose embedded member leads",

@@ -40,7 +40,7 @@ const ON_ONE_DIRECTORY = pathsOf(
 );
 
 /** Recipes for other programs. They share a cluster of `walnut init`. */
-const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix");
+const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix", "start/applications");
 
 /** `tutorial.cluster.test.ts` runs the tutorial. The examples of the help are not run: `descriptions.test.ts` checks their flags. */
 const NOT_HERE = pathsOf("start/tutorial", "reference/flags");

@@ -46,6 +46,17 @@ export interface Login {
   readonly tls?: Readonly<Record<"ca" | "cert" | "key", Buffer>>;
 }
 
+/** What differs from the machine's Patroni and PostgreSQL with the shortest timeouts. */
+export interface Variant {
+  readonly scope?: string;
+  readonly times?: typeof TIMES;
+  /** The path of `patroni`, and the variables that it needs. */
+  readonly command?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  /** The folder of PostgreSQL's programs. */
+  readonly postgres?: string;
+}
+
 /** The state of a node, as reported by Patroni. */
 export interface NodeState {
   readonly role: string;
@@ -58,16 +69,19 @@ export class PatroniCluster {
   readonly #nodes: PatroniNode[] = [];
   readonly #etcd: string;
   readonly #login: Login | undefined;
+  readonly #variant: Variant;
 
   /** @param etcd host and port of etcd's JSON gateway */
-  constructor(etcd: string, login?: Login) {
+  constructor(etcd: string, login?: Login, variant: Variant = {}) {
     this.#etcd = etcd;
     this.#login = login;
+    this.#variant = variant;
     giveAway(this.folder);
   }
 
   async start(name: string): Promise<PatroniNode> {
-    const node = new PatroniNode(this.folder, name, await freePort(), await freePort(), this.#etcd, this.#login);
+    const [apiPort, port] = [await freePort(), await freePort()];
+    const node = new PatroniNode(this.folder, name, apiPort, port, this.#etcd, this.#login, this.#variant);
     this.#nodes.push(node);
     node.start();
     return node;
@@ -87,11 +101,21 @@ export class PatroniNode {
   readonly #apiPort: number;
   readonly #port: number;
   readonly #configFile: string;
+  readonly #variant: Variant;
   #child: ChildProcess | undefined;
   readonly log: string[] = [];
 
-  constructor(folder: string, name: string, apiPort: number, port: number, etcd: string, login: Login | undefined) {
+  constructor(
+    folder: string,
+    name: string,
+    apiPort: number,
+    port: number,
+    etcd: string,
+    login: Login | undefined,
+    variant: Variant,
+  ) {
     this.name = name;
+    this.#variant = variant;
     this.#folder = join(folder, name);
     this.#apiPort = apiPort;
     this.#port = port;
@@ -104,6 +128,7 @@ export class PatroniNode {
   }
 
   #configuration(etcd: string, login: Login | undefined): unknown {
+    const { scope = "walnut", times = TIMES, postgres = postgresPrograms() } = this.#variant;
     const parameters = {
       max_connections: 20,
       shared_buffers: "16MB",
@@ -111,13 +136,13 @@ export class PatroniNode {
       unix_socket_directories: this.#folder,
     };
     return {
-      scope: "walnut",
+      scope,
       name: this.name,
       restapi: { listen: `127.0.0.1:${this.#apiPort}`, connect_address: `127.0.0.1:${this.#apiPort}` },
       // Debian 12's Patroni requests the member list without its token, which 3.5.30 rejects, so with a password this is disabled.
       etcd3: { hosts: etcd, ...(login && { ...this.#credentials(login), use_proxies: "password" in login }) },
       bootstrap: {
-        dcs: { ...TIMES, maximum_lag_on_failover: 1_048_576, postgresql: { use_pg_rewind: true, parameters } },
+        dcs: { ...times, maximum_lag_on_failover: 1_048_576, postgresql: { use_pg_rewind: true, parameters } },
         initdb: [{ encoding: "UTF8" }, { locale: "C" }, "data-checksums"],
         pg_hba: ["local all all trust", "host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"],
       },
@@ -125,7 +150,7 @@ export class PatroniNode {
         listen: `127.0.0.1:${this.#port}`,
         connect_address: `127.0.0.1:${this.#port}`,
         data_dir: this.#dataDir,
-        bin_dir: postgresPrograms(),
+        bin_dir: postgres,
         pgpass: join(this.#folder, "pgpass"),
         authentication: {
           superuser: { username: "postgres", password: "p" },
@@ -154,10 +179,10 @@ export class PatroniNode {
   }
 
   start(): void {
-    const child = spawn(...asUser("patroni", [this.#configFile]), {
+    const child = spawn(...asUser(this.#variant.command ?? "patroni", [this.#configFile]), {
       cwd: this.#folder,
       stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, HOME: this.#folder },
+      env: { ...process.env, ...this.#variant.env, HOME: this.#folder },
     });
     this.#child = child;
     for (const stream of [child.stdout, child.stderr]) {

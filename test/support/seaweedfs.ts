@@ -30,6 +30,8 @@ export class Seaweedfs {
   /** Of the S3 API, on 127.0.0.1. */
   readonly port: number;
   readonly endpoint: string;
+  /** The URL of the filer, which serves files without a signature. */
+  readonly filer: string;
   /** All variables that a process needs for this store. `s3-environment.ts` keeps others away. */
   readonly env: Readonly<Record<string, string>>;
   /** Its folder, and its sockets. */
@@ -44,6 +46,7 @@ export class Seaweedfs {
   private constructor(ports: Readonly<Record<string, number>>, folder: string, flags: readonly string[]) {
     this.port = ports["s3.port"]!;
     this.endpoint = `http://127.0.0.1:${this.port}`;
+    this.filer = `http://127.0.0.1:${ports["filer.port"]}`;
     this.env = s3Environment(this.endpoint);
     // No flag moves these sockets.
     this.#paths = [folder, ...PARTS.map((part) => `/tmp/seaweedfs-${part}-grpc-${ports[`${part}.port.grpc`]}.sock`)];
@@ -58,9 +61,10 @@ export class Seaweedfs {
     process.once("exit", this.#kill);
   }
 
-  /** Resolves when objects can be written. */
-  static async start(): Promise<Seaweedfs> {
+  /** Resolves when objects can be written. @param filerSettings the content of `filer.toml` */
+  static async start(filerSettings?: string): Promise<Seaweedfs> {
     const folder = mkdtempSync(join(tmpdir(), "walnut-s3-"));
+    if (filerSettings !== undefined) writeFileSync(join(folder, "filer.toml"), filerSettings);
     const ports: Record<string, number> = {};
     for (const part of PARTS) for (const kind of ["port", "port.grpc"]) ports[`${part}.${kind}`] = await freePort();
     // Without "Admin", a write does not create its bucket.
@@ -90,7 +94,7 @@ export class Seaweedfs {
     const store = new Seaweedfs(ports, folder, ["-logtostderr=true", "server", ...flags]);
     try {
       // A bucket is a folder of the filer, which keeps it when its file is removed.
-      const file = `http://127.0.0.1:${ports["filer.port"]}/buckets/${BUCKET}/ready`;
+      const file = `${store.filer}/buckets/${BUCKET}/ready`;
       await store.#answers(file, { method: "PUT", body: "ready" }, 201);
       // Version 4.18 holds back writes from its first volume on, until it has run for 15 s.
       await store.#answers(`http://127.0.0.1:${ports["master.port"]}/dir/assign?collection=${BUCKET}`, {}, 200);

@@ -119,6 +119,13 @@ export class SecureSite {
     await exited;
   }
 
+  /** Runs `action` while a member is suspended: its connections stay open, and it answers nothing. */
+  async whileSilent(name: string, action: () => Promise<void>): Promise<void> {
+    const { child } = this.#running.get(name)!;
+    child.kill("SIGSTOP");
+    await action().finally(() => child.kill("SIGCONT"));
+  }
+
   /** Replaces a machine by a new one with a copy of the folder. */
   async wipe(name: string): Promise<void> {
     await this.stop(name, "SIGKILL");

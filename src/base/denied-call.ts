@@ -11,6 +11,8 @@ export interface DeniedCall {
   readonly at: number;
   /** Undefined if no command line can allow them. */
   readonly grant?: Grant | undefined;
+  /** Another user, not root, that may write these keys. They are probably those of another application. */
+  readonly holder?: string | undefined;
 }
 
 /** The arguments of `role grant-permission`. */

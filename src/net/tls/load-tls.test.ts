@@ -197,7 +197,7 @@ test("revoked certificates are rejected as long as they are listed; all are reje
   const certificate = ({ certificate: { path } }: { certificate: { path: string } }): X509Certificate =>
     new X509Certificate(readFileSync(path));
   const path = join(authority.folder, "crl.pem");
-  const list = new Revocations({ revocationList: { path } }, { warn: assert.fail });
+  const list = new Revocations({ revocationList: { path } }, { warn: (message) => assert.fail(message) });
   assert.match(list.rejectionReason([certificate(one)])!, /crl\.pem cannot be read/);
   authority.revoke(path, [one]);
   const serial = certificate(one).serialNumber.toLowerCase();

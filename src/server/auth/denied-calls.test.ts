@@ -31,7 +31,7 @@ function setUp() {
     calls.onError(new DeniedError(user, [{ access, key, rangeEnd }]));
     return lines.at(-1)!["allow-with"];
   };
-  return { calls, lines, time, deny };
+  return { auth, calls, lines, time, deny };
 }
 
 const GRANT = "walnut role grant-permission";
@@ -49,6 +49,20 @@ test("the grant covers only the denied range, and takes no permission away", () 
 test("a role that other users have is not changed", () => {
   const added = "walnut role add one-2; walnut user grant-role one one-2";
   assert.equal(setUp().deny("one", "read", "b"), `${added}; ${GRANT} one-2 read b`);
+});
+
+test("the user who may write the denied keys is named", () => {
+  const { auth, calls, deny } = setUp();
+  auth.grantPermission({
+    name: "app",
+    perm: { permType: PermissionType.WRITE, key: bytes("p"), rangeEnd: bytes("q") },
+  });
+  for (const key of ["a", "p1"]) deny("one", "read", key);
+  deny("app", "read", "p1");
+  assert.deepEqual(
+    calls.recent().map(({ holder }) => holder),
+    [undefined, "app", undefined],
+  );
 });
 
 test("there is no command for an unknown user, an empty range, or a key that no argument can hold", () => {

@@ -73,7 +73,10 @@ export class DeniedCalls {
       !auth.isAdmin({ username: user, revision: 0 }) &&
       (needs.length === 0 || needs.some((need) => !auth.permits(user, need)));
     const all = [...this.#recent.values()].flatMap((ranges) => [...ranges.values()]);
-    return all.filter(isOpen).map((denial) => describe(denial, auth));
+    const users = auth.userNames().filter((username) => !auth.isAdmin({ username, revision: 0 }));
+    const holderOf = ({ user, needs: [need] }: Denial): string | undefined =>
+      need && users.find((other) => other !== user && auth.permits(other, { ...need, access: "write" }));
+    return all.filter(isOpen).map((denial) => ({ ...describe(denial, auth), holder: holderOf(denial) }));
   }
 
   #add(user: string, added: readonly Need[]): void {

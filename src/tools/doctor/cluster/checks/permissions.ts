@@ -17,7 +17,7 @@ export function checkPermissions(cluster: ClusterView): Outcome {
 
 function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem {
   const { user, at } = calls.at(-1)!;
-  const actions = [...new Set(calls.map(({ action }) => action))].join("; ");
+  const actions = [...new Set(calls.map(actionOf))].join("; ");
   const begin = (name: readonly string[]): string => cluster.command(name, cluster.contacts());
   const commands = [...new Set(grantsOf(calls).flatMap((grant) => grantCommands(user, grant, begin)))];
   return {
@@ -28,6 +28,9 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
     steps: commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)],
   };
 }
+
+const actionOf = ({ action, holder }: DeniedCall): string =>
+  holder === undefined ? action : `${action}, which the user ${JSON.stringify(holder)} may write`;
 
 /** One member may have denied a read of a range, and another a write. The second grant would replace the first. */
 function grantsOf(calls: readonly DeniedCall[]): Grant[] {

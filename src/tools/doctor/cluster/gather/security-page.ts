@@ -21,10 +21,15 @@ export function parseSecurityPage(body: string): SecurityPage | null {
 }
 
 function deniedOf(value: unknown): DeniedCall {
-  const { user, action, at, grant } = fieldsOf(value);
+  const { user, action, at, grant, holder } = fieldsOf(value);
   const { role, isNewRole, type, flags, keys } = fieldsOf(grant);
   const words = { role: text(role), type: text(type), flags: listOf(flags).map(text), keys: listOf(keys).map(text) };
-  const call = { user: text(user), action: text(action), at: typeof at === "number" ? at : 0 };
+  const call = {
+    user: text(user),
+    action: text(action),
+    at: typeof at === "number" ? at : 0,
+    holder: textOf(holder) ?? undefined,
+  };
   return role === undefined ? call : { ...call, grant: { ...words, isNewRole: isNewRole === true } };
 }
 

@@ -1,7 +1,8 @@
 /**
  * Under a real `kube-apiserver`, a loop creates custom resources without end, while a node renews its lease.
  *
- * - With a quota for each child of `/registry/`, only that kind is rejected, `kubectl` shows why, deleting works, and no renewal fails.
+ * - With a quota for each child of `/registry/`, only that kind is rejected, `kubectl` shows why, deleting works although finalizers make it a write that grows the
+ *   objects, and no renewal fails.
  * - Without one, the same run ends in NOSPACE, and the node cannot renew its lease.
  *
  *     npm run campaign -- prefix-quota BIN_DIR [with|without]
@@ -25,14 +26,15 @@ const ATTEMPTS = Math.ceil((2 * DB_BYTES) / WIDGET_BYTES);
 const IN_FLIGHT = 4;
 const RENEWAL_MS = 200;
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+const WIDGETS_PATH = "/apis/example.com/v1/namespaces/default/widgets";
 const PREFIX_FULL = /walnut: prefix quota exceeded: \\?"\/registry\/example\.com\/\\?" may hold 8\.4 MB/;
 const NO_SPACE = /database space exceeded/;
 
-const widget = (name: string): object => ({
+const widget = (name: string, bytes = WIDGET_BYTES): object => ({
   apiVersion: "example.com/v1",
   kind: "Widget",
-  metadata: { name },
-  spec: { filler: "x".repeat(WIDGET_BYTES) },
+  metadata: { name, finalizers: ["example.com/cleanup"] },
+  spec: { filler: "x".repeat(bytes) },
 });
 
 /** The outcomes of calls, none of which is repeated. */
@@ -69,11 +71,24 @@ async function flood(api: KubeApi): Promise<Outcomes> {
   const outcomes = new Outcomes();
   let next = 0;
   const create = async (): Promise<void> => {
-    while (next < ATTEMPTS)
-      outcomes.add(await api.send("POST", "/apis/example.com/v1/namespaces/default/widgets", widget(`w${next++}`)));
+    while (next < ATTEMPTS) outcomes.add(await api.send("POST", WIDGETS_PATH, widget(`w${next++}`)));
   };
   await Promise.all(Array.from({ length: IN_FLIGHT }, create));
   return outcomes;
+}
+
+/** Fills what large widgets have left of the quota, and deletes all widgets. */
+async function deleteFromFullPrefix(plane: ControlPlane, api: KubeApi): Promise<void> {
+  const outcomes = new Outcomes();
+  for (let i = 0; outcomes.failures.length === 0; i++)
+    outcomes.add(await api.send("POST", WIDGETS_PATH, widget(`small${i}`, 1_000)));
+  assert.match(outcomes.failures[0]!, PREFIX_FULL);
+  await plane.kubectl(["delete", "widgets", "--all", "--wait=false"]);
+  const { items } = (await api.call<{ items: { metadata: { name: string } }[] }>("GET", WIDGETS_PATH))!;
+  console.log(`${items.length} widgets were deleted, and wait for their finalizer`);
+  for (const { metadata, ...rest } of items)
+    await api.call("PUT", `${WIDGETS_PATH}/${metadata.name}`, { ...rest, metadata: { ...metadata, finalizers: [] } });
+  assert.equal((await plane.kubectl(["get", "widgets", "--output=name"])).trim(), "");
 }
 
 async function play(plane: ControlPlane, api: KubeApi, { client }: Server, hasQuota: boolean): Promise<void> {
@@ -92,7 +107,7 @@ async function play(plane: ControlPlane, api: KubeApi, { client }: Server, hasQu
     for (const text of [shown, ...failures]) assert.match(text, hasQuota ? PREFIX_FULL : NO_SPACE);
     assert.deepEqual([alarms.length, takesOthers], hasQuota ? [0, true] : [1, false]);
     if (hasQuota) {
-      await plane.kubectl(["delete", "widgets", "--all", "--wait=false"]);
+      await deleteFromFullPrefix(plane, api);
       console.log(`after the widgets were deleted: ${(await create(widget("by-hand"))).trim()}`);
     }
   } finally {

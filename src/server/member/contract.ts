@@ -62,7 +62,7 @@ export interface CallContext {
    */
   readonly commonName?: string | undefined;
   /** Set for a request that the member makes for itself, with the rights of root. */
-  readonly isMember?: true;
+  readonly isMember?: true | undefined;
   /** Undefined for calls within the process, whose long reads take no turns with others. */
   readonly share?: ClientShare | undefined;
   /** When the call arrived, by the member's clock. Undefined for calls within the process. */

@@ -56,6 +56,7 @@ export const STEPS = [
   campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),
   campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
   campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
+  campaign("incidents", "--seed SEED", "--seed SEED --trials 2"),
   campaign("client-failover", "", "--only 'leader is killed'"),
   campaign("applications", "", "coredns --fault killed"),
   campaign("blocked-host", "", "--blocks 1"),

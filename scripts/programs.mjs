@@ -81,6 +81,11 @@ export const CAMPAIGNS = {
     "runs the executable and etcd on the same bad hosts; needs root",
     "6 min",
   ),
+  incidents: program(
+    "dist/test/campaigns/incidents/main.js",
+    "applies 50 random faults, and checks the causes that doctor names; needs root",
+    "10 min",
+  ),
   "client-failover": program(
     "dist/test/campaigns/client-failover.js",
     "fails the member that clients use, in ten ways",

@@ -1,0 +1,154 @@
+/** The faults of the trials, under the names that `doctor` gives to their causes. */
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { mebibytes } from "../../../src/base/units.js";
+import { asBytes, EtcdClient } from "../../support/client.js";
+import { launchCommand } from "../../support/servers.js";
+import { HIGH_WEIGHT } from "./groups.js";
+import { sh } from "./shell.js";
+import { type Host, ignoreRejection, type Site } from "./site.js";
+import { addSwap, removeSwap } from "./swap.js";
+
+/** The default of `--max-txn-ops`. */
+const TXN_OPERATIONS = 128;
+const LISTED_KEYS = 80 * TXN_OPERATIONS;
+
+export interface Fault {
+  /** Whether it is applied only to the leader. */
+  readonly needsLeader?: boolean;
+  /** Whether the other members suffer the same cause, so that `doctor` may name them too. */
+  readonly stallsAll?: boolean;
+  /** Applies the fault, and returns the function that removes it. */
+  apply(victim: Host, site: Site, random: SeededRandom): Promise<Remedy> | Remedy;
+}
+type Remedy = () => Promise<void> | void;
+
+/** Writes the keys that the fault `client` reads. */
+export async function writeListedKeys({ client }: Host): Promise<void> {
+  for (let first = 0; first < LISTED_KEYS; first += TXN_OPERATIONS) {
+    const success = Array.from({ length: TXN_OPERATIONS }, (_, i) => ({
+      request_put: { key: asBytes(`listed/${first + i}`), value: asBytes("value") },
+    }));
+    await client.call("Txn", { success });
+  }
+}
+
+const restartAfter = (signal: NodeJS.Signals): Fault => ({
+  needsLeader: true,
+  async apply(victim) {
+    await victim.end(signal);
+    return async () => victim.start();
+  },
+});
+
+const faults = {
+  disk: {
+    apply({ group, disk }) {
+      group.limitDisk(disk, "write", 1);
+      return () => group.limitDisk(disk, "write");
+    },
+  },
+  "cpu-limit": {
+    apply({ group }, _, random) {
+      group.limitCpu(random.pick([250, 500, 1000]));
+      return () => group.limitCpu();
+    },
+  },
+  "cpu-busy": {
+    async apply({ machine, group, pid }) {
+      const allowed = await sh("awk '/^Cpus_allowed_list/ { print $2 }' /proc/$1/status", String(pid));
+      const processor = /\d+$/.exec(allowed)![0];
+      const pin = async (list: string): Promise<void> => void (await sh("taskset -acp $1 $2", list, String(pid)));
+      const neighbours = machine.child("neighbours");
+      await pin(processor);
+      neighbours.weigh(100);
+      group.weigh(0.01);
+      machine.weigh(1); // outside their machine, the hogs count as one ordinary process
+      const command = ["taskset", "-c", processor, ...neighbours.wrap, "sh", "-c", "while :; do :; done"];
+      const hogs = [launchCommand(command, {}), launchCommand(command, {})];
+      return async () => {
+        for (const { child } of hogs) child.kill("SIGKILL");
+        await Promise.all(hogs.map(async ({ exited }) => exited));
+        machine.weigh(HIGH_WEIGHT);
+        group.weigh(1);
+        await pin(allowed);
+      };
+    },
+  },
+  swap: {
+    async apply({ group }) {
+      const device = await addSwap(process.cwd());
+      group.limitDisk(device, "read", 100); // a spinning disk; the data directory is on another device
+      group.limitMemory(mebibytes(16));
+      return async () => {
+        group.limitMemory();
+        group.limitDisk(device, "read");
+        await removeSwap(process.cwd());
+      };
+    },
+  },
+  pause: {
+    apply({ group, pid }, _, random) {
+      if (random.oneIn(2)) {
+        group.freeze(true);
+        return () => group.freeze(false);
+      }
+      process.kill(pid, "SIGSTOP");
+      return () => void process.kill(pid, "SIGCONT");
+    },
+  },
+  network: {
+    // The bridge drops the packets. A rule on the member's own machine would give its system calls an error.
+    async apply({ name }) {
+      await sh(`nft 'add table bridge cut; add chain bridge cut peers { type filter hook forward priority 0; }
+        add rule bridge cut peers iifname "to-${name}" ether type ip drop
+        add rule bridge cut peers oifname "to-${name}" ether type ip drop'`);
+      return async () => void (await sh("nft delete table bridge cut"));
+    },
+  },
+  dns: {
+    // Nothing less stalls a member: it uses the last answer of a silent name server, and needs connections in only one direction.
+    async apply(victim, site) {
+      victim.isUnknownToDns = true;
+      const peers = site.others(victim).map(({ address }) => `dst ${address}`);
+      await victim.inNetwork("ss", "--kill", "--tcp", "--numeric", peers.join(" or "));
+      return () => void (victim.isUnknownToDns = false);
+    },
+  },
+  client: {
+    needsLeader: true,
+    stallsAll: true,
+    // Each comparison reads all listed keys. Without the put, the transaction would take turns with other calls, and stall nothing.
+    apply({ address }) {
+      const client = new EtcdClient(`${address}:2379`);
+      const exists = { key: asBytes("listed/"), range_end: asBytes("listed0"), target: 2, result: 1, mod_revision: 0 };
+      const compare = Array.from({ length: TXN_OPERATIONS }, () => exists);
+      const success = [{ request_put: { key: asBytes("expensive") } }];
+      let isOver = false;
+      const call = async (): Promise<void> => {
+        for (;;) {
+          await client.call("Txn", { compare, success }).catch(ignoreRejection);
+          if (isOver) return;
+        }
+      };
+      const callers = [call(), call()];
+      return async () => {
+        isOver = true;
+        await Promise.all(callers);
+        client.close();
+      };
+    },
+  },
+  crash: restartAfter("SIGKILL"),
+  stop: restartAfter("SIGTERM"),
+  transfer: {
+    needsLeader: true,
+    async apply(victim, site, random) {
+      const { memberId } = await random.pick(site.others(victim)).client.status();
+      await victim.client.call("MoveLeader", { targetID: memberId });
+      return () => undefined;
+    },
+  },
+} satisfies Record<string, Fault>;
+
+export type Cause = keyof typeof faults;
+export const FAULTS: Readonly<Record<Cause, Fault>> = faults;

@@ -1,0 +1,19 @@
+/** The swap file of a run. Swap belongs to the whole machine, so it is on only during a trial. */
+import { readFileSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { sh } from "./shell.js";
+
+/** Turns a swap file in the folder on. @returns its disk, as `MAJOR:MINOR` */
+export async function addSwap(folder: string): Promise<string> {
+  const script = `fallocate -l 1G "$1"; chmod 600 "$1"; mkswap -q "$1"; swapon "$1"
+    device=/sys/dev/block/$(findmnt -nro MAJ:MIN -T "$1")
+    if [ -e $device/partition ]; then cat $device/../dev; else cat $device/dev; fi`;
+  return sh(script, join(folder, "swap"));
+}
+
+/** Removes that file, if there is one. Its pages return to memory, so that no later trial waits for them. */
+export async function removeSwap(folder: string): Promise<void> {
+  const file = join(folder, "swap");
+  if (readFileSync("/proc/swaps", "utf8").includes(`/${basename(folder)}/swap`)) await sh('swapoff "$1"', file);
+  rmSync(file, { force: true });
+}

@@ -72,6 +72,8 @@ interface Total {
   value: number;
 }
 
+type ActionListener = (action: AutopilotAction, reason: string) => void;
+
 export class Journal {
   readonly #clock: Clock;
   readonly #log: Log;
@@ -79,8 +81,10 @@ export class Journal {
   readonly #waits = new Map<AutopilotPart, JournalContent["waits"][number]>();
   /** The totals are kept here, because the metrics are reset when the member is started again. */
   readonly #totals = new Map<string, Total>();
+  readonly #listener: ActionListener | undefined;
 
-  constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }) {
+  constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }, listener?: ActionListener) {
+    this.#listener = listener;
     this.#clock = clock;
     this.#log = log;
   }
@@ -94,6 +98,7 @@ export class Journal {
     if (this.#actions.length > ACTIONS_KEPT) this.#actions.shift();
     this.#total("walnut_autopilot_actions_total", { part, action }).value++;
     this.#log.info("autopilot acts", { part, action, reason });
+    this.#listener?.(action, reason);
   }
 
   /** Records a wait if it differs from the part's last wait. @param wait undefined when there is nothing to do */

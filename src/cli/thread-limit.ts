@@ -4,7 +4,8 @@
  */
 import { readdirSync } from "node:fs";
 import { CodedError } from "../base/errors.js";
-import { groupFolders, type ReadText } from "./server/memory/cgroup.js";
+import { groupFolders } from "../base/platform/node/cgroup.js";
+import type { ReadText } from "./server/memory/cgroup.js";
 import { maybeRead } from "./server/memory/limit.js";
 
 /** The threads of the executable before its pool. Node as a program has one more, for its debugger. */

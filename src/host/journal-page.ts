@@ -9,7 +9,7 @@ import type { ClientSecurity } from "../net/grpc/handler.js";
 import type { HttpRequest } from "../net/grpc/index.js";
 import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
-import type { Member } from "../server/member/index.js";
+import type { Member, MemberServices } from "../server/member/index.js";
 
 const JOURNAL_PATH = "/walnut/autopilot";
 
@@ -110,7 +110,11 @@ export class JournalPage {
 const withoutBackupUrl = (text: string): string => text.replace(/\b(s3|file):\/\/\S*[^\s.,']/g, "$1://…");
 
 /** The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for, passes only with a token. */
-async function isUser({ access }: Member, request: HttpRequest, isStranger: boolean): Promise<boolean> {
+export async function isUser(
+  { access }: Pick<MemberServices, "access">,
+  request: HttpRequest,
+  isStranger: boolean,
+): Promise<boolean> {
   if (isStranger && !access.isEnabled) return false;
   const token = request.header("authorization");
   const { signal, security } = request;

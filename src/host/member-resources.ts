@@ -33,6 +33,7 @@ import {
 } from "../server/member/index.js";
 import type { DescribeFolder } from "../base/security-page.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
+import type { HostedEvents } from "./incidents.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
 import { RequestLogFile } from "./request-log-file.js";
@@ -54,11 +55,13 @@ export class MemberResources {
   readonly ports: BoundClientPorts;
   /** Shared with the resources that `next` returns. Close it after the last member has stopped. */
   readonly requestLog: RequestLogFile | undefined;
+  /** Shared in the same way; undefined for a member that records no events. */
+  readonly events: HostedEvents | undefined;
 
   private constructor(
     options: ServerOptions,
     platform: Platform,
-    parts: Pick<MemberResources, "ports" | "requestLog"> & {
+    parts: Pick<MemberResources, "ports" | "requestLog" | "events"> & {
       readonly metrics: PrometheusMetrics;
       readonly credentials: Credentials;
       readonly peerPort: OpenPeerPort | undefined;
@@ -71,6 +74,7 @@ export class MemberResources {
     this.#peerPort = parts.peerPort;
     this.ports = parts.ports;
     this.requestLog = parts.requestLog;
+    this.events = parts.events;
   }
 
   /**
@@ -79,7 +83,12 @@ export class MemberResources {
    * @param former whose client ports are taken over
    * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
    */
-  static async open(options: ServerOptions, platform: Platform, former?: MemberResources): Promise<MemberResources> {
+  static async open(
+    options: ServerOptions,
+    platform: Platform,
+    former?: MemberResources,
+    events = former?.events,
+  ): Promise<MemberResources> {
     const {
       listenPeerUrls = [],
       peerTls,
@@ -136,7 +145,8 @@ export class MemberResources {
       if (options.requestLog !== undefined)
         requestLog ??= await RequestLogFile.open(options.requestLog, platform.clock);
       const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
-      const resources = new MemberResources(options, platform, { metrics, credentials, peerPort, ports, requestLog });
+      const parts = { metrics, credentials, peerPort, ports, requestLog, events };
+      const resources = new MemberResources(options, platform, parts);
       if (former === undefined) warnIfOpen("peer", resources.#listening().peer, platform.log);
       return resources;
     } catch (error) {
@@ -185,7 +195,7 @@ export class MemberResources {
     const isOwn = platform === this.#platform;
     const credentials = isOwn ? this.#credentials : await credentialsOf(options, platform); // tokens expire by the member's clock
     const metrics = isOwn ? this.#metrics : this.#metricsOfNext();
-    const dependencies = { platform, metrics, credentials, ...peers };
+    const dependencies = { platform, metrics, credentials, recording: this.events, ...peers };
     return Member.start(dependencies, this.memberOptions(more), {
       onFailure: (error) => options.onFailure?.(error),
       ...hooks,
@@ -240,18 +250,21 @@ export class MemberResources {
     const platform = this.#platform;
     const metrics = this.#metrics;
     if (!member.access.isEnabled) warnIfOpen("client", this.#listening().client, platform.log);
+    const usage = new ClientUsage({ clock: platform.clock, member, log: this.requestLog });
+    if (this.events !== undefined) this.events.usage = usage;
     return this.ports.serve({
       clock: platform.clock,
       member,
       metrics,
       exposition: (version) => metrics.exposition(version),
       observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
-      usage: new ClientUsage({ clock: platform.clock, member, log: this.requestLog }),
+      usage,
       log: platform.log,
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
       moreEndpoints: new Map([
         securityEndpoint(member, () => this.#listening(), describeFolder),
+        ...(this.events === undefined ? [] : [this.events.endpoint(member)]),
         ...(this.#options.enablePprof === true ? profileEndpoints() : []),
       ]),
       monitoringEndpoints,

@@ -5,6 +5,7 @@ import { maybeReadOrigin, type CopyOrigin } from "../storage/data-directory/inde
 import type { BoundClientPorts } from "./client-ports.js";
 import { hasSourceSettings, isolatedOptions } from "./copy-options.js";
 import { EmbeddedMember } from "./embedded-member.js";
+import { HostedEvents } from "./incidents.js";
 import type { AutopilotOptions, ServerOptions } from "./options.js";
 import type { PilotControl, PilotedDependencies } from "./piloted-server.js";
 import { stopServing } from "./stop-serving.js";
@@ -18,7 +19,7 @@ interface Started {
   stop(): Promise<void>;
 }
 
-type StartDependencies = Omit<PilotedDependencies, "onFailure">;
+type StartDependencies = Omit<PilotedDependencies, "onFailure"> & { readonly events: HostedEvents | undefined };
 
 /** A running member with its ports. */
 export class MemberServer {
@@ -82,19 +83,28 @@ async function start(given: ServerOptions, control: PilotControl): Promise<Start
   }
   const { autopilot } = options;
   const backup = options.backup && (await (await import("./backup.js")).openBackup(options.backup, options, platform));
+  // The counters of the system say nothing about a platform with a clock of its own.
+  const events = given.platform === undefined ? new HostedEvents(platform, control.ownsProcess === true) : undefined;
+  const close = (): Promise<void> | undefined => {
+    events?.close();
+    return backup?.service.close();
+  };
   try {
     const started = await (autopilot === undefined
-      ? startOnce(options, { platform, control, backup })
-      : startPiloted(autopilot, options, { platform, control, backup }, origin));
-    return { ...started, stop: () => inTurn(started.stop(), () => backup?.service.close()) };
+      ? startOnce(options, { platform, control, backup, events })
+      : startPiloted(autopilot, options, { platform, control, backup, events }, origin));
+    return { ...started, stop: () => inTurn(started.stop(), close) };
   } catch (error) {
-    await backup?.service.close();
+    await close();
     throw error;
   }
 }
 
-async function startOnce(options: ServerOptions, { platform, control, backup }: StartDependencies): Promise<Started> {
-  const resources = await MemberResources.open(options, platform);
+async function startOnce(
+  options: ServerOptions,
+  { platform, control, backup, events }: StartDependencies,
+): Promise<Started> {
+  const resources = await MemberResources.open(options, platform, undefined, events);
   try {
     const member = await resources.startMember(platform, {}, undefined, {
       ...control,
@@ -125,13 +135,13 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
 async function startPiloted(
   autopilot: AutopilotOptions,
   options: ServerOptions,
-  { platform, control, backup }: StartDependencies,
+  { platform, control, backup, events }: StartDependencies,
   origin: CopyOrigin | undefined,
 ): Promise<Started> {
   const { autopilotSettingsOf } = await import("./autopilot-options.js");
   const { PilotedServer } = await import("./piloted-server.js");
   const settings = { ...autopilotSettingsOf(autopilot, options), sourcePeerUrls: origin?.peerUrls };
-  const resources = await MemberResources.open(options, platform);
+  const resources = await MemberResources.open(options, platform, undefined, events);
   let newest: Member | undefined;
   let embedded: EmbeddedMember | undefined;
   const onMember = (member: Member | undefined): void => {

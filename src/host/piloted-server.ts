@@ -28,6 +28,8 @@ export interface PilotControl extends StartControl {
   readonly onAutopilotWait?: (reason: string) => void;
   /** Whether a learner counts as waiting until it is promoted, also without the part `members`. For a program that has no other member to turn to. */
   readonly awaitsPromotion?: boolean;
+  /** @internal Whether the process runs nothing but this member, which may then handle its signals. */
+  readonly ownsProcess?: boolean;
 }
 
 export interface PilotedDependencies {
@@ -55,7 +57,7 @@ export class PilotedServer {
     this.#options = options;
     this.#managesMembers = settings.parts.includes("members");
     this.#resources = resources;
-    this.#journal = new Journal(platform);
+    this.#journal = new Journal(platform, (action, reason) => resources.events?.onAction(action, reason));
     this.#page = new JournalPage({ ...options, settings }, this.#journal);
     this.#autopilot = new Autopilot(settings, options, {
       platform,

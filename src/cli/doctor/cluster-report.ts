@@ -2,12 +2,14 @@
 import { versionText } from "../../tools/doctor/cluster/facts.js";
 import { columnsTable } from "../../base/columns.js";
 import { escapeLine } from "../../base/control-characters.js";
+import type { Incident } from "../../base/incidents/incidents.js";
 import { humanBytes } from "../../base/human-bytes.js";
 import {
   backupOf,
   type ClusterFacts,
   type ClusterReport,
   isKnown,
+  type JudgedCluster,
   type MemberFacts,
   type Severity,
   actionSentence,
@@ -30,7 +32,7 @@ export interface TextOptions {
 const SEVERITIES: Readonly<Record<Severity, string>> = { critical: "Critical", warning: "Warning", note: "Note" };
 
 /** One object. */
-export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: ClusterReport): object {
+export function reportJson(facts: ClusterFacts, { verdict, checks, findings, incidents }: JudgedCluster): object {
   const members = facts.members.map(({ state, ...member }) => {
     if (!isKnown(state)) return { ...member, answers: false, reason: state.unknown };
     const { endpoint, version, isLeader, commitIndex, appliedIndex, revision, dbBytes, dbBytesInUse, quota } = state;
@@ -44,17 +46,18 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: C
     return page === undefined ? [] : [{ memberId: member.id, ...page }];
   });
   const { time, clusterId: cluster, autopilot } = facts;
-  return { time, cluster, verdict, members, checks, findings, autopilot, backup };
+  return { time, cluster, verdict, members, checks, findings, incidents, autopilot, backup };
 }
 
 /** The same for a person. */
-export function reportText(facts: ClusterFacts, report: ClusterReport, { width, hint }: TextOptions): string[] {
+export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, hint }: TextOptions): string[] {
   const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
   const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
   return joinParts([
     [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
     facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
     checkLines(report.checks),
+    incidentLines("In the last hour (UTC):", report.incidents, width),
     ...autopilotSections(facts.autopilot).map(({ title, rows }) => [
       title,
       ...rows.flatMap((row) => paragraph("  - ", row, width)),
@@ -64,6 +67,20 @@ export function reportText(facts: ClusterFacts, report: ClusterReport, { width, 
     gapLines(report.checks, width),
     [conclusion(report)],
   ]);
+}
+
+/** `--json` has all. */
+const INCIDENTS_SHOWN = 30;
+
+/** Nothing without incidents. Where there are too many, the early stalls are left out first. */
+export function incidentLines(title: string, incidents: readonly Incident[], width: number): string[] {
+  const byRank = incidents.toSorted((a, b) => Number(b.kind === "stall") - Number(a.kind === "stall"));
+  const hidden = byRank.slice(0, -INCIDENTS_SHOWN);
+  const lines = incidents
+    .filter((incident) => !hidden.includes(incident))
+    .flatMap(({ time, sentence }) => paragraph(`  ${new Date(time).toISOString().slice(11, 19)} `, sentence, width));
+  const more = hidden.length === 0 ? [] : [`  --json shows ${hidden.length} more.`];
+  return lines.length === 0 ? [] : [title, ...lines, ...more];
 }
 
 /** A table with a row for each check. */

@@ -79,10 +79,11 @@ export function verdictText(
   verdict: Verdict,
   ways: readonly WayOut[],
   isCompared = false,
+  past: readonly string[] = [],
 ): string[] {
   const parts = verdictParts(facts, verdict);
   const known = parts.facts.map(({ name, text }) => `  ${name.padEnd(11)}${text}`);
-  const lines = [`${facts.directory}  ${parts.owner}`, "", ...known, "", ...parts.summary];
+  const lines = [`${facts.directory}  ${parts.owner}`, "", ...known, ...past, "", ...parts.summary];
   return [...lines, ...(isCompared ? [] : quorumAdvice(facts, verdict)), ...waysText(ways)];
 }
 

@@ -32,6 +32,7 @@ import { withScratch } from "../sources/scratch.js";
 import { sourceAt } from "../sources/source.js";
 import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
 import { clusterJson, clusterText } from "./members-report.js";
+import { pastLines, readIncidents } from "./directory-events.js";
 import { whyNotFixed } from "./fix.js";
 import { verdictJson, verdictText } from "./directory-report.js";
 
@@ -141,7 +142,7 @@ async function doctorOfDirectories(
     }
   } finally {
     // Last, because the commands for one directory depend on the others. Also after a bug, because `--fix` may have moved files.
-    await report(judged, done, salvaged, hasFailed, options);
+    await report(platform, judged, done, salvaged, hasFailed, options);
   }
   if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
   return Math.max(...judged.examined.map(({ verdict }) => exitCodeOf(verdict)));
@@ -172,6 +173,7 @@ async function compare(
 }
 
 async function report(
+  { disk }: NodePlatform,
   { examined, clusters }: JudgedTogether,
   allDone: Done,
   salvaged: Salvaged,
@@ -185,6 +187,7 @@ async function report(
     const done = allDone.get(facts.directory) ?? [];
     const cluster = clusters.find(({ members }) => members.includes(each));
     const ways = forShell(waysOut(facts, verdict, inferOwner(facts, examined)));
+    const incidents = await readIncidents(disk, cluster?.members ?? [each]);
     const notFixed = options.fix && done.length === 0 ? whyNotFixed(each, hasFailed) : null;
     if (options.json) {
       const together = cluster === undefined ? {} : { together: clusterJson(cluster, forShell(clusterWays(cluster))) };
@@ -193,6 +196,7 @@ async function report(
       print(
         JSON.stringify({
           ...verdictJson(salvage === undefined ? facts : { ...facts, salvage }, verdict, ways),
+          incidents,
           ...together,
           ...fixed,
         }),
@@ -201,9 +205,13 @@ async function report(
     }
     if (position > 0) print("");
     const outcome = notFixed === null ? done : [notFixed];
-    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways, cluster !== undefined));
+    const text = verdictText(facts, verdict, ways, cluster !== undefined, cluster ? [] : pastLines(incidents));
+    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...text);
   }
-  if (!options.json) for (const cluster of clusters) print("", ...clusterText(cluster, forShell(clusterWays(cluster))));
+  for (const cluster of options.json ? [] : clusters) {
+    const past = pastLines(await readIncidents(disk, cluster.members));
+    print(...past, "", ...clusterText(cluster, forShell(clusterWays(cluster))));
+  }
 }
 
 async function read(

@@ -136,6 +136,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           memory?.onBooted();
         },
         describeFolder,
+        ownsProcess: true,
         initialRootPassword,
         settingWarnings,
       },

@@ -9,6 +9,8 @@ export type * from "./watches/watch-contract.js";
 export type * from "../../storage/membership/peer-transport.js";
 export type { FollowerState } from "./cluster/steering.js";
 export type { MeasuredHistory, Space } from "./maintenance/space.js";
+export { EventLog, limited as limitedEventText } from "./incidents/event-log.js";
+export type { Recording } from "./incidents/recorder.js";
 export type { QuotaGuard } from "./tables/quota.js";
 export { Member, type MemberDependencies, type MemberHooks, type MemberObservation } from "./member.js";
 export { makeFolderWithParents, type BootProgress, type Identity } from "./start/boot.js";

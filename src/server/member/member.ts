@@ -19,6 +19,7 @@ import type { Access } from "./access/access.js";
 import type { LoggedAuthCalls } from "./access/auth-calls.js";
 import { InitialAuth } from "./access/initial-auth.js";
 import { withoutPasswords } from "./access/without-passwords.js";
+import type { Recording } from "./incidents/recorder.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
 import { MemberError, RequestError } from "./errors.js";
@@ -59,6 +60,8 @@ export interface MemberDependencies {
   readonly peers?: PeerTransport;
   /** Password hashing and auth tokens. Default: etcd's simple tokens, without support for passwords. */
   readonly credentials?: Credentials;
+  /** @internal Without it, the member records no events. */
+  readonly recording?: Recording | undefined;
 }
 
 /** Election timeouts between two calls of `onWaiting`. A start in a healthy cluster takes two at most. */
@@ -153,7 +156,7 @@ export class Member implements MemberServices, FailureHandler {
    * @throws MemberError, or an error of the module that failed; everything opened is closed again
    */
   static async start(dependencies: MemberDependencies, options: MemberOptions, hooks: MemberHooks): Promise<Member> {
-    const { metrics = noMetrics, platform, peers: transport } = dependencies;
+    const { metrics = noMetrics, platform, peers: transport, recording } = dependencies;
     const credentials = dependencies.credentials ?? withoutPasswords(platform);
     let fail = hooks.onFailure; // until there is a member
     let opened: Tables | undefined;
@@ -188,7 +191,8 @@ export class Member implements MemberServices, FailureHandler {
     }
     const tables = opened;
     invariant(tables !== undefined, "boot opens the tables");
-    const member = new Member({ platform, metrics, transport, credentials, options, hooks, booted, bootHooks }, tables);
+    const context = { platform, metrics, transport, credentials, recording, options, hooks, booted, bootHooks };
+    const member = new Member(context, tables);
     fail = (error) => member.fail(error);
     try {
       await member.#begin();
@@ -253,6 +257,7 @@ export class Member implements MemberServices, FailureHandler {
     await this.#context.hooks.onBooted?.(this);
     if (this.quotas !== undefined) await this.quotas.start();
     if (options.initialCorruptCheck) await corruption.checkAtStart();
+    if (this.#parts.recorder !== undefined) await this.#parts.recorder.start();
     links.connect(messages, booted.joined);
     if (options.initialElectionTickAdvance) ticks.advanceAtStart();
     this.#timers.push(
@@ -332,6 +337,7 @@ export class Member implements MemberServices, FailureHandler {
     const { lifecycle, ticks, reach, stall, leaseExpirer, proposals, confirmations, loop } = this.#parts;
     if (!lifecycle.isRunning) return;
     ticks.onTick();
+    this.#parts.recorder?.onTick();
     reach.onTick();
     leaseExpirer.onTick(stall.isStalled);
     proposals.onTick();
@@ -469,6 +475,7 @@ export class Member implements MemberServices, FailureHandler {
     const { hasFailed } = lifecycle;
     lifecycle.stop();
     this.#refuseAll("the member is stopping");
+    const recorded = this.#parts.recorder?.stop(hasFailed);
     await links.stop();
     await loop.stop();
     links.catchUp.dropAll();
@@ -477,6 +484,7 @@ export class Member implements MemberServices, FailureHandler {
     await current.tables.store.close();
     // Close both even if the first one fails. After a failure nothing more is written.
     const results = await Promise.allSettled([this.#context.booted.wal.close(), current.tables.backend.close()]);
+    if (recorded !== undefined) await recorded;
     for (const result of results) {
       if (result.status === "rejected" && !hasFailed) throw result.reason;
     }

@@ -63,6 +63,12 @@ export const METRICS = {
     help: "Writes that were rejected because a prefix is full, by line of the quota file.",
     labels: ["line"],
   },
+  walnut_stalls_total: {
+    kind: "counter",
+    help: "Delays of this member by at least half an election timeout, by cause.",
+    labels: ["cause"],
+  },
+  walnut_stall_seconds_total: { kind: "counter", help: "The length of those delays, by cause.", labels: ["cause"] },
   walnut_switch_warning: {
     kind: "gauge",
     help: "1 if the member has warned of something that worked with etcd.",

@@ -20,6 +20,7 @@ import { OwnVersion } from "./cluster/own-version.js";
 import { CorruptionCheck } from "./maintenance/corruption-check.js";
 import { CurrentTables } from "./tables/current-tables.js";
 import { Abstention } from "./start/damaged-end.js";
+import { Recorder, type Recording } from "./incidents/recorder.js";
 import { KeyReads } from "./keys/key-reads.js";
 import { KeyWrites } from "./keys/key-writes.js";
 import { Leadership } from "./cluster/leadership.js";
@@ -66,6 +67,7 @@ export interface PartsDependencies {
   readonly bootHooks: BootHooks;
   readonly tables: Tables;
   readonly member: FailureHandler;
+  readonly recording?: Recording | undefined;
 }
 
 /** What exists before any part, under the names that the parts' dependencies have. */
@@ -115,6 +117,8 @@ interface Consensus extends State {
   readonly stall: DiskStall;
   readonly handover: Handover;
   readonly links: PeerLinks;
+  /** Undefined for a member in a test or a simulation. */
+  readonly recorder: Recorder | undefined;
   readonly ticks: Ticks;
   readonly loop: ReadyLoop;
   readonly election: EarlyElection;
@@ -129,15 +133,17 @@ function withConsensus(below: State): Consensus {
   const voting = { electionTicks, preVote: options.preVote, term: node.basicStatus().term };
   const abstention = new Abstention({ disk: platform.disk, layout: booted.layout, log, ...voting }, booted.damagedEnd);
   const stall = new DiskStall(below);
-  const handover = new Handover({ ...below, stall });
   const links = new PeerLinks({ ...below, abstention, stall });
+  const recorder = below.recording && new Recorder({ ...below, stall, links }, below.recording);
+  const handover = new Handover({ ...below, stall, recorder });
   const ticks = new Ticks({ ...below, abstention, links, stall, handover });
   const loop = new ReadyLoop({ ...below, links });
   const election = new EarlyElection({ ...below, abstention, loop });
-  const reach = new LeaderReach({ ...below, handover });
+  const reach = new LeaderReach({ ...below, handover, recorder });
   const proposals = new Proposals({ ...below, loop, links, timeouts: new RequestTimeouts({ ...below, links }) });
   const confirmations = new LinearizableReads({ ...below, loop }, requestTimeoutMs(options));
-  return { ...below, abstention, stall, handover, links, ticks, loop, election, reach, proposals, confirmations };
+  const observers = { stall, recorder, reach };
+  return { ...below, ...observers, abstention, handover, links, ticks, loop, election, proposals, confirmations };
 }
 
 /** The requests of clients, and of autopilot. */

@@ -87,6 +87,7 @@ export class Dialer {
   readonly #sockets = new Set<Socket>();
   readonly #single = ConnectionPool.single();
   readonly #refused: RefusedHosts;
+  readonly #unresolved = new Set<string>();
   #closed = false;
   #onEmpty: (() => void) | undefined;
 
@@ -112,7 +113,12 @@ export class Dialer {
     this.#refused.assertOpen(where);
     const opening = new AbortController();
     // Members check the cluster ID, so an outdated address does no harm.
-    const resolve = (name: string): Promise<readonly string[]> => resolveHost(name, true);
+    const resolve = async (name: string): Promise<readonly string[]> => {
+      this.#unresolved.add(name);
+      const addresses = await resolveHost(name, true);
+      this.#unresolved.delete(name);
+      return addresses;
+    };
     const openSocket = async (): Promise<Socket> =>
       socketPath === undefined
         ? connectToHost({ host, port }, opening.signal, {
@@ -132,6 +138,11 @@ export class Dialer {
     endWith(request, opening);
     this.#limitDialing(request, host, where, onConnected);
     return request;
+  }
+
+  /** Whether the last lookup of the URL's host has failed, or is still waiting. */
+  isUnresolved(url: string): boolean {
+    return this.#unresolved.has(peerAddress(url).host);
   }
 
   /** See `RefusedHosts.maybeReason`. */

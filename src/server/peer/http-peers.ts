@@ -431,6 +431,10 @@ class ConnectedPeers implements Peers {
     return this.#peers.get(id)?.status.since;
   }
 
+  failureOf(id: bigint): PeerStatus["failure"] {
+    return this.#peers.get(id)?.status.failure;
+  }
+
   async askTokens(id: bigint, question: string): ReturnType<AutopilotTransport["ask"]> {
     const { local, versions, advertiseUrls } = this.#context;
     const peer = this.#peers.get(id);

@@ -2,6 +2,7 @@
  * Whether a member is connected, and since when. As in etcd, any successful channel makes it active and any failed
  * one inactive.
  */
+import type { DialFailure } from "../../base/incidents/events.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Clock, Log } from "../../base/platform/index.js";
 import type { PeerMetrics } from "./metrics.js";
@@ -13,6 +14,8 @@ export class PeerStatus {
   readonly #labels: Readonly<Record<string, string>>;
   readonly #peerId: string;
   #since: number | undefined;
+  /** Set by the stream readers, which dial all the time. */
+  failure: DialFailure | undefined;
 
   constructor(
     ids: { readonly local: bigint; readonly remote: bigint },
@@ -30,6 +33,7 @@ export class PeerStatus {
   }
 
   activate(): void {
+    this.failure = undefined;
     if (this.#since !== undefined) return;
     this.#since = this.#clock.now();
     this.#log.info("peer became active", { "peer-id": this.#peerId });

@@ -92,13 +92,14 @@ export class StreamReader {
   async #run(): Promise<void> {
     while (!this.#stopped) {
       const dialedAt = this.#context.clock.now();
+      const url = this.#picker.pick();
       try {
-        const response = await this.#dial(this.#picker.pick());
+        const response = await this.#dial(url);
         this.#status.activate();
         this.#context.log.info("established TCP streaming connection with remote peer", this.#fields());
         await this.#readToEnd(response);
       } catch (error) {
-        this.#failed(error);
+        this.#failed(error, url);
       }
       this.#request = undefined;
       this.#response = undefined;
@@ -106,11 +107,13 @@ export class StreamReader {
     }
   }
 
-  #failed(error: unknown): void {
+  #failed(error: unknown, url: string): void {
     if (this.#stopped) return;
     const wasOpen = this.#response !== undefined;
     const reason = describeError(error);
     this.#status.deactivate({ action: wasOpen ? "read" : "dial", source: STREAM_NAMES[this.#kind] }, reason);
+    const isUnresolved = !wasOpen && this.#context.dialer.isUnresolved(url);
+    this.#status.failure = isRefusal(error) ? "refused" : isUnresolved ? "dns" : undefined;
     if (isRefusal(error)) this.#context.notify.refused(this.#peerId);
     if (!wasOpen) return;
     // A disconnection is already a warning of the member's status.

@@ -4,6 +4,7 @@
  *
  * Invariant: sending never blocks the caller, and anything may be lost. raft sends it again.
  */
+import type { DialFailure } from "../../base/incidents/events.js";
 import { mebibytes } from "../../base/units.js";
 import type { Member } from "./member.js";
 import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../../base/proto/generated/etcdserverpb/lease.js";
@@ -110,6 +111,8 @@ export interface Peers {
   remove(id: bigint): void;
   /** Time since which messages from this member have been arriving (`Clock.now`); undefined while it is not connected. */
   activeSince(id: bigint): number | undefined;
+  /** Why the last connection to this member failed, if the reason says something about it; undefined while it is connected. */
+  failureOf?(id: bigint): DialFailure | undefined;
   /** Exchanges digests of auth tokens with a member. `absent` from one that does not know the request; undefined if it does not answer. */
   askTokens?(id: bigint, question: string): Promise<{ readonly text: string } | "absent" | undefined>;
   /** Closes all connections. After it resolves, nothing is received and no callback runs. */

@@ -3,7 +3,7 @@
  * misses the limit of a parent, such as a slice of systemd.
  */
 import { posix } from "node:path";
-import { parseMount } from "../../../base/platform/node/mounts.js";
+import { groupFolders, maybeGroupV1 } from "../../../base/platform/node/cgroup.js";
 
 /** Returns the text of a file; undefined if it cannot be read. */
 export type ReadText = (path: string) => string | undefined;
@@ -35,33 +35,3 @@ function limitFiles(groups: string, mounts: string): string[] {
   const names = maybeGroupV1(groups, "memory") === undefined ? FILES_V2 : FILES_V1;
   return groupFolders(groups, mounts, "memory").flatMap((folder) => names.map((name) => posix.join(folder, name)));
 }
-
-/** The folders of a process's group and of its parents, for one controller. @param groups the text of `/proc/PID/cgroup` */
-export function groupFolders(groups: string, mounts: string, controller: "memory" | "pids"): string[] {
-  // On a machine with both versions, a controller that version 1 has is missing in version 2.
-  const groupV1 = maybeGroupV1(groups, controller);
-  const group = groupV1 ?? /^0::(.*)$/m.exec(groups)?.[1];
-  if (group === undefined) return [];
-  const kind = groupV1 === undefined ? / - cgroup2 / : new RegExp(` - cgroup \\S* \\S*\\b${controller}\\b`);
-  return mounts
-    .split("\n")
-    .filter((line) => kind.test(line))
-    .flatMap((line) => foldersOf(group, line));
-}
-
-function maybeGroupV1(groups: string, controller: string): string | undefined {
-  return new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, "m").exec(groups)?.[1];
-}
-
-/** The folders of a group and of its parents in one mount, which may show only a part of the tree. */
-function foldersOf(group: string, mount: string): string[] {
-  const { root, point: mountPoint } = parseMount(mount);
-  const [rootNames, groupNames] = [namesOf(root), namesOf(group)];
-  const below = groupNames.slice(rootNames.length);
-  if (rootNames.some((name, at) => name !== groupNames[at]) || below.includes("..")) return [];
-  return Array.from({ length: below.length + 1 }, (_, up) =>
-    posix.join(mountPoint, ...below.slice(0, below.length - up)),
-  );
-}
-
-const namesOf = (path: string): string[] => path.split("/").filter((name) => name !== "");

@@ -1,10 +1,12 @@
 /** The accounts of a member's calls, and the page `/walnut/usage` that reports them. */
 import type { Clock } from "../../../base/platform/clock.js";
 import { runInSlices } from "../../../base/platform/slices.js";
+import { runToCompletion } from "../../../base/steps.js";
 import type { Call, ConnectionMeters, MeterFactory } from "../../../net/grpc/handler.js";
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../../net/grpc/index.js";
 import type { MemberServices } from "../../member/services.js";
 import { FairQueue, RecentUsage, USAGE_SECONDS_MAX, type UsagePage, type Watching } from "../../usage/index.js";
+import type { UsageRow } from "../../usage/report.js";
 import { refusalUnlessRoot } from "../root-only.js";
 import { type Accounts, CallAccount, type RequestLog } from "./call-account.js";
 import { ConnectionAccounts } from "./connection-accounts.js";
@@ -16,6 +18,9 @@ export interface ClientUsageDependencies {
 }
 
 const SECONDS_DEFAULT = 5;
+const BUSIEST_SHARE = 2 / 3;
+/** Low, because the load of small calls is estimated for a fast machine. */
+const BUSY_LOAD_SHARE = 0.1;
 
 export class ClientUsage implements Accounts {
   readonly #member: ClientUsageDependencies["member"];
@@ -51,6 +56,19 @@ export class ClientUsage implements Accounts {
     const user = access.userOfToken(token);
     if (user !== undefined) call.security?.tokenUsers?.add(user);
     return user ?? "";
+  }
+
+  /** Which call of whom has caused most of the load of the last milliseconds, if that load explains a busy thread. */
+  maybeBusiest(ms: number): string | undefined {
+    const seconds = Math.min(Math.ceil(ms / 1000), USAGE_SECONDS_MAX);
+    const { total, users, addresses } = runToCompletion(this.recent.report(seconds, []));
+    const standsOut = ({ name, loadMs }: UsageRow): boolean =>
+      name !== "" && loadMs > total.loadMs * BUSIEST_SHARE && loadMs > ms * BUSY_LOAD_SHARE;
+    const [user, address] = [users.find(standsOut), addresses.find(standsOut)];
+    const { mostly } = user ?? address ?? {};
+    if (mostly === undefined) return undefined;
+    const prefix = mostly.prefix === "" ? "" : ` of ${mostly.prefix}`;
+    return `${mostly.method}${prefix}${user ? ` by the user ${user.name}` : ""}${address ? ` from ${address.name}` : ""}`;
   }
 
   /** Answers `GET /walnut/usage`. It shows keys and users, so it needs root where authentication is on. */

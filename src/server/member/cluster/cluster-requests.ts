@@ -45,6 +45,7 @@ import {
 import type { RequestIds } from "../log/request-ids.js";
 import type { Handover } from "../stalls/handover.js";
 import type { ReadyLoop } from "../log/ready-loop.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 export interface ClusterRequestsDependencies {
   readonly local: LocalIdentity;
@@ -65,6 +66,7 @@ export interface ClusterRequestsDependencies {
   readonly proposals: Proposals;
   readonly ids: RequestIds;
   readonly loop: ReadyLoop;
+  readonly recorder?: Pick<Recorder, "onTransfer"> | undefined;
 }
 
 export class ClusterRequests {
@@ -234,6 +236,7 @@ export class ClusterRequests {
     if (transferee === undefined || transferee.isLearner) {
       throw new RequestError("SERVER_BAD_TRANSFEREE", `${memberIdText(target)} is not a voting member`);
     }
+    this.#d.recorder?.onTransfer("request");
     await this.#transferLeader(target);
   }
 
@@ -246,6 +249,7 @@ export class ClusterRequests {
         const sound = view.members.filter(({ id }) => !this.#d.handover.hasStalled(id));
         const target = longestConnected({ ...view, members: sound }) ?? longestConnected(view);
         if (target === undefined) return;
+        this.#d.recorder?.onTransfer("stop");
         if (await this.#transferLeader(target, () => this.#d.links.activeSince(target) !== undefined)) return;
       }
     } catch (error) {

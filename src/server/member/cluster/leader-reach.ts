@@ -15,6 +15,7 @@ import { type MemberOptions, requestTimeoutMs } from "../options.js";
 import type { Handover } from "../stalls/handover.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { Leadership } from "./leadership.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 /** After this time without a step down, the limit is that of the start again. */
 const FORGET_AFTER_MS = 3_600_000;
@@ -30,6 +31,7 @@ export interface LeaderReachDependencies {
   readonly current: Pick<CurrentTables, "confState">;
   readonly leadership: Leadership;
   readonly handover: Pick<Handover, "hasStalled">;
+  readonly recorder?: Pick<Recorder, "onTransfer"> | undefined;
 }
 
 export class LeaderReach {
@@ -94,6 +96,7 @@ export class LeaderReach {
     );
     metrics.set("walnut_replication_step_down_timestamp_seconds", clock.wallNow() / 1000);
     this.#steppedDownAt.push(this.#nowMs);
+    this.#d.recorder?.onTransfer("entries");
     node.stepDown();
   }
 }

@@ -21,6 +21,7 @@ import type { PeerLinks } from "../peers/peer-links.js";
 import type { Handover } from "../stalls/handover.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { Leadership } from "./leadership.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 export interface SteeringDependencies {
   readonly local: LocalIdentity;
@@ -37,6 +38,7 @@ export interface SteeringDependencies {
   readonly proposals: Proposals;
   readonly ids: RequestIds;
   readonly loop: ReadyScheduler;
+  readonly recorder?: Pick<Recorder, "onTransfer"> | undefined;
 }
 
 /** What a leader knows of another member. */
@@ -153,6 +155,7 @@ export class Steering {
   requestTransfer(to: bigint): void {
     const { lifecycle, node, loop } = this.#d;
     lifecycle.assertRunning();
+    this.#d.recorder?.onTransfer("autopilot");
     node.transferLeader(to);
     loop.schedule();
   }

@@ -131,15 +131,12 @@ export class Ticks {
     for (const { id } of membership.members()) {
       if (id === memberId) continue;
       metrics.count("etcd_server_heartbeat_send_failures_total");
-      log.warn(
-        "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
-        {
-          to: memberIdText(id),
-          "heartbeat-interval": formatDuration(options.heartbeatMs),
-          "expected-duration": formatDuration(expectedMs),
-          "exceeded-duration": formatDuration(afterMs - expectedMs),
-        },
-      );
+      log.warn("leader failed to send out heartbeat on time; took too long", {
+        to: memberIdText(id),
+        "heartbeat-interval": formatDuration(options.heartbeatMs),
+        "expected-duration": formatDuration(expectedMs),
+        "exceeded-duration": formatDuration(afterMs - expectedMs),
+      });
     }
   }
 

@@ -29,6 +29,7 @@ import type { Access } from "../access/access.js";
 import type { LeaderChanges } from "../cluster/leader-changes.js";
 import type { Ticks } from "../cluster/ticks.js";
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import { entryText } from "../keys/request-text.js";
 import type { SlowRequests } from "../keys/slow-requests.js";
 import type { FailureHandler } from "../lifecycle.js";
 import type { MemberOptions } from "../options.js";
@@ -41,6 +42,7 @@ import type { CurrentTables } from "../tables/current-tables.js";
 import type { Proposals } from "./proposals.js";
 import type { ReadyScheduler } from "./ready-scheduler.js";
 import type { RequestIds } from "./request-ids.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 /** Entries applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
@@ -72,6 +74,7 @@ export interface DrivenParts {
   readonly snapshotter: Snapshotter;
   readonly exchange: SnapshotExchange;
   readonly installer: SnapshotInstaller;
+  readonly recorder: Recorder | undefined;
 }
 
 export class ReadyLoop implements ReadyScheduler {
@@ -365,12 +368,17 @@ export class ReadyLoop implements ReadyScheduler {
   async #finishLongEntry(longEntry: Promise<void>, entries: readonly Entry[], position: number): Promise<void> {
     const { clock } = this.#dependencies;
     const began = clock.now();
+    const { recorder, ids } = this.#parts;
+    const { data } = entries[position]!;
+    // Every member applies the entry, but only the one that received the request reports it.
+    const onEnd = recorder?.beginLongEntry(() => (ids.isOwn(data) ? entryText(data).trim() : undefined));
     this.#longEntry = longEntry;
     try {
       await longEntry;
     } finally {
       this.#longEntry = undefined;
     }
+    onEnd?.();
     this.#recordTime(entries, position, position + 1, clock.now() - began);
   }
 

@@ -64,6 +64,12 @@ export class RequestIds {
     this.#isTimeSet = false;
   }
 
+  /** Whether this member has proposed the entry with this data. */
+  isOwn(data: Uint8Array): boolean {
+    const id = requestIdInEntry(data);
+    return id !== undefined && (id.high & 0xffff_0000) === this.#prefix;
+  }
+
   #use(count: number): RequestId {
     this.#last = count;
     return { high: this.#prefix | Math.floor(count / 2 ** 32), low: count | 0 };

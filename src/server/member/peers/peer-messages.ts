@@ -28,6 +28,7 @@ import type { Handover } from "../stalls/handover.js";
 import type { ReadyLoop } from "../log/ready-loop.js";
 import type { MemberOptions } from "../options.js";
 import { ApplyBacklog, type ApplyBacklogDependencies } from "./apply-backlog.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
   readonly options: Pick<MemberOptions, "workBytes">;
@@ -53,6 +54,7 @@ export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
   readonly maintenance: MaintenanceRequests;
   readonly loop: ReadyLoop;
   readonly member: FailureHandler;
+  readonly recorder: Recorder | undefined;
 }
 
 export class PeerMessages implements PeerReceiver {
@@ -71,6 +73,7 @@ export class PeerMessages implements PeerReceiver {
   }
 
   receive(arrived: Message): void {
+    this.#d.recorder?.onMessage(arrived);
     const message = this.#proposals.admit(arrived);
     if (message !== undefined && this.#backlog?.holdsBack(message) !== true) this.#receive(message);
   }

@@ -8,6 +8,7 @@ import type { Leadership } from "../cluster/leadership.js";
 import type { MemberOptions } from "../options.js";
 import type { DiskStall } from "./disk-stall.js";
 import { FollowerWaits } from "./follower-waits.js";
+import type { Recorder } from "../incidents/recorder.js";
 
 export interface HandoverDependencies {
   readonly log: Log;
@@ -15,6 +16,7 @@ export interface HandoverDependencies {
   readonly node: Pick<RawNode, "status" | "transferLeader">;
   readonly leadership: Pick<Leadership, "isLeader">;
   readonly stall: DiskStall;
+  readonly recorder?: Pick<Recorder, "onTransfer"> | undefined;
 }
 
 /** Adds the recent wait of the sender's disk to a heartbeat response. etcd ignores `rejectHint` in this type of message. */
@@ -62,6 +64,7 @@ export class Handover {
       "transferee-member-id": memberIdText(successor),
       waiting: formatDuration(stall.waitMs),
     });
+    this.#d.recorder?.onTransfer("disk");
     node.transferLeader(successor);
   }
 }

@@ -3,6 +3,7 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
+import type { EventRecord } from "../../../base/incidents/events.js";
 import type { QuotaPage } from "../../../base/quota-page.js";
 import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
 
@@ -22,6 +23,7 @@ export const CHECK_NAMES = [
   "quorum",
   "members",
   "leader",
+  "incidents",
   "lag",
   "learners",
   "alarms",
@@ -169,6 +171,10 @@ export interface MemberState {
   readonly security: SecurityPage | null;
   /** Null without a file of quotas, and for a user other than root. */
   readonly quotas: QuotaPage | null;
+  /** Its recent events, by the clock of `ClusterFacts.time`. Null for etcd, and for an earlier release. */
+  readonly events: EventRecord | null | Unknown;
+  /** From the metrics: when its process started, in milliseconds since 1970, and how many leaders it has seen since. */
+  readonly run: { readonly startedAt: number; readonly leaders: number } | null;
   /** Whether it has served a read without a certificate and without a user. */
   readonly servesAnybody: boolean;
   /** Requests for keys of the v2 API since etcd was started; 0 without metrics. */

@@ -12,7 +12,7 @@ export {
 } from "./facts.js";
 export { namesOf, pilotName } from "./cluster-view.js";
 export type { Finding, Severity } from "./finding.js";
-export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
+export { type ClusterReport, type ClusterVerdict, judgeCluster, type JudgedCluster } from "./judge-cluster.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
 export { whyOldKeyIsNeeded } from "./checks/backup.js";
 export { quotasOf } from "./checks/quotas.js";

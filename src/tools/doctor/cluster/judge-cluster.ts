@@ -3,6 +3,7 @@
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
+import type { Incident } from "../../../base/incidents/incidents.js";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.js";
 import { checkAutopilot } from "./checks/autopilot.js";
 import { checkBackup } from "./checks/backup.js";
@@ -10,6 +11,7 @@ import { checkCertificates, checkPeerCertificates } from "./checks/certificates.
 import { checkDisks } from "./checks/disks.js";
 import { checkFolder, showsFolder } from "./checks/folder.js";
 import { checkHashes } from "./checks/hashes.js";
+import { checkIncidents, incidentsIn } from "./checks/incidents.js";
 import { checkLearners, checkMembers } from "./checks/members.js";
 import { checkPermissions, deniedBy } from "./checks/permissions.js";
 import { checkQuorum } from "./checks/quorum.js";
@@ -27,6 +29,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   quorum: checkQuorum,
   members: checkMembers,
   leader: checkLeader,
+  incidents: checkIncidents,
   lag: checkLag,
   learners: checkLearners,
   alarms: checkAlarms,
@@ -67,10 +70,16 @@ export interface ClusterReport<Name = CheckName> {
   readonly findings: readonly Finding<Name>[];
 }
 
+/** The judgement on a running cluster, with its past. */
+export interface JudgedCluster extends ClusterReport {
+  /** Those of the last hour, the oldest first. */
+  readonly incidents: readonly Incident[];
+}
+
 const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly Severity[];
 
 /** @param connection for the commands of the findings */
-export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
+export function judgeCluster(facts: ClusterFacts, connection: Connection): JudgedCluster {
   const cluster = new ClusterView(facts, connection);
   const applies: Partial<Record<CheckName, boolean>> = {
     authorities: facts.members.some(issuesCertificates),
@@ -81,7 +90,10 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
     backup: facts.members.some(backupOf),
   };
   const names = CHECK_NAMES.filter((check) => applies[check] ?? true);
-  return reportOf(names.map((check) => [check, facts.skipped.includes(check) ? "skipped" : outcomeOf(check, cluster)]));
+  return {
+    ...reportOf(names.map((check) => [check, facts.skipped.includes(check) ? "skipped" : outcomeOf(check, cluster)])),
+    incidents: facts.skipped.includes("incidents") ? [] : incidentsIn(cluster),
+  };
 }
 
 /** Sums up the outcomes of checks. */

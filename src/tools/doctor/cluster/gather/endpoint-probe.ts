@@ -4,6 +4,8 @@
  * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
  */
 import { describeError } from "../../../../base/errors.js";
+import { byClock, EVENTS_PATH, parseEventRecord } from "../../../../base/incidents/events.js";
+import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { parseQuotaPage, QUOTAS_PATH } from "../../../../base/quota-page.js";
 import { SECURITY_PATH } from "../../../../base/security-page.js";
 import { fetchPage, usesTls } from "../../../../client/http-page.js";
@@ -28,7 +30,10 @@ export interface Visit {
   readonly backup: MemberState["backup"];
   readonly security: MemberState["security"];
   readonly quotas: MemberState["quotas"];
+  readonly events: MemberState["events"];
 }
+
+const CLOCKS_AGREE_MS = 500;
 
 /** Any key would do: the read counts it, and returns no value. */
 const READ = RangeRequest.create({ key: new TextEncoder().encode("health"), countOnly: true });
@@ -63,16 +68,17 @@ export class EndpointProbe {
   async visit(): Promise<Visit | Unknown> {
     const { list, isUnreachable } = await this.list();
     if (isUnreachable && !isKnown(list)) return list;
-    const [read, sample, metrics, backup, security, quotas] = await Promise.all([
+    const [read, sample, metrics, backup, security, quotas, events] = await Promise.all([
       this.#read(),
       this.sample(),
       this.metrics(),
       this.#backup(),
       this.#security(),
       this.quotas(),
+      this.#events(),
     ]);
     if (!isKnown(sample)) return sample;
-    return { probe: this, sample, read, list, metrics, backup, security, quotas };
+    return { probe: this, sample, read, list, metrics, backup, security, quotas, events };
   }
 
   /** The member's own list of the members, which needs no quorum. */
@@ -143,6 +149,16 @@ export class EndpointProbe {
     if (!isKnown(page)) return page;
     if (page.status === 200) return parseBackupPage(page.text);
     return page.status === 404 ? null : { unknown: `/walnut/backup: HTTP status ${page.status}` };
+  }
+
+  async #events(): Promise<MemberState["events"]> {
+    const page = await this.#pageAsUser(EVENTS_PATH);
+    if (!isKnown(page)) return page;
+    if (page.status === 401) return { unknown: "authentication is enabled, and no user is logged in" };
+    const record = page.status === 200 ? parseEventRecord(page.text) : undefined;
+    if (record === undefined) return null;
+    // The time of the response's way is in the difference, too.
+    return Math.abs(wallNow() - record.now) < CLOCKS_AGREE_MS ? record : byClock(record, wallNow());
   }
 
   async #security(): Promise<MemberState["security"]> {

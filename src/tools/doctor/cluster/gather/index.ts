@@ -144,6 +144,8 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
   const quotaBytes = latest.quotaBytes ?? page?.value("etcd_server_quota_backend_bytes");
   const logSyncs = page?.histogram("etcd_disk_wal_fsync_duration_seconds");
   const commits = page?.histogram("etcd_disk_backend_commit_duration_seconds");
+  const startSeconds = page?.value("process_start_time_seconds");
+  const leaders = page?.value("etcd_server_leader_changes_seen_total");
   return {
     endpoint: first.probe.endpoint,
     version,
@@ -175,6 +177,8 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     backup: first.backup,
     security: first.security,
     quotas: first.quotas,
+    events: first.events,
+    run: startSeconds === undefined || leaders === undefined ? null : { startedAt: startSeconds * 1000, leaders },
     servesAnybody: first.probe.servesAnybody,
     switchWarnings: page?.labelsSet("walnut_switch_warning", "code") ?? [],
     v2Requests: page?.sum("etcd_http_received_total", "method") ?? 0,

@@ -73,6 +73,8 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     backup: null,
     security: null,
     quotas: null,
+    events: null,
+    run: null,
     servesAnybody: false,
     ...changed,
   };

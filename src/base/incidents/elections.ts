@@ -1,0 +1,127 @@
+/**
+ * Finds out why the leader has changed, from the records of the members.
+ *
+ * Invariant: a cause is named only if the member concerned has recorded it. That others did not hear a member proves nothing about the network.
+ */
+import { groupsOf } from "../majority.js";
+import { type Reason, reasonOfPartition, reasonOfStall } from "./causes.js";
+import { eventsOf, type MemberEvent } from "./events.js";
+import { overlapMs, type Records, type Span } from "./records.js";
+
+/** A change of the leader, as the best witness saw it. */
+export interface Election extends Required<MemberEvent<"leader">> {
+  /** The time around the end of the former leadership. */
+  readonly span: Span;
+}
+
+/** Followers wait a whole election timeout, of which this share must be explained. */
+const EXPLAINED_SHARE = 0.7;
+/** A member that starts within this time after it fell silent had crashed then, and was not killed later for being silent. */
+const RESTART_MS = 10_000;
+
+/** One for each term whose leader followed another one. */
+export function electionsOf(records: Records): Election[] {
+  const seen = records.all.flatMap((record) => eventsOf(record, "leader")).filter(hasFormer);
+  return groupsOf(seen, ({ term }) => term).map((sightings) => {
+    // A member that was cut off learns of an election late, and may have missed others.
+    const best = sightings.toSorted((a, b) => b.formerTerm - a.formerTerm || a.at - b.at)[0]!;
+    return { ...best, span: { at: best.lostAt - 2 * records.electionMs, ms: 4 * records.electionMs } };
+  });
+}
+
+const hasFormer = (event: MemberEvent<"leader">): event is Required<MemberEvent<"leader">> =>
+  event.former !== undefined && event.formerTerm !== undefined && event.lostAt !== undefined;
+
+/** For example `m2 replaced m3 as leader.` */
+export function changeText(records: Records, { leader, former }: Election): string {
+  const name = records.nameOf(leader);
+  return leader === former
+    ? `${name} lost its leadership, and was elected again.`
+    : `${name} replaced ${records.nameOf(former)} as leader.`;
+}
+
+export function reasonOfElection(records: Records, election: Election): Reason {
+  return (
+    maybeTransfer(records, election) ??
+    maybeCutOff(records, election) ??
+    maybeStall(records, election, election.former, EXPLAINED_SHARE) ??
+    maybeEnd(records, election) ??
+    unknown(records, election)
+  );
+}
+
+function maybeTransfer(records: Records, election: Election): Reason | undefined {
+  const member = records.nameOf(election.former);
+  const reasons = records.all
+    .flatMap((record) => eventsOf(record, "transfer"))
+    .filter(({ term, at }) => term === election.formerTerm && overlapMs({ at, ms: 1 }, election.span) > 0)
+    .map(({ why }) => why);
+  if (reasons.includes("disk")) {
+    const text = `${member} handed over because its disk was stalled.`;
+    return maybeStall(records, election, election.former, 0) ?? { cause: "disk", member, text };
+  }
+  if (reasons.includes("entries")) {
+    const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
+    return { cause: "network", member, text };
+  }
+  if (reasons.includes("stop")) return { cause: "stop", member, text: `${member} handed over before it stopped.` };
+  if (reasons.includes("request")) return { cause: "transfer", member, text: "A client asked for that." };
+  if (reasons.includes("autopilot")) return { cause: "transfer", member, text: "Autopilot asked for that." };
+  return reasons.includes("told") ? { cause: "transfer", member, text: `${member} handed over.` } : undefined;
+}
+
+/** The leader ran, but lost its followers: through the network, or through their own faults. */
+function maybeCutOff(records: Records, election: Election): Reason | undefined {
+  const { former, formerTerm, span } = election;
+  const silences = records.silencesOf(former, span).filter(({ term }) => term === formerTerm);
+  // A follower that was lost long before has not ended the leadership.
+  const recent = silences.filter(({ at }) => at >= span.at);
+  const mutual = silences.filter((silence) => records.isMutual(former, silence));
+  if (recent.some((silence) => mutual.includes(silence))) {
+    const others = [...new Set(mutual.map(({ peer }) => records.nameOf(peer)))];
+    const ms = Math.min(...mutual.map((silence) => silence.ms));
+    return reasonOfPartition(records.nameOf(former), others, ms, records.hasDnsFailure(former, mutual));
+  }
+  if (election.leader !== former && silences.length < 2) return undefined;
+  const lost = recent
+    .toSorted((a, b) => b.at - a.at)
+    .flatMap(
+      ({ peer }) => maybeStall(records, election, peer, EXPLAINED_SHARE) ?? maybeEnd(records, election, peer) ?? [],
+    )[0];
+  return lost && { ...lost, text: `${records.nameOf(former)} had lost its quorum. ${lost.text}` };
+}
+
+function maybeStall(records: Records, { span, formerTerm }: Election, id: string, share: number): Reason | undefined {
+  const [longest] = eventsOf(records.of(id), "stall")
+    .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
+    .toSorted((a, b) => b.ms - a.ms);
+  return longest && reasonOfStall(records.nameOf(id), longest);
+}
+
+/** The member's run ended at that time. */
+function maybeEnd(records: Records, election: Election, id = election.former): Reason | undefined {
+  const { span } = election;
+  const member = records.nameOf(id);
+  if (eventsOf(records.of(id), "stop").some(({ at }) => overlapMs({ at, ms: 1 }, span) > 0))
+    return { cause: "stop", member, text: `${member} was stopped.` };
+  const next = records
+    .of(id)
+    ?.events.find(({ at, kind }) => at >= span.at && (kind === "start" || at > span.at + span.ms));
+  if (next?.kind !== "start" || !next.isUnclean) return undefined;
+  const advice = "Read the end of its log, and look for an out-of-memory kill.";
+  if (next.at - election.lostAt < RESTART_MS || records.hasRefused(id, span))
+    return { cause: "crash", member, text: `${member} crashed or was killed. ${advice}` };
+  const text = `${member} fell silent, and did not stop cleanly. The cause is unknown; its machine may have failed.`;
+  return { cause: "unknown", member, text };
+}
+
+/** Says what was seen. */
+function unknown(records: Records, { former, span }: Election): Reason {
+  const name = records.nameOf(former);
+  const seen = [
+    ...(records.hasRefused(former, span) ? [`${name} refused connections.`] : []),
+    ...(records.silencesOf(former, span).length > 0 ? [`${name} was running, but heard nothing from a follower.`] : []),
+    records.of(former) === undefined ? records.remarkOn(former, span) : "The cause is unknown.",
+  ];
+  return { cause: "unknown", member: null, text: seen.join(" ") };
+}

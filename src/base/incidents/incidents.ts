@@ -1,0 +1,140 @@
+/** Merges the records of members into one list of sentences, for `walnut doctor`, the page and a member's log. */
+import { AUTOPILOT_ACTIONS, type AutopilotAction } from "../autopilot-codes.js";
+import { type Cause, type Reason, reasonOfPartition, reasonOfStall, secondsText } from "./causes.js";
+import { changeText, type Election, electionsOf, reasonOfElection } from "./elections.js";
+import type { EventRecord, MemberEvent } from "./events.js";
+import { overlapMs, Records, type Remark } from "./records.js";
+
+/** Something that happened to a cluster. */
+export interface Incident {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  readonly kind: "election" | "stall" | "lost-peer" | "start" | "stop" | "alarm" | "autopilot";
+  /** The name of the member at which the cause lies, or else of the one that it happened to; null if that is not known. */
+  readonly member: string | null;
+  /** Only an election, a stall and a start after a crash have one. */
+  readonly cause: Cause | null;
+  readonly sentence: string;
+}
+
+/** How far back a report goes. */
+export const REPORTED_MS = 3_600_000;
+/** Members see an alarm at about the same time, unless one is behind. */
+const SAME_ALARM_MS = 60_000;
+
+/** The oldest first. @param all with times by one clock */
+export function incidentsOf(all: readonly EventRecord[], since: number, remark?: Remark): Incident[] {
+  const records = new Records(all, remark);
+  const elections = electionsOf(records);
+  const changes = elections.map((election) => incidentOfElection(records, election));
+  const others = all.flatMap(({ memberId, events }) =>
+    events.flatMap((event) => {
+      const incident = maybeIncident(records, memberId, event, elections);
+      // The sentence of an election has the stall that caused it.
+      const isTold = ({ sentence }: Incident, i: number): boolean =>
+        event.kind === "stall" && overlapMs(event, elections[i]!.span) > 0 && sentence.endsWith(incident!.sentence);
+      return incident === undefined || changes.some(isTold) ? [] : [incident];
+    }),
+  );
+  const sorted = [...changes, ...others].filter(({ time }) => time >= since).sort((a, b) => a.time - b.time);
+  const alarms = sorted.filter(({ kind }) => kind === "alarm");
+  const isRepeated = (alarm: Incident): boolean => {
+    const before = alarms[alarms.indexOf(alarm) - 1];
+    return before?.sentence === alarm.sentence && alarm.time - before.time < SAME_ALARM_MS;
+  };
+  return sorted.filter((incident) => !isRepeated(incident));
+}
+
+/** What one event means, as far as the member knows by itself; undefined if it is not worth a sentence. */
+export function maybeOwnIncident(record: EventRecord, event: MemberEvent): Incident | undefined {
+  const records = new Records(
+    [record],
+    (id) => `For the cause, run walnut doctor or read the log of ${records.nameOf(id)}.`,
+  );
+  if (event.kind !== "leader") return maybeIncident(records, record.memberId, event, []);
+  const election = electionsOf(records).findLast(({ term }) => term === event.term);
+  return election && incidentOfElection(records, election);
+}
+
+function incidentOfElection(records: Records, election: Election): Incident {
+  const { cause, member, text } = reasonOfElection(records, election);
+  return { time: election.at, kind: "election", member, cause, sentence: `${changeText(records, election)} ${text}` };
+}
+
+function maybeIncident(
+  records: Records,
+  id: string,
+  event: MemberEvent,
+  elections: readonly Election[],
+): Incident | undefined {
+  const member = records.nameOf(id);
+  const plain = (kind: Incident["kind"], sentence: string): Incident => ({
+    time: event.at,
+    kind,
+    member,
+    cause: null,
+    sentence,
+  });
+  switch (event.kind) {
+    case "start":
+      if (!event.isUnclean) return plain("start", `${member} started.`);
+      return { ...plain("start", `${member} started after a crash, a kill or a power loss.`), cause: "crash" };
+    case "stop":
+      return plain("stop", `${member} stopped.`);
+    case "stall":
+      return stallAt(event.at, reasonOfStall(member, event));
+    case "silence":
+      return maybeLostPeer(records, id, event, elections);
+    case "alarm":
+      return {
+        ...plain("alarm", `The alarm ${event.alarm} was ${event.isRaised ? "raised" : "cleared"}.`),
+        member: null,
+      };
+    case "action": {
+      const did = Object.hasOwn(AUTOPILOT_ACTIONS, event.action)
+        ? AUTOPILOT_ACTIONS[event.action as AutopilotAction]
+        : "acted";
+      return plain(
+        "autopilot",
+        `Autopilot on ${member} ${did}${event.reason === undefined ? "" : `: ${event.reason.replace(/\.$/, "")}`}.`,
+      );
+    }
+    case "leader":
+    case "transfer":
+      return undefined;
+  }
+}
+
+function stallAt(time: number, { cause, member, text }: Reason): Incident {
+  return { time, kind: "stall", member, cause, sentence: text };
+}
+
+/** Undefined if another sentence tells of this silence. */
+function maybeLostPeer(
+  records: Records,
+  id: string,
+  silence: MemberEvent<"silence">,
+  elections: readonly Election[],
+): Incident | undefined {
+  const { peer, at, ms, failure } = silence;
+  if (ms < records.electionMs || records.wasStalled(id, silence) || records.wasStalled(peer, silence)) return undefined;
+  if (elections.some(({ former, span }) => [id, peer].includes(former) && overlapMs({ at, ms: 1 }, span) > 0))
+    return undefined;
+  const [name, peerName] = [records.nameOf(id), records.nameOf(peer)];
+  if (records.isMutual(id, silence)) {
+    if (!silence.wasLeader) return undefined;
+    // The leader has kept its quorum, so the follower is the one that was cut off.
+    return stallAt(at, reasonOfPartition(peerName, [name], ms, records.hasDnsFailure(id, [silence])));
+  }
+  const during = { at: at - records.electionMs, ms: ms + 2 * records.electionMs };
+  const hasRestarted = ({ kind, at }: MemberEvent): boolean => kind === "start" && overlapMs({ at, ms: 1 }, during) > 0;
+  if (records.of(peer)?.events.some(hasRestarted) === true) return undefined;
+  const why =
+    failure === "refused"
+      ? ` ${peerName} refused connections.`
+      : failure === "dns"
+        ? " DNS gave no address for it."
+        : "";
+  const sentence = `${name} heard nothing from ${peerName} for ${secondsText(ms)}.${why}`;
+  return { time: at, kind: "lost-peer", member: peerName, cause: null, sentence };
+}

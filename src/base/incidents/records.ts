@@ -1,0 +1,79 @@
+/** Answers questions on the records of several members, whose times are by one clock. */
+import { type EventRecord, eventsOf, type MemberEvent } from "./events.js";
+
+/** A period of time, in milliseconds. */
+export interface Span {
+  readonly at: number;
+  readonly ms: number;
+}
+
+/** How long two periods overlap; negative if they are apart. */
+export const overlapMs = (a: Span, b: Span): number => Math.min(a.at + a.ms, b.at + b.ms) - Math.max(a.at, b.at);
+
+/** Sentences on why a leader was replaced that has no record, such as one of etcd. */
+export type Remark = (id: string, around: Span) => string | undefined;
+
+export class Records {
+  readonly all: readonly EventRecord[];
+  /** The shortest election timeout of the members. */
+  readonly electionMs: number;
+  readonly #remark: Remark | undefined;
+
+  constructor(all: readonly EventRecord[], remark?: Remark) {
+    this.all = all;
+    this.electionMs = Math.min(...all.map(({ electionMs }) => electionMs));
+    this.#remark = remark;
+  }
+
+  /** A member that was replaced has a new ID, and keeps the events of the old one only if its process ran on. */
+  of(id: string): EventRecord | undefined {
+    return this.all.find(({ memberId }) => memberId === id);
+  }
+
+  /** The ID where no name is known. */
+  nameOf(id: string): string {
+    return this.all.map(({ names }) => (Object.hasOwn(names, id) ? names[id] : "")).find(Boolean) ?? id;
+  }
+
+  remarkOn(id: string, around: Span): string {
+    return this.#remark?.(id, around) ?? `Without the events of ${this.nameOf(id)}, the cause is unknown.`;
+  }
+
+  /** Those that the member recorded in that period, except while it was stalled itself. */
+  silencesOf(id: string, span: Span): MemberEvent<"silence">[] {
+    return eventsOf(this.of(id), "silence").filter((each) => overlapMs(each, span) > 0 && !this.wasStalled(id, each));
+  }
+
+  /** Whether the member was stalled for most of the first two election timeouts of a silence. */
+  wasStalled(id: string, { at, ms }: Span): boolean {
+    const start = { at, ms: Math.min(ms, 2 * this.electionMs) };
+    const stalledMs = eventsOf(this.of(id), "stall").reduce(
+      (sum, each) => sum + Math.max(0, overlapMs(each, start)),
+      0,
+    );
+    return stalledMs > start.ms / 2;
+  }
+
+  /** Whether the silent peer was running, and did not hear this member either. */
+  isMutual(id: string, silence: MemberEvent<"silence">): boolean {
+    return this.#answersTo(id, silence).length > 0;
+  }
+
+  /** Whether either side of a mutual silence found no address for the other. */
+  hasDnsFailure(id: string, silences: readonly MemberEvent<"silence">[]): boolean {
+    return silences.flatMap((each) => [each, ...this.#answersTo(id, each)]).some(({ failure }) => failure === "dns");
+  }
+
+  /** Whether another member found the port of this one closed in that period. */
+  hasRefused(id: string, span: Span): boolean {
+    return this.all
+      .flatMap((record) => eventsOf(record, "silence"))
+      .some((each) => each.peer === id && each.failure === "refused" && overlapMs(each, span) > 0);
+  }
+
+  /** Both silences begin within an election timeout. */
+  #answersTo(id: string, { peer, at }: MemberEvent<"silence">): MemberEvent<"silence">[] {
+    const around = { at: at - this.electionMs, ms: 2 * this.electionMs };
+    return this.silencesOf(peer, around).filter((each) => each.peer === id && each.at >= around.at);
+  }
+}

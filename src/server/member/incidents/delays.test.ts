@@ -1,0 +1,84 @@
+/** Tests of how a delay is divided among its causes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Delay, Delays } from "./delays.js";
+
+const ZERO = {
+  ranMs: 0,
+  waitedMs: 0,
+  idleMs: 0,
+  collectedMs: 0,
+  continues: 0,
+  throttledMs: 0,
+  ioMs: 0,
+  majorFaults: 0,
+};
+type Tick = Partial<typeof ZERO> & { gapMs?: number; diskWaitMs?: number };
+
+const calm = (count: number): Tick[] => Array.from({ length: count }, () => ({ ranMs: 1, idleMs: 99 }));
+const waiting = (count: number, more: Tick = {}): Tick[] =>
+  Array.from({ length: count }, (_, i) => ({ idleMs: 99, diskWaitMs: 100 * (i + 1), ...more }));
+
+/** The stalls that have ended, between calm ticks. */
+function stallsOf(...ticks: Tick[]): Delay[] {
+  const totals = { ...ZERO };
+  const times = () => {
+    const { throttledMs: _, ioMs: __, majorFaults: ___, ...rest } = totals;
+    return rest;
+  };
+  const delays = new Delays({ times, pressure: () => ({ ...totals }) }, { heartbeatMs: 100, electionMs: 1_000 }, 0);
+  let now = 0;
+  return [...calm(13), ...ticks, ...calm(5)].flatMap(({ gapMs = 100, diskWaitMs = 0, ...grown }) => {
+    for (const [name, by] of Object.entries(grown)) totals[name as keyof typeof ZERO] += by;
+    const delay = delays.onTick((now += gapMs), diskWaitMs);
+    return delay?.isOver === true ? [delay] : [];
+  });
+}
+
+const CASES: readonly (readonly [string, string, Tick[]])[] = [
+  ["a throttled group", "cpu-limit", [{ gapMs: 1_500, waitedMs: 1_400, throttledMs: 1_390, idleMs: 1_490 }]],
+  ["a long run queue", "cpu-busy", [{ gapMs: 1_500, waitedMs: 1_400, idleMs: 1_490 }]],
+  ["several late ticks in a row", "cpu-busy", [1, 2, 3].map(() => ({ gapMs: 350, waitedMs: 300 }))],
+  ["a sleep past the timer", "pause", [{ gapMs: 1_500, idleMs: 1_499 }]],
+  [
+    "SIGSTOP during a sync",
+    "pause",
+    [
+      { gapMs: 1_500, ioMs: 1_400 },
+      { continues: 1, idleMs: 99 },
+    ],
+  ],
+  ["a collection, which is reported late", "collection", [{ gapMs: 1_500, ranMs: 1_450 }, { collectedMs: 1_300 }]],
+  ["other work of the thread", "client", [{ gapMs: 1_500, ranMs: 1_450 }, { collectedMs: 100 }]],
+  ["page faults", "swap", [{ gapMs: 1_500, majorFaults: 900, ioMs: 1_400 }]],
+  ["a write in the background", "disk", waiting(8)],
+  ["a write whose thread is throttled", "cpu-limit", waiting(8, { throttledMs: 95 })],
+  ["a sync on the thread, with a busy disk", "disk", [{ gapMs: 1_500, ioMs: 1_300 }]],
+  ["a blocked thread without any sign", "unknown", [{ gapMs: 1_500 }]],
+  ["two causes of equal weight", "unknown", [{ gapMs: 1_500, waitedMs: 700, ranMs: 700 }]],
+  ["a pause after heavy work", "pause", [...calm(20).map(() => ({ ranMs: 95 })), { gapMs: 1_500, idleMs: 1_499 }]],
+];
+
+for (const [what, cause, ticks] of CASES) {
+  test(`${what} is a stall with the cause ${cause}`, () => {
+    assert.deepEqual(
+      stallsOf(...ticks).map((stall) => stall.cause),
+      [cause],
+    );
+  });
+}
+
+test("short delays are no stalls, however often the disk causes them", () => {
+  assert.deepEqual(
+    stallsOf({ gapMs: 400 }, ...calm(4), { gapMs: 400 }, ...waiting(2), ...waiting(3), ...waiting(4)),
+    [],
+  );
+});
+
+test("a stall has its beginning and length, and one without an end is reported each minute", () => {
+  assert.deepEqual(stallsOf({ gapMs: 1_500 }), [{ since: 1_400, ms: 1_400, cause: "unknown", isOver: true }]);
+  assert.deepEqual(
+    stallsOf(...waiting(1_300)).map(({ ms }) => ms),
+    [60_000, 60_000, 10_000],
+  );
+});

@@ -1,0 +1,61 @@
+/** Tests of the file of events. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Disk, diskErrorOf, silentLog } from "../../../base/platform/index.js";
+import { MemoryDisk } from "../../../base/platform/memory/index.js";
+import { NodeClock } from "../../../base/platform/node/clock.js";
+import { layoutOf } from "../../../storage/data-directory/layout.js";
+import { EventLog } from "./event-log.js";
+
+const START = { kind: "start", at: 1, term: 1, isUnclean: false } as const;
+const STOP = { kind: "stop", at: 2, term: 1 } as const;
+
+async function newDisk(): Promise<Disk> {
+  const disk = new MemoryDisk();
+  for (const folder of ["/data", "/data/member"]) await disk.makeFolder(folder);
+  return disk;
+}
+
+async function opened(disk: Disk, clusterId = "c") {
+  const events = new EventLog({ disk, clock: new NodeClock(), log: silentLog });
+  const owner = { clusterId, memberId: "1", electionMs: 1_000, layout: layoutOf("/data"), names: () => ({ 1: "m1" }) };
+  return { events, isUnclean: await events.open(owner) };
+}
+
+test("events outlast a restart, which is unclean unless the last run has stopped", async () => {
+  const disk = await newDisk();
+  const seen: boolean[] = [];
+  for (const event of [START, STOP, START]) {
+    const { events, isUnclean } = await opened(disk);
+    seen.push(isUnclean);
+    events.add(event);
+    await events.close(true);
+  }
+  assert.deepEqual(seen, [false, true, false]);
+  assert.equal((await opened(disk)).events.record()!.events.length, 3);
+  assert.deepEqual((await opened(disk, "other")).events.record()!.events, []);
+});
+
+test("frequent events are bounded, and push out no others", async () => {
+  const { events } = await opened(await newDisk());
+  events.add(START);
+  for (let at = 2; at < 1_000; at++) events.add({ kind: "stall", at, term: 1, ms: 600, cause: "disk" });
+  await events.close(true);
+  const kept = events.record()!.events;
+  assert.deepEqual([kept.length, kept[0], kept.at(-1)!.at], [101, START, 999]);
+});
+
+for (const [what, open] of [
+  ["hangs", () => new Promise<never>(() => undefined)],
+  ["is full", () => Promise.reject(diskErrorOf("ENOSPC", "open", "/data"))],
+] as const) {
+  test(`a disk that ${what} gets few writes, keeps no member from stopping, and loses no event in memory`, async (t) => {
+    const disk = await newDisk();
+    const { events } = await opened(disk);
+    const { mock } = t.mock.method(disk, "open", open);
+    for (let count = 0; count < 50; count++) events.add(START);
+    await events.close(true);
+    assert.ok(mock.callCount() <= 2);
+    assert.equal(events.record()!.events.length, 50);
+  });
+}

@@ -1,0 +1,135 @@
+/**
+ * The recent events of a member, in memory and in `member/events.json`. It outlasts the members that autopilot starts in one process.
+ *
+ * Invariants:
+ * - Its size is bounded, and frequent events do not push out rare ones.
+ * - Nothing waits for a write, except a stop for a short time. At most one write is in flight, none is synced, and one that fails is dropped.
+ */
+import { describeError } from "../../../base/errors.js";
+import type { EventRecord, MemberEvent } from "../../../base/incidents/events.js";
+import type { Clock, Disk, Log, Timer } from "../../../base/platform/index.js";
+import { utf8FromText } from "../../../base/text.js";
+import { eventsPath, maybeReadEvents } from "../../../storage/data-directory/events-file.js";
+import type { Layout } from "../../../storage/data-directory/layout.js";
+
+const EVENTS_PER_KIND = 100;
+const TEXT_LENGTH_MAX = 300;
+/** The least time between two writes, and the longest for which a stop waits. */
+const WRITE_PAUSE_MS = 1_000;
+
+export interface EventLogDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The running member. */
+export interface EventOwner extends Pick<EventRecord, "clusterId" | "memberId" | "electionMs"> {
+  readonly layout: Layout;
+  /** By member ID. */
+  names(): EventRecord["names"];
+}
+
+/** Shortens a text for an event. */
+export const limited = (text: string): string =>
+  text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
+
+export class EventLog {
+  readonly #d: EventLogDependencies;
+  #events: MemberEvent[] = [];
+  #names: EventRecord["names"] = {};
+  #owner: EventOwner | undefined;
+  /** The folder may be moved while no member runs. */
+  #isOpen = false;
+  #isChanged = false;
+  #writing: Promise<void> | undefined;
+  #pause: Timer | undefined;
+  #hasFailed = false;
+
+  constructor(d: EventLogDependencies) {
+    this.#d = d;
+  }
+
+  /** Reads the events of earlier processes, unless they are of another cluster. @returns whether the last run has ended without a stop */
+  async open(owner: EventOwner): Promise<boolean> {
+    if (this.#owner === undefined) {
+      const stored = await maybeReadEvents(this.#d.disk, owner.layout);
+      if (stored?.clusterId === owner.clusterId) {
+        const own = this.#events.splice(0);
+        for (const event of [...stored.events, ...own]) this.add(event);
+        this.#names = stored.names;
+      }
+    } else if (this.#owner.clusterId !== owner.clusterId) this.#events = this.#events.filter(({ term }) => term === 0);
+    this.#owner = owner;
+    this.#isOpen = true;
+    return this.#events.findLast(({ kind }) => kind === "start" || kind === "stop")?.kind === "start";
+  }
+
+  add(event: MemberEvent): void {
+    const alike = this.#events.filter(({ kind }) => kind === event.kind);
+    if (alike.length >= EVENTS_PER_KIND) this.#events.splice(this.#events.indexOf(alike[0]!), 1);
+    this.#events.push(event);
+    this.save();
+  }
+
+  /** Undefined until a member has started. */
+  record(): EventRecord | undefined {
+    if (this.#owner === undefined) return undefined;
+    const { clusterId, memberId, electionMs } = this.#owner;
+    const ids = new Set(this.#events.flatMap((event) => Object.values(event)));
+    const former = Object.entries(this.#names).filter(([id]) => ids.has(id));
+    this.#names = { ...Object.fromEntries(former), ...this.#owner.names() };
+    const events = this.#events.toSorted((a, b) => a.at - b.at);
+    return { clusterId, memberId, electionMs, now: this.#d.clock.wallNow(), names: this.#names, events };
+  }
+
+  /** Call it when an event has changed. */
+  save(): void {
+    this.#isChanged = true;
+    if (!this.#isOpen || this.#writing !== undefined || this.#pause !== undefined) return;
+    this.#writing = this.#write().then(() => {
+      this.#writing = undefined;
+      if (!this.#isOpen) return;
+      this.#pause = this.#d.clock.after(WRITE_PAUSE_MS, () => {
+        this.#pause = undefined;
+        if (this.#isChanged) this.save();
+      });
+    });
+  }
+
+  /** @param writes false after a failure, when nothing more may be written */
+  async close(writes: boolean): Promise<void> {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#pause?.cancel();
+    this.#pause = undefined;
+    let isLate = false;
+    await new Promise<void>((resolve) => {
+      const limit = this.#d.clock.after(WRITE_PAUSE_MS, () => resolve(void (isLate = true)), "process");
+      void Promise.resolve(this.#writing)
+        .then(() => (writes && !isLate ? this.#write() : undefined))
+        .then(() => resolve(limit.cancel()));
+    });
+  }
+
+  /** Never rejects. */
+  async #write(): Promise<void> {
+    const { disk, log } = this.#d;
+    const path = eventsPath(this.#owner!.layout);
+    const temporary = `${path}.tmp`;
+    this.#isChanged = false;
+    try {
+      const file = await disk.open(temporary, "replace");
+      try {
+        await file.write([utf8FromText(JSON.stringify(this.record()))], 0);
+      } finally {
+        await file.close();
+      }
+      await disk.rename(temporary, path);
+    } catch (error) {
+      await disk.removeFile(temporary).catch(() => undefined);
+      if (!this.#hasFailed) log.info("recent events are kept only in memory", { error: describeError(error) });
+      this.#hasFailed = true;
+    }
+  }
+}

@@ -1,0 +1,209 @@
+/** Records what happens to this member (docs/operate/incidents.md), and logs it in the sentences of `walnut doctor`. It changes nothing else. */
+import { isOrderly } from "../../../base/incidents/causes.js";
+import { type MemberEvent, STALL_CAUSES, type TransferReason } from "../../../base/incidents/events.js";
+import { maybeOwnIncident } from "../../../base/incidents/incidents.js";
+import type { Log } from "../../../base/platform/index.js";
+import type { ThreadCounters } from "../../../base/platform/thread-counters.js";
+import { AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import { type Message, MessageType } from "../../../base/proto/raft.js";
+import { NONE, type RawNode } from "../../../raft/index.js";
+import type { Layout } from "../../../storage/data-directory/layout.js";
+import { memberIdText } from "../../../storage/membership/member.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { Metrics } from "../metrics.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import { type Delay, Delays } from "./delays.js";
+import { type EventLog, limited } from "./event-log.js";
+import { Silences, type SilencesDependencies } from "./silences.js";
+
+/** What the process gives to a member that records its events. */
+export interface Recording {
+  readonly events: EventLog;
+  readonly counters: ThreadCounters;
+  /** Which call of whom has kept the thread busy in the last milliseconds; undefined unless one client stands out. */
+  maybeBusiestClient(ms: number): string | undefined;
+}
+
+export interface RecorderDependencies extends SilencesDependencies {
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly booted: { readonly layout: Layout };
+  readonly node: Pick<RawNode, "basicStatus">;
+  readonly leadership: Leadership;
+  readonly current: CurrentTables;
+  readonly stall: Pick<DiskStall, "waitMs">;
+}
+
+const ALARMS = [AlarmType.NOSPACE, AlarmType.CORRUPT] as const;
+/** While a stall or a silence lasts, its length is saved at this interval. */
+const SAVE_EVERY_MS = 10_000;
+
+export class Recorder {
+  readonly #d: RecorderDependencies;
+  readonly #recording: Recording;
+  readonly #silences: Silences;
+  #delays: Delays | undefined;
+  #stall: MemberEvent<"stall"> | undefined;
+  /** The term before the present delay: one that began in a leadership is often noticed after its end. */
+  #calmTerm = 0;
+  #term = 0;
+  #former: { readonly id: bigint; readonly term: number; lostAt: number | undefined } | undefined;
+  /** Logged after an election timeout, when the stall that may have caused it has been measured. */
+  #unlogged: MemberEvent<"leader">[] = [];
+  #alarms: boolean[] = [];
+  #savedAt = 0;
+
+  constructor(d: RecorderDependencies, recording: Recording) {
+    this.#d = d;
+    this.#recording = recording;
+    this.#silences = new Silences(d, {
+      onSilence: (silence) => recording.events.add(silence),
+      onEnd: (silence) => this.#onEnd(silence),
+    });
+  }
+
+  /** Call it before the member talks to others. */
+  async start(): Promise<void> {
+    const { local, options, booted, membership, clock, node, current, leadership, metrics } = this.#d;
+    const isUnclean = await this.#recording.events.open({
+      clusterId: memberIdText(local.clusterId),
+      memberId: memberIdText(local.memberId),
+      electionMs: options.electionMs,
+      layout: booted.layout,
+      names: () =>
+        Object.fromEntries(membership.members().flatMap(({ id, name }) => (name ? [[memberIdText(id), name]] : []))),
+    });
+    for (const cause of STALL_CAUSES) {
+      metrics.count("walnut_stalls_total", 0, { cause });
+      metrics.count("walnut_stall_seconds_total", 0, { cause });
+    }
+    this.#term = this.#calmTerm = node.basicStatus().term;
+    this.#alarms = ALARMS.map((alarm) => current.tables.alarms.has(alarm));
+    this.#delays = new Delays(this.#recording.counters, options, clock.now());
+    leadership.onChange(() => this.#onLeader());
+    const start = { kind: "start", ...this.#now(), isUnclean } as const;
+    this.#recording.events.add(start);
+    if (isUnclean) this.#log(start);
+  }
+
+  async stop(hasFailed: boolean): Promise<void> {
+    if (this.#delays === undefined) return;
+    this.#delays = undefined;
+    if (!hasFailed) this.#recording.events.add({ kind: "stop", ...this.#now() });
+    await this.#recording.events.close(!hasFailed);
+  }
+
+  onTick(): void {
+    const { clock, stall, leadership, options } = this.#d;
+    const now = clock.now();
+    const delay = this.#delays?.onTick(now, stall.waitMs);
+    if (delay !== undefined) this.#onDelay(delay, now);
+    else if (this.#delays?.isDelayed === false) this.#calmTerm = this.#term;
+    const isSilent = this.#silences.onTick(leadership.leader, this.#term);
+    if ((isSilent || this.#stall !== undefined) && now - this.#savedAt > SAVE_EVERY_MS) {
+      this.#savedAt = now;
+      this.#recording.events.save();
+    }
+    if (this.#unlogged.length > 0 && clock.wallNow() - this.#unlogged[0]!.at > options.electionMs)
+      this.#log(this.#unlogged.shift()!);
+    this.#watchAlarms();
+  }
+
+  onMessage({ from, type }: Message): void {
+    this.#silences.onHeard(from);
+    if (type === MessageType.timeoutNow) this.onTransfer("told");
+  }
+
+  /** Call it before the leadership is given up, or asked for. */
+  onTransfer(why: TransferReason): void {
+    this.#recording.events.add({ kind: "transfer", ...this.#now(), why });
+  }
+
+  /** Measures a request that holds up all others while it is applied in steps. @returns what to call at its end */
+  beginLongEntry(describe: () => string | undefined): () => void {
+    const { clock, options, stall } = this.#d;
+    const [began, lateMs] = [this.#now(), this.#delays?.lateMs ?? 0];
+    const since = clock.now();
+    return () => {
+      const ms = Math.round(clock.now() - since);
+      // What has delayed the thread meanwhile is a stall of its own.
+      const ownMs = ms - ((this.#delays?.lateMs ?? Infinity) - lateMs) - stall.waitMs;
+      const client = ownMs < options.electionMs / 2 ? undefined : describe();
+      if (client === undefined) return;
+      const event = { kind: "stall", ...began, ms, cause: "client", client: limited(client) } as const;
+      this.#recording.events.add(event);
+      this.#onEnd(event);
+    };
+  }
+
+  #onDelay({ since, ms, cause, isOver }: Delay, now: number): void {
+    const at = Math.round(this.#d.clock.wallNow() - (now - since));
+    const isNew = this.#stall === undefined;
+    const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });
+    const client = cause === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
+    stall.ms = Math.round(ms);
+    stall.cause = cause === "client" && client === undefined ? "unknown" : cause;
+    stall.client = client === undefined ? undefined : limited(client);
+    if (isNew) this.#recording.events.add(stall);
+    if (!isOver) return;
+    this.#stall = undefined;
+    this.#onEnd(stall);
+  }
+
+  #onEnd(event: MemberEvent<"stall" | "silence">): void {
+    if (event.kind === "stall") {
+      this.#d.metrics.count("walnut_stalls_total", 1, { cause: event.cause });
+      this.#d.metrics.count("walnut_stall_seconds_total", event.ms / 1000, { cause: event.cause });
+    }
+    this.#recording.events.save();
+    this.#log(event);
+  }
+
+  #onLeader(): void {
+    const { leadership, node, clock, local } = this.#d;
+    const former = this.#former;
+    const { leader } = leadership;
+    const { term } = node.basicStatus();
+    if (former !== undefined) {
+      const silentMs = former.id === local.memberId ? 0 : this.#silences.silentMs(former.id);
+      former.lostAt ??= Math.round(clock.wallNow() - silentMs);
+    }
+    if (leader === NONE) return;
+    this.#term = term;
+    this.#former = { id: leader, term, lostAt: undefined };
+    if (former?.term === term) return; // this member had only lost touch with the leader
+    const before = former && { former: memberIdText(former.id), formerTerm: former.term, lostAt: former.lostAt! };
+    const event = { kind: "leader", ...this.#now(), leader: memberIdText(leader), ...before } as const;
+    this.#recording.events.add(event);
+    this.#unlogged.push(event);
+  }
+
+  #watchAlarms(): void {
+    const { alarms } = this.#d.current.tables;
+    for (let i = 0; i < ALARMS.length; i++) {
+      const isRaised = alarms.has(ALARMS[i]!);
+      if (isRaised === this.#alarms[i]) continue;
+      this.#alarms[i] = isRaised;
+      const alarm = ALARMS[i] === AlarmType.NOSPACE ? "NOSPACE" : "CORRUPT";
+      this.#recording.events.add({ kind: "alarm", ...this.#now(), alarm, isRaised });
+    }
+  }
+
+  /** The term is that of the last known leader, which a campaign does not raise. */
+  #now(): { readonly at: number; readonly term: number } {
+    return { at: this.#d.clock.wallNow(), term: this.#term };
+  }
+
+  #log(event: MemberEvent): void {
+    const { log, options, local } = this.#d;
+    const incident = maybeOwnIncident(this.#recording.events.record()!, event);
+    if (incident === undefined) return;
+    const { kind, cause, sentence } = incident;
+    // Only the former leader can know that an election was not meant to happen.
+    const isOthers = event.kind === "leader" && event.former !== memberIdText(local.memberId);
+    const isMinor =
+      isOthers || cause === null || isOrderly(cause) || (event.kind === "stall" && event.ms < options.electionMs);
+    log[isMinor ? "info" : "warn"](sentence, { incident: kind, ...(cause !== null && !isOthers && { cause }) });
+  }
+}

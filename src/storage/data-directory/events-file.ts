@@ -1,0 +1,28 @@
+/** The file in which a member keeps its recent events. etcd ignores it, and nothing depends on it. */
+import { type EventRecord, parseEventRecord } from "../../base/incidents/events.js";
+import { type Disk, DiskError, joinPath } from "../../base/platform/disk.js";
+import { textFromUtf8 } from "../../base/text.js";
+import { mebibytes } from "../../base/units.js";
+import type { Layout } from "./layout.js";
+
+/** More than a member writes. */
+const FILE_BYTES_MAX = mebibytes(1);
+
+export const eventsPath = ({ memberDir }: Pick<Layout, "memberDir">): string => joinPath(memberDir, "events.json");
+
+/** Undefined if the file is missing, damaged or unreadable. */
+export async function maybeReadEvents(disk: Disk, layout: Pick<Layout, "memberDir">): Promise<EventRecord | undefined> {
+  try {
+    if ((await disk.stat(eventsPath(layout)))?.kind !== "file") return undefined;
+    const file = await disk.open(eventsPath(layout), "read");
+    try {
+      const bytes = new Uint8Array(Math.min(await file.size(), FILE_BYTES_MAX));
+      return parseEventRecord(textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))));
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    if (error instanceof DiskError) return undefined;
+    throw error;
+  }
+}

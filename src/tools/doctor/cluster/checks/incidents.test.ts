@@ -1,0 +1,57 @@
+/** Tests of when the recent past is a warning. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { MemberEvent } from "../../../../base/incidents/events.js";
+import { judgeCluster } from "../judge-cluster.js";
+import { histogram, type MemberChange, sampleFacts } from "../testing/sample-facts.js";
+
+const NOW = Date.parse(sampleFacts([]).time);
+const MINUTE = 60_000;
+
+const judged = (...changes: MemberChange[]) => judgeCluster(sampleFacts(changes), { flags: {}, variables: [] });
+const codes = (change: MemberChange): string[] => judged(change, {}, {}).findings.map(({ code }) => code);
+const recording = (events: MemberEvent[]): MemberChange => ({
+  events: { clusterId: "c1", memberId: "a1", electionMs: 1_000, now: NOW, names: { a1: "m1", a2: "m2" }, events },
+});
+
+/** One in each of those minutes before now. */
+const elections = (minutes: number[], isAsked = false): MemberEvent[] =>
+  minutes.flatMap((minute): MemberEvent[] => {
+    const [at, term] = [NOW - minute * MINUTE, 100 - minute];
+    const elected = { kind: "leader", at, term, leader: "a1", former: "a2", formerTerm: term - 1, lostAt: at } as const;
+    return isAsked ? [{ kind: "transfer", at, term: term - 1, why: "told" }, elected] : [elected];
+  });
+
+test("more than three unplanned elections in a quarter of an hour are a warning", () => {
+  assert.deepEqual(codes(recording(elections([14, 9, 5, 1]))), ["frequent-elections"]);
+  assert.deepEqual(codes(recording(elections([16, 9, 5, 1]))), []);
+  assert.deepEqual(codes(recording(elections([14, 9, 5, 3, 1], true))), []);
+});
+
+test("the report tells the last hour", () => {
+  assert.equal(judged(recording(elections([61, 59, 1]))).incidents.length, 2);
+});
+
+test("stalls are a warning by their total", () => {
+  const stall = (minute: number): MemberEvent => ({
+    kind: "stall",
+    at: NOW - minute * MINUTE,
+    term: 1,
+    ms: 6_000,
+    cause: "swap",
+  });
+  assert.deepEqual(codes(recording([stall(9), stall(1)])), ["stalls"]);
+  assert.deepEqual(codes(recording([stall(20), stall(1)])), []);
+});
+
+test("etcd's leader changes are a warning only if they are certainly recent", () => {
+  assert.deepEqual(codes({ run: { startedAt: NOW - 10 * MINUTE, leaders: 5 } }), ["frequent-elections"]);
+  assert.deepEqual(codes({ run: { startedAt: NOW - 20 * MINUTE, leaders: 50 } }), []);
+});
+
+test("for a former leader without events, its metrics are quoted, but no cause is named", () => {
+  const disk = { logSyncs: { count: 9, buckets: [{ upToMs: 1_024, count: 7 }] }, commits: histogram(9) };
+  const [incident] = judged(recording(elections([1])), { disk }).incidents;
+  assert.equal(incident!.cause, "unknown");
+  assert.match(incident!.sentence, /m2 has had 2 log syncs of more than a second/);
+});

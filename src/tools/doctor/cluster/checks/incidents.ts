@@ -1,0 +1,111 @@
+/** What has happened lately, from the events of Walnut's members and the metrics of etcd's (docs/operate/incidents.md). */
+import { isOrderly, reasonOfStall, secondsText } from "../../../../base/incidents/causes.js";
+import { type EventRecord, eventsOf } from "../../../../base/incidents/events.js";
+import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.js";
+import type { Span } from "../../../../base/incidents/records.js";
+import { groupsOf } from "../../../../base/majority.js";
+import { type Answering, type ClusterView, counted, idsOf, nameOf } from "../cluster-view.js";
+import { isKnown } from "../facts.js";
+import { type Outcome, type Problem, step } from "../finding.js";
+
+/** The limits of the alerts: within this time, so many elections and so long a total of stalls. */
+const RECENT_MS = 15 * 60_000;
+const ELECTIONS_MAX = 3;
+const STALLED_MS_MAX = 10_000;
+/** A sync that takes longer costs etcd its leadership. */
+const LONG_SYNC_MS = 1_024;
+
+const recordOf = ({ state: { events } }: Answering): EventRecord | undefined =>
+  events !== null && isKnown(events) ? events : undefined;
+
+/** Those of the last hour, the oldest first. */
+export function incidentsIn(cluster: ClusterView): Incident[] {
+  const records = cluster.answering.flatMap((member) => recordOf(member) ?? []);
+  return incidentsOf(records, Date.parse(cluster.facts.time) - REPORTED_MS, (id, around) =>
+    maybeRemark(cluster, id, around),
+  );
+}
+
+/** Elections that nobody asked for, and stalls. */
+export function checkIncidents(cluster: ClusterView): Outcome {
+  const since = Date.parse(cluster.facts.time) - RECENT_MS;
+  const gaps = cluster.gaps(({ events }) => events ?? {}, cluster.answering);
+  if (!cluster.answering.some(recordOf)) return { ...outcomeOfMetrics(cluster, since), gaps };
+  const recent = incidentsIn(cluster).filter(({ time }) => time >= since);
+  const elections = recent.filter(({ kind, cause }) => kind === "election" && !isOrderly(cause));
+  const stalls = recent.filter(({ kind }) => kind === "stall");
+  return {
+    seen: `${counted(elections.length, "unplanned election")} and ${counted(stalls.length, "other stall")} in 15 minutes`,
+    findings: [
+      ...(elections.length > ELECTIONS_MAX ? [frequentElections(cluster, elections)] : []),
+      ...cluster.answering.flatMap((member) => maybeStalls(member, since) ?? []),
+    ],
+    gaps,
+  };
+}
+
+function frequentElections({ facts }: ClusterView, elections: readonly Incident[]): Problem {
+  const byCause = groupsOf(elections, ({ cause }) => cause);
+  return {
+    code: "frequent-elections",
+    severity: "warning",
+    members: idsOf(facts.members.filter((each) => elections.some(({ member }) => member === nameOf(each)))),
+    summary: `There were ${elections.length} unplanned elections in the last 15 minutes. Writes wait during each one.`,
+    steps: byCause.map((alike) => step(`${alike.length} like this one: ${alike.at(-1)!.sentence.replace(/\.$/, "")}`)),
+  };
+}
+
+function maybeStalls(member: Answering, since: number): Problem | undefined {
+  const stalls = eventsOf(recordOf(member), "stall").filter(({ at, ms }) => at + ms >= since);
+  const totalMs = stalls.reduce((sum, { ms }) => sum + ms, 0);
+  if (totalMs <= STALLED_MS_MAX) return undefined;
+  const longest = stalls.toSorted((a, b) => b.ms - a.ms)[0]!;
+  return {
+    code: "stalls",
+    severity: "warning",
+    members: [member.id],
+    summary: `${nameOf(member)} was stalled for ${secondsText(totalMs)} in the last 15 minutes.`,
+    steps: [step(`The longest stall: ${reasonOfStall(nameOf(member), longest).text.replace(/\.$/, "")}`)],
+  };
+}
+
+/** etcd counts its leaders only since its start, and does not tell when or why they changed. */
+function outcomeOfMetrics(cluster: ClusterView, since: number): Outcome {
+  const runs = cluster.answering.flatMap((member) =>
+    member.state.run === null ? [] : [{ member, ...member.state.run }],
+  );
+  if (runs.length === 0) return { seen: "no member records its events" };
+  const seen = `at most ${counted(Math.max(0, ...runs.map(({ leaders }) => leaders - 1)), "leader change")} since a member started`;
+  const flapping = runs.find(({ startedAt, leaders }) => startedAt >= since && leaders - 1 > ELECTIONS_MAX);
+  if (flapping === undefined) return { seen };
+  const remarks = cluster.answering.flatMap((member) => maybeLongSyncs(member) ?? []);
+  const summary = `${nameOf(flapping.member)} has seen ${flapping.leaders - 1} leader changes in the last 15 minutes. The cause is unknown.`;
+  const members = [flapping.member.id];
+  return {
+    seen,
+    findings: [
+      { code: "frequent-elections", severity: "warning", members, summary: [summary, ...remarks].join(" "), steps: [] },
+    ],
+  };
+}
+
+/** What the metrics show of a former leader without events. */
+function maybeRemark(cluster: ClusterView, id: string, { at }: Span): string | undefined {
+  const member = cluster.answering.find((each) => each.id === id);
+  if (member === undefined || member.state.events !== null) return undefined;
+  const startedAt = member.state.run?.startedAt ?? 0;
+  const seen =
+    startedAt >= at
+      ? "Its process was started again later."
+      : (maybeLongSyncs(member) ?? "Its metrics show no long sync.");
+  return `The cause is unknown, because ${nameOf(member)} records no events. ${seen}`;
+}
+
+function maybeLongSyncs(member: Answering): string | undefined {
+  const { disk } = member.state;
+  if (!isKnown(disk)) return undefined;
+  const { count, buckets } = disk.logSyncs;
+  const long = count - (buckets.findLast(({ upToMs }) => upToMs <= LONG_SYNC_MS)?.count ?? count);
+  if (long === 0) return undefined;
+  return `Since its start, ${nameOf(member)} has had ${counted(long, "log sync")} of more than a second.`;
+}

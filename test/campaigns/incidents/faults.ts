@@ -6,11 +6,11 @@ import { launchCommand } from "../../support/servers.js";
 import { HIGH_WEIGHT } from "./groups.js";
 import { sh } from "./shell.js";
 import { type Host, ignoreRejection, type Site } from "./site.js";
-import { addSwap, removeSwap } from "./swap.js";
+import { addSwap, removeSwap, takeSwapTurn } from "./swap.js";
 
 /** The default of `--max-txn-ops`. */
 const TXN_OPERATIONS = 128;
-const LISTED_KEYS = 80 * TXN_OPERATIONS;
+const LISTED_KEYS = 40 * TXN_OPERATIONS;
 
 export interface Fault {
   /** Whether it is applied only to the leader. */
@@ -76,6 +76,7 @@ const faults = {
   },
   swap: {
     async apply({ group }) {
+      const endTurn = await takeSwapTurn();
       const device = await addSwap(process.cwd());
       group.limitDisk(device, "read", 100); // a spinning disk; the data directory is on another device
       group.limitMemory(mebibytes(16));
@@ -83,6 +84,7 @@ const faults = {
         group.limitMemory();
         group.limitDisk(device, "read");
         await removeSwap(process.cwd());
+        endTurn();
       };
     },
   },

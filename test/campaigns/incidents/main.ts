@@ -59,8 +59,8 @@ try {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill("SIGKILL"));
   process.exitCode = ((await once(child, "exit")) as [number | null])[0] ?? 1;
 } finally {
-  await removeSwap(folder);
   await removeGroups(basename(folder));
+  await removeSwap(folder); // fails while a group with a memory limit has pages there
   rmSync(join(folder, "disks"), { recursive: true, force: true });
   if (process.exitCode === 0) rmSync(folder, { recursive: true });
   else console.error(`The logs are in ${folder}.`);

@@ -1,7 +1,17 @@
 /** The swap file of a run. Swap belongs to the whole machine, so it is on only during a trial. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sh } from "./shell.js";
+
+/** Waits until no other run uses swap: its member would swap to this run's file too. @returns the function that ends the turn */
+export async function takeSwapTurn(): Promise<() => void> {
+  const holder = spawn("flock", ["/run/walnut-incidents.lock", "cat"], { stdio: ["pipe", "pipe", "inherit"] });
+  holder.stdin.write("\n");
+  await once(holder.stdout, "data");
+  return () => void holder.stdin.end();
+}
 
 /** Turns a swap file in the folder on. @returns its disk, as `MAJOR:MINOR` */
 export async function addSwap(folder: string): Promise<string> {

@@ -33,7 +33,7 @@ export interface SharedTokens {
   digestOf(token: string): string;
   /** The digests of the tokens whose use here is due to be reported. Each is returned once. */
   takeUsed(countMax: number): string[];
-  /** Counts a use on another member. @returns false if the token is not valid here */
+  /** Counts a use on another member. @returns false if the token is not valid here, or if no member has confirmed it yet */
   prolong(digest: string): boolean;
   /** The valid tokens among these. @param addsAll adds all others, up to a limit */
   describe(digests: readonly string[], addsAll: boolean): SharedToken[];

@@ -34,7 +34,7 @@ class Session implements Bearer {
   token: string | undefined;
   /**
    * Whether its lifetime goes back to the login, here or through other members. A member may apply the entry of a login after the token has expired,
-   * so neither that entry nor a use here dates a session. Only dated sessions are shared.
+   * and receive a report as late. So only the issue here or the response of a member dates a session. Only dated sessions are described.
    */
   isDated = false;
   isUsed = false;
@@ -98,7 +98,8 @@ export class SimpleTokens implements Tokens, SharedTokens {
   }
 
   issue(assigned: string): Promise<string> {
-    this.prolong(this.digestOf(assigned));
+    const session = this.#sessionOf(assigned);
+    if (session !== undefined) session.isDated = true;
     this.find(assigned); // the login is its first use
     return Promise.resolve(assigned);
   }
@@ -107,7 +108,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
     const session = this.#sessionOf(token);
     const now = this.#clock.now();
     if (session === undefined || !this.#use(session, now)) return undefined;
-    if (session.isDated && now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
+    if (now - session.reportedAt >= this.#ttlMs * REPORT_FRACTION) {
       session.reportedAt = now;
       this.#unreported.add(session);
     }
@@ -158,9 +159,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
 
   prolong(digest: string): boolean {
     const session = this.#sessions.get(digest);
-    if (session === undefined || !this.#use(session, this.#clock.now())) return false;
-    session.isDated = true;
-    return true;
+    return session !== undefined && this.#use(session, this.#clock.now()) && session.isDated;
   }
 
   describe(digests: readonly string[], addsAll: boolean): SharedToken[] {
@@ -178,7 +177,7 @@ export class SimpleTokens implements Tokens, SharedTokens {
       const endsAt = askedAt + Math.min(remainingMs, this.#ttlMs);
       const session = this.#add(digest, username, endsAt);
       session.endsAt = session.isDated || session.isUsed ? Math.max(session.endsAt, endsAt) : endsAt;
-      session.isDated = true;
+      session.isDated ||= endsAt >= this.#clock.now(); // the response may be late, too
     }
   }
 

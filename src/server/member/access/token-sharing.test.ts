@@ -122,8 +122,8 @@ test("a token in use outlives its member and the restarts of the others; only it
   await site.pass(2 * TTL, () => a.tokens.find(token));
   assert.equal(
     site.sent.length,
-    21 * 2 * 2,
-    "the login and ten reports in a TTL, to two members, each with its response",
+    (21 + 2) * 2 * 2,
+    "the login, ten reports in a TTL and two confirmations, to two members, each with its response",
   );
   a.state = "down";
   for (const node of [b, c]) {
@@ -188,6 +188,40 @@ test("a member that applies a login late shares the token once another member ha
   await site.pass(20);
   await site.pass(2 * TTL, () => assert.ok(c.tokens.find(token)));
   assert.deepEqual([a.tokens.peek(token), b.tokens.peek(token)], ["alice", "alice"]);
+});
+
+test("a frozen member does not bring an expired token back with the login and the report that waited for it", async () => {
+  const [site, a, b, c] = siteFixture();
+  await site.pass(1);
+  c.state = "silent";
+  const token = site.login(a, [a, b]);
+  await site.pass(TTL + 5);
+  c.state = "up";
+  c.tokens.assign("alice", "secret", 1);
+  c.sharing.answer(site.sent.find((text) => text.includes(`"used":["${digestOf(token)}"]`))!);
+  await site.pass(2, () => assert.ok(c.tokens.find(token), "as in etcd"));
+  for (const node of [a, b]) assert.equal(await node.accepts(token), false);
+});
+
+test("a response that is older than its token's lifetime confirms nothing", async () => {
+  const [site, a, b, c] = siteFixture();
+  const token = site.login(a, [a, b]);
+  const [response, askedAt] = [a.tokens.describe([], true), site.now];
+  c.state = "silent";
+  await site.pass(TTL + 5);
+  c.state = "up";
+  c.tokens.assign("alice", "secret", 1);
+  assert.ok(c.tokens.find(token));
+  c.tokens.adopt(response, askedAt);
+  assert.equal(await a.accepts(token), false);
+});
+
+test("a token in use stays valid on the others if its member fails before it reports the login", async () => {
+  const [site, a, b, c] = siteFixture();
+  const token = site.login(a);
+  a.state = "down";
+  await site.pass(2 * TTL, () => assert.ok(b.tokens.find(token)));
+  assert.equal(await c.accepts(token), true);
 });
 
 /** Counts the look-ups that have ended. */

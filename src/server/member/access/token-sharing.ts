@@ -3,7 +3,7 @@
  * a member that has connected for all tokens, and all members for a token that it does not know.
  *
  * Invariants:
- * - Only digests are sent. A report can only prolong a token that is valid here; new ones come from the responses of members.
+ * - Only digests are sent. A report may be old, so it can only prolong a token that is valid here. Only the response of a member adds or confirms one.
  * - Whatever ends a token raises the auth revision. So a response counts only if its revision is still the cluster's after it has arrived.
  * - Each member is sent at most one new request in a tick, and none while no token is used.
  */

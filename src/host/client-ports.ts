@@ -361,6 +361,7 @@ function portTls({ server, connections }: Tls, log: Log): PortTls {
   return {
     options: () => server.options(),
     refresh: (listening) => server.refresh(listening),
+    poll: () => void connections.revocations.reload(),
     rejectionReason: (socket) => server.rejectionReason(socket),
     commonName: (socket) => server.commonName(socket),
     tokenUsers: (socket) => connections.tokenUsersOf(socket),

@@ -67,10 +67,14 @@ test("a revocation ends a certificate's watch without a restart, and outlasts a 
   await site.must(version(site, "new"));
 });
 
-test("certificate and revoke say what they mean for this user and for others", async (t) => {
+test("an idle member reads its list; certificate and revoke say what they mean for this user and for others", async (t) => {
   const site = new SecureSite(t);
   await site.init("", ["m1"]);
+  await site.must("walnut authority revoke abcd --force --cluster-dir m1/prod");
   await site.start("m1");
+  await site.must("rm m1/prod/revoked-clients.crl");
+  const isNoticed = (): boolean => site.log("m1").some((line) => line.includes("has lost certificates"));
+  await until(isNoticed, "a reading of the list without a client", PATIENTLY);
   const output = (words: string): Promise<string> => site.must(`walnut ${words} ${DIR} 2>&1`);
   await output("certificate ten --readwrite /ten --gateway");
   assert.match(

@@ -15,7 +15,7 @@ import { listeningHost } from "../../base/addresses.js";
 import { CodedError, invariant } from "../../base/errors.js";
 import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
 import type { HttpServer } from "../http/index.js";
-import type { Clock } from "../../base/platform/clock.js";
+import type { Clock, Timer } from "../../base/platform/clock.js";
 import type { Address } from "../../base/platform/network.js";
 import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
@@ -48,6 +48,8 @@ export interface PortTls {
   options(): tls.TlsOptions;
   /** Reloads changed files; called before each handshake. */
   refresh?(server: tls.Server): void;
+  /** Reads files whose content must be remembered even if no client connects; called every second while the port serves. */
+  poll?(): void;
   /** The reason for rejecting a client after its handshake; undefined to accept it. */
   rejectionReason?(socket: tls.TLSSocket): string | undefined | Promise<string | undefined>;
   /** @deprecated The former name of `rejectionReason`. */
@@ -61,6 +63,8 @@ export interface PortTls {
   /** Called for each rejected client, with the error of the handshake or the result of `rejectionReason`. */
   refused?(socket: tls.TLSSocket, why: Error | string): void;
 }
+
+const POLL_MS = 1_000;
 
 /** Protocols for ALPN, the preferred one first. */
 const PROTOCOLS = ["h2", "http/1.1"];
@@ -195,6 +199,7 @@ export class SharedPort {
   readonly #sockets = new Set<net.Socket>();
   /** Does not listen itself: accepted connections are passed to it. */
   readonly #secure: tls.Server | undefined;
+  readonly #polling: Timer | undefined;
   /** The bound address, with the actual port. */
   readonly address: Address;
 
@@ -210,6 +215,7 @@ export class SharedPort {
     this.address = address;
     this.#dependencies = dependencies;
     if (dependencies.tls !== undefined) this.#secure = this.#createSecure(dependencies.tls);
+    this.#polling = dependencies.tls?.poll && dependencies.clock.every(POLL_MS, () => dependencies.tls?.poll?.());
     server.on("connection", (socket) => this.#onConnection(socket));
     for (const socket of waiting) this.#onConnection(socket);
   }
@@ -332,6 +338,7 @@ export class SharedPort {
 
   /** Closes everything immediately. */
   destroy(): void {
+    this.#polling?.cancel();
     this.#dependencies.grpc?.destroy();
     this.#dependencies.http?.destroy();
     for (const socket of this.#sockets) socket.destroy();

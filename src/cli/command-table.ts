@@ -1130,8 +1130,9 @@ ${CHECK_EXIT_CODES}`,
     },
     history: {
       summary: "Show each retained version of a key, and who wrote it",
-      examples: ["walnut history default.etcd app/config"],
-      arguments: { "<dir>": SOURCE.filesOrBackup, "<key>": "the key" },
+      examples: ["walnut history default.etcd app/config", "walnut history app/config --cluster-dir prod"],
+      arguments: { "[dir]": orOwnBackup(SOURCE.filesOrBackup), "<key>": "the key" },
+      withoutSource: "backup",
       flags: {
         ...WAL_DIR,
         "--json": "print a JSON object for each version",

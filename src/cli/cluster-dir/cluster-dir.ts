@@ -36,6 +36,10 @@ export class ClusterDir {
       return readFileSync(path);
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
+      if (code === "ENOENT" && this.#isOfApplication()) {
+        const detail = `${this.path} has the certificate of an application, and is no cluster directory: give --cluster-dir the folder that \`walnut init\` wrote. An application's files are for --cacert, --cert and --key, and do not open the backup`;
+        throw new ClusterDirError("CLUSTER_DIR_INVALID", detail, { cause });
+      }
       const detail =
         code === "EACCES"
           ? `this user may not read ${path}: run as the owner of the folder, or give it to the member's user with chown -R`
@@ -69,5 +73,10 @@ export class ClusterDir {
     const request = { commonName: "root", organization: COMMAND_ORGANIZATION, uses: ["client"] } as const;
     const { cert, key } = issue(this.authorities("client").signer, request, wallNow());
     return { cert: Buffer.from(cert), key: Buffer.from(key) };
+  }
+
+  /** Whether `walnut certificate` has written the folder. */
+  #isOfApplication(): boolean {
+    return existsSync(this.pathOf("cert.pem")) && !existsSync(this.pathOf(FILES.client.certificates));
   }
 }

@@ -43,8 +43,8 @@ export function maybeBackupUrlIn(clusterDir: string): string | undefined {
   return readConfiguration(new ClusterDir(clusterDir)).given.get("backup-url") || undefined;
 }
 
-/** @throws ClusterDirError, ArgumentError */
-export function mustBackupUrlIn(clusterDir: string): string {
+/** @param wayOut a clause on what to do without a backup @throws ClusterDirError, ArgumentError */
+export function mustBackupUrlIn(clusterDir: string, wayOut = "name a backup's URL, or another source"): string {
   const path = new ClusterDir(clusterDir).pathOf(FILES.configuration);
-  return maybeBackupUrlIn(clusterDir) ?? refuse(`${path} has no backup-url: name a backup's URL, or another source`);
+  return maybeBackupUrlIn(clusterDir) ?? refuse(`${path} has no backup-url: ${wayOut}`);
 }

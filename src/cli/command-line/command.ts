@@ -54,7 +54,7 @@ interface AnyCommand extends Described {
 export interface OwnCommand extends AnyCommand {
   /** The help of each argument, by its form: `<required>`, `[optional]` or `[several...]`. */
   readonly arguments: Readonly<Record<string, string>>;
-  /** What `--cluster-dir` supplies if the last argument is left out: the URL of its backup, or `--endpoints`. */
+  /** What `--cluster-dir` supplies if the optional argument is left out: the URL of its backup, or `--endpoints`. */
   readonly withoutSource?: "backup" | "all members" | "one member";
   /** For a wrong command line or a failed connection; 1 by default. */
   readonly exitCodeOfFailure?: number;

@@ -43,13 +43,22 @@ export function addEntry(parent: Parser, name: string, entry: Entry, action: Act
     for (const [word, command] of Object.entries(entry.commands))
       addEntry(parser, word, command, action, word === entry.defaultCommand);
   } else if ("usage" in entry || "arguments" in entry) {
-    if ("arguments" in entry) for (const [form, help] of Object.entries(entry.arguments)) parser.argument(form, help);
+    if ("arguments" in entry) addArguments(parser, entry.arguments);
     else if ("loadText" in entry) parser.usage(entry.usage).addOption(emulateOption());
     else parser.usage(entry.usage).argument("[arguments...]");
     if (entry.notes !== undefined) parser.addHelpText("after", `\n${entry.notes}`);
     addFlags(parser, flagsOf(entry)).action(() => action(entry, parser));
   }
   return parser;
+}
+
+/** The parser counts from the left. So where only the first argument is optional, it requires none, and `run-own.ts` counts them. */
+function addArguments(parser: Parser, forms: Readonly<Record<string, string>>): void {
+  const [first, ...others] = Object.keys(forms);
+  const isFirstOptional = first?.startsWith("[") === true && others.length > 0;
+  if (isFirstOptional) parser.usage(["[options]", first, ...others].join(" "));
+  for (const [form, help] of Object.entries(forms))
+    parser.argument(isFirstOptional ? `[${form.slice(1, -1)}]` : form, help);
 }
 
 /** Adds flags of the table. */

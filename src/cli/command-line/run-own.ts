@@ -72,8 +72,13 @@ async function withClusterDir(
   const [args, forms, environment] = [[...given], Object.keys(command.arguments), cleanEnvironment()];
   const hasClusterDir = maybeClusterDir(flags["clusterDir"], environment) !== undefined;
   if (withoutSource === "backup" && args.length < forms.length) {
-    if (!hasClusterDir) reject(`missing required argument '${forms.at(-1)!.slice(1, -1)}'`);
-    args.push(OWN_BACKUP);
+    if (!hasClusterDir || args.length < forms.length - 1)
+      reject(`missing required argument '${forms.at(hasClusterDir ? -1 : args.length)!.slice(1, -1)}'`);
+    args.splice(
+      forms.findIndex((form) => form.startsWith("[")),
+      0,
+      OWN_BACKUP,
+    );
   } else if (withoutSource !== undefined && hasClusterDir && args.length === 0 && flags["endpoints"] === undefined) {
     const { globalsOf } = await import("../connection/client-flags.js");
     const globals = await globalsOf({ clusterDir: flags["clusterDir"] });
@@ -85,7 +90,11 @@ async function withClusterDir(
   for (const [at, word] of args.entries()) {
     if (word !== OWN_BACKUP || forms[at] === "<key>") continue;
     const { mustBackupUrlIn } = await import("../cluster-dir/configuration.js");
-    args[at] = mustBackupUrlIn(mustClusterDir(flags["clusterDir"], environment));
+    const wayOut = flagsOf(command).some(({ long }) => long === "--wal-dir")
+      ? "run the command on a member's machine with its data directory as the source, or name a backup's URL"
+      : undefined;
+    args[at] = mustBackupUrlIn(mustClusterDir(flags["clusterDir"], environment), wayOut);
+    flags["ownBackup"] = args.length > given.length ? "implied" : "named";
   }
   return args;
 }

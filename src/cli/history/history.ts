@@ -10,7 +10,7 @@ import {
 import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
-import { withLog } from "../sources/sources.js";
+import { withCurrentLog } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
 import { note, writeSlowly } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
@@ -30,7 +30,7 @@ export async function history(
   [dir, key]: [string, string],
   flags: HistoryFlags,
 ): Promise<number> {
-  return withLog(platform, await sourceAt(platform.disk, dir), flags, { kind: "newest", log: "all" }, (local) =>
+  return withCurrentLog(platform, await sourceAt(platform.disk, dir), flags, { kind: "newest", log: "all" }, (local) =>
     withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
   );
 }

@@ -20,7 +20,7 @@ import { fileTimes } from "../../base/platform/node/file-times.js";
 import { maybeEntryDespiteClock } from "../../backup/archive/arrival-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
 import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
-import { checkBackupFlags, withLog, backupPointOf } from "../sources/sources.js";
+import { checkBackupFlags, withCurrentLog, backupPointOf } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import type { Point } from "../command-line/flag-values.js";
@@ -54,7 +54,7 @@ export async function log({ platform }: OwnContext, [dir]: [string], flags: LogF
   // The names of the members are in a snapshot, too.
   const isReplayed = flags.revisions || flags.member !== undefined || [from?.kind, to?.kind].includes("revision");
   const need = { kind: "log", from: backupPointOf(from), to: backupPointOf(to, "last"), isReplayed } as const;
-  return withLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
+  return withCurrentLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
 }
 
 async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): Promise<number> {

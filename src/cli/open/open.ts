@@ -16,6 +16,7 @@ import { note, print, shownKey } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
 import { verdictParts } from "../doctor/directory-report.js";
+import { maybeFetchBackup } from "./timeline-backup.js";
 
 const EXIT_FAILED = 1;
 
@@ -56,10 +57,17 @@ async function openSource(platform: ReadingPlatform, path: string | undefined, f
     wording: { key: shownKey },
     onBug: reportBug,
   });
-  try {
-    return await serve(platform, live.place, flags, live);
-  } finally {
+  const ending = new AbortController();
+  const close = (): void => {
+    ending.abort();
     live.close();
+  };
+  try {
+    const fetchBackup = maybeFetchBackup(platform, flags, { ...client, endpoints }, ending.signal);
+    // The place has getters, which follow the members that answer.
+    return await serve(platform, Object.assign(live.place, { fetchBackup }), flags, live, close);
+  } finally {
+    close();
   }
 }
 
@@ -69,6 +77,7 @@ async function serve(
   place: ExplorerLocation,
   { port, browser }: OpenFlags,
   live?: LiveCluster,
+  closeLive?: () => void,
 ): Promise<number> {
   return withTemporaryFolder(async (scratch) => {
     const wording = { time: LOCAL_TIME, key: shownKey, verdict: verdictParts };
@@ -84,7 +93,7 @@ async function serve(
     if (browser) openBrowser(server.url);
     await interrupted;
     await server.close();
-    live?.close(); // ends a copy from a member that hangs
+    closeLive?.(); // ends a copy from a member or a store that hangs
     await explorer.close();
     return 0;
   });

@@ -5,27 +5,33 @@ import type { NodePlatform } from "../command-line/command.js";
 import { withBars } from "../print/progress.js";
 import { identityFileOf, type BackupFlags } from "./source.js";
 
-/** @throws BackupError */
+/** @param signal ends the requests to the store @throws BackupError */
 export async function withStore<Value>(
   platform: NodePlatform,
   url: string,
   flags: BackupFlags,
   work: (d: NodePlatform & BackupDependencies) => Promise<Value>,
+  signal?: AbortSignal,
 ): Promise<Value> {
   const identityFile = identityFileOf(flags);
   const d = await openBackupDependencies({ url, identityFile }, platform);
+  const close = (): void => d.store.close();
+  signal?.addEventListener("abort", close);
+  if (signal?.aborted === true) close();
   try {
     return await work({ ...d, ...platform });
   } finally {
-    d.store.close();
+    signal?.removeEventListener("abort", close);
+    close();
   }
 }
 
-const TITLES = { snapshot: "Fetching a snapshot", log: "Fetching the log", replay: "Replaying" } as const;
+/** What a reader does in each phase. */
+export const PHASE_TITLES = { snapshot: "Fetching a snapshot", log: "Fetching the log", replay: "Replaying" } as const;
 
 /** Shows a progress bar for each phase. */
 export function withPhases<Value>(
   work: (onProgress: (progress: RebuildProgress) => void) => Promise<Value>,
 ): Promise<Value> {
-  return withBars(TITLES, (show) => work(({ phase, done, total }) => show(phase, done, total)));
+  return withBars(PHASE_TITLES, (show) => work(({ phase, done, total }) => show(phase, done, total)));
 }

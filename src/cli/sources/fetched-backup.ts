@@ -4,11 +4,13 @@ import { CodedError } from "../../base/errors.js";
 import { layoutOfMember } from "../../storage/data-directory/index.js";
 import { listSnapshots, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
 import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../backup/continuous/index.js";
+import type { Fetched } from "../../backup/continuous/reading/fetch.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
 import type { BackupFlags, Local } from "./source.js";
+import type { ClusterTip } from "./backup-reach.js";
 import { withPhases, withStore } from "./backup-store.js";
 
 export function withFetchedLog<Value>(
@@ -18,18 +20,33 @@ export function withFetchedLog<Value>(
   need: Need,
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
-  return withHiddenFolder(url, async (folder, shown) => {
-    const { timeline, warnings, hasGap } = await withStore(platform, url, flags, async (d) => {
+  const fetch = (folder: string): Promise<Fetched> =>
+    withStore(platform, url, flags, async (d) => {
       const catalog = await Catalog.open(d);
       return withPhases((onProgress) =>
         fetchBackup(d, catalog, { folder, need, timeline: flags.timeline, onProgress }),
       );
     });
+  return withFetched(platform, url, fetch, work);
+}
+
+/** Runs `work` with what `fetch` has written to a temporary folder. */
+export function withFetched<Value>(
+  platform: NodePlatform,
+  url: string,
+  fetch: (folder: string) => Promise<Fetched & { readonly cluster?: ClusterTip | undefined }>,
+  work: (local: Local) => Promise<Value>,
+): Promise<Value> {
+  return withHiddenFolder(url, async (folder, shown) => {
+    const { timeline, warnings, hasGap, cluster } = await fetch(folder);
     for (const warning of warnings) note(warning);
     const [snapshot] = await listSnapshots(platform.disk, folder);
-    const members = snapshot === undefined ? {} : { membersDb: join(folder, SNAPSHOTS_FOLDER, snapshot.name) };
+    const members =
+      snapshot === undefined
+        ? { knownMembers: cluster?.members ?? [] }
+        : { membersDb: join(folder, SNAPSHOTS_FOLDER, snapshot.name) };
     const source = { kind: "archive", given: url, path: folder, folder, layout: layoutOfMember(folder) } as const;
-    return work({ source, folder, timeline, members, hasGap, shown });
+    return work({ source, folder, timeline, members, hasGap, shown, endpoint: cluster?.endpoint });
   });
 }
 

@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { existsSync } from "node:fs";
 import { dataDirsNear } from "../../storage/data-directory/index.js";
 import type { DatabaseLocation } from "../../tools/database-view/index.js";
-import type { DbView } from "../../tools/history/index.js";
+import type { DbView, LogSource } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
@@ -149,6 +149,8 @@ export interface BackupFlags {
   readonly backupIdentityFile?: string;
   readonly clusterDir?: string | undefined;
   readonly timeline?: number;
+  /** No flag: set if the source is the backup of the cluster directory, because it was left out or is `backup:`. */
+  readonly ownBackup?: "implied" | "named";
 }
 
 /** The file of the flag, of the variable or of the cluster directory. */
@@ -167,8 +169,10 @@ export interface Local {
   readonly source: Source;
   readonly folder?: string;
   readonly timeline?: number;
+  /** For the backup of the cluster directory: a member that has answered. */
+  readonly endpoint?: string | undefined;
   /** A part of a `LogSource`. */
-  readonly members?: { readonly membersDb?: string };
+  readonly members?: Pick<LogSource, "membersDb" | "knownMembers">;
   /** Whether damage has kept entries out of the log. A note has said so. */
   readonly hasGap: boolean;
   /** Replaces the paths of temporary files in a message. */

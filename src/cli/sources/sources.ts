@@ -41,6 +41,19 @@ export async function withLog<Value>(
   return (await import("./fetched-backup.js")).withFetchedLog(platform, source.given, flags, need, work);
 }
 
+/** The same for a command that tells of the running cluster: the backup of a cluster directory is compared with it. */
+export async function withCurrentLog<Value>(
+  platform: NodePlatform,
+  source: Source,
+  flags: BackupFlags,
+  need: Need,
+  work: (local: Local) => Promise<Value>,
+): Promise<Value> {
+  if (flags.ownBackup === undefined || source.kind !== "backup") return withLog(platform, source, flags, need, work);
+  checkBackupFlags([source], flags);
+  return (await import("./own-backup.js")).withOwnLog(platform, source.given, flags, need, work);
+}
+
 /** For a command that reads a database. A backup becomes a file with its newest state. @throws BackupError */
 export async function withDatabase<Value>(
   platform: NodePlatform,

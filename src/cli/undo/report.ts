@@ -30,11 +30,14 @@ export interface UndoRequest {
   readonly timeline?: number | undefined;
   readonly backupIdentityFile?: string;
   readonly clusterDir?: string | undefined;
+  readonly ownBackup?: "implied" | "named";
   readonly force: boolean;
   readonly skipExpired: boolean;
 }
 
 export interface ReportOptions extends UndoRequest {
+  /** A member to name in the command that writes. */
+  readonly endpoint?: string | undefined;
   readonly isWriting: boolean;
   readonly showValues: boolean;
   readonly json: boolean;
@@ -140,7 +143,7 @@ export class UndoReport {
 
   async end(): Promise<void> {
     await this.flush();
-    const { json, isWriting, force } = this.#options;
+    const { json, isWriting, force, endpoint = "URL" } = this.#options;
     if (json) print(JSON.stringify(this.#summaryJson()));
     else if (isWriting) {
       if (!this.#isListed) print(this.#summary(false));
@@ -148,7 +151,7 @@ export class UndoReport {
     } else if (this.#kinds.deleted + this.#kinds.overwritten > this.#unknown) {
       print(
         `Nothing was written. Put the old values back, ${force ? "also" : "except"} for keys that were changed later:`,
-        `  ${commandOf(this.#options)} --endpoints URL`,
+        `  ${commandOf(this.#options)} --endpoints ${shellWord(endpoint)}`,
       );
     }
     for (const text of [...this.#notesOnGap(), ...this.#plan.warnings.map((each) => this.#warningText(each))])
@@ -289,12 +292,13 @@ function commandOf({
   timeline,
   backupIdentityFile,
   clusterDir,
+  ownBackup,
   force,
   skipExpired,
 }: UndoRequest): string {
   const textOf = (point: Points["to"]): string =>
     point === "end" ? point : "index" in point ? String(point.index) : `rev:${point.revision}`;
-  const words = ["walnut undo", shellPath(dir)];
+  const words = ["walnut undo", ...(ownBackup === "implied" ? [] : [shellPath(dir)])];
   if (points !== undefined) {
     const { from, to } = points;
     if (!isSingle) words.push(`--from ${textOf(from)} --to ${textOf(to)}`);

@@ -4,7 +4,7 @@
  */
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { ReplayProgress } from "../../recovery/replay/index.js";
 import {
@@ -19,7 +19,7 @@ import {
 import { HistoryError } from "../../tools/history/errors.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { type Local, sourceAt } from "../sources/source.js";
-import { withLog, backupPointOf, replaySources, type ReplayFlags } from "../sources/sources.js";
+import { withCurrentLog, backupPointOf, replaySources, type ReplayFlags } from "../sources/sources.js";
 import { clientsOf } from "../connection/client-flags.js";
 import { entryUpTo } from "../sources/entry-up-to.js";
 import { LOCAL_TIME } from "../print/local-time.js";
@@ -27,12 +27,20 @@ import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
 import { openBar } from "../print/progress.js";
+import { deletedSince } from "./later-deletions.js";
 import { UndoReport } from "./report.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 
 const EXIT_FAILED = 1;
 /** Time for the controllers of Kubernetes to see the objects of one stage, before those of the next are written. */
 const STAGE_PAUSE_MS = 2_000;
+/** How long a server may send nothing of its history. */
+const SILENCE_MS_MAX = 30_000;
+
+interface Server extends PutBackServer {
+  deletedSince(revision: number): ReturnType<typeof deletedSince>;
+  close(): void;
+}
 
 interface UndoFlags extends ReplayFlags {
   readonly index?: number;
@@ -61,14 +69,14 @@ export async function undo({ platform, reject }: OwnContext, [dir]: [string], fl
   const from = index !== undefined ? { index } : revision !== undefined ? { revision } : backupPointOf(flags.from);
   // The entries up to the end show which keys were changed again.
   const need = { kind: "log", from, to: undefined, isReplayed: true } as const;
-  return withLog(platform, await sourceAt(platform.disk, dir), flags, need, (local) =>
+  return withCurrentLog(platform, await sourceAt(platform.disk, dir), flags, need, (local) =>
     withTemporaryFolder((scratch) => undoIn(platform, local, scratch, flags)),
   );
 }
 
 async function undoIn(
   platform: NodePlatform,
-  { source, timeline }: Local,
+  { source, timeline, endpoint }: Local,
   scratch: string,
   flags: UndoFlags,
 ): Promise<number> {
@@ -96,12 +104,16 @@ async function undoIn(
         ...flags,
         dir,
         timeline,
+        endpoint,
         points,
         isSingle,
         isWriting: server !== undefined,
       });
       if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
-      if (server !== undefined) await write(server, plan, report, flags, isSingle);
+      if (server !== undefined) {
+        const deleted = timeline === undefined || flags.force ? undefined : await maybeDeletedSince(server, plan);
+        await write(server, plan, report, { ...flags, isSingle, deleted });
+      }
       await report.end();
       isComplete = report.isComplete;
     });
@@ -141,16 +153,31 @@ async function pointsOf(
   return points;
 }
 
+/** The keys that the cluster has deleted after the end of a backup, in Latin-1. If they are not known, a note says so. */
+async function maybeDeletedSince(server: Server, { newestRevision }: Plan): Promise<Set<string> | undefined> {
+  const found =
+    newestRevision === undefined ? "its last revision is not known" : await server.deletedSince(newestRevision);
+  if (typeof found !== "string") return found;
+  note(
+    `the changes after the end of the backup cannot be read, because ${found}. No newer value is overwritten, but a key that was created and deleted again since then comes back`,
+  );
+  return undefined;
+}
+
 async function write(
   server: PutBackServer,
   plan: Plan,
   report: UndoReport,
-  flags: UndoFlags,
-  isSingle: boolean,
+  {
+    isSingle,
+    deleted,
+    ...flags
+  }: UndoFlags & { readonly isSingle: boolean; readonly deleted: Set<string> | undefined },
 ): Promise<void> {
   const bar = report.planned === 0 ? undefined : openBar("Writing");
   const putBack = new PutBack(server, {
     force: flags.force,
+    isDeletedSince: (key) => deleted?.has(latin1FromBytes(key)) === true,
     outlivesLease: (key) => !flags.skipExpired && (isSingle || !isMeantToExpire(key)),
     onKey: (change, outcome) => report.onKey(change, outcome),
     onMissingLease: (lease) => {
@@ -176,11 +203,7 @@ async function write(
 }
 
 /** @throws CommandFailure if the server belongs to another cluster than the log */
-async function connect(
-  platform: NodePlatform,
-  flags: UndoFlags,
-  walFolder: string | undefined,
-): Promise<PutBackServer & { close(): void }> {
+async function connect(platform: NodePlatform, flags: UndoFlags, walFolder: string | undefined): Promise<Server> {
   const clients = await clientsOf({ ...flags });
   const [endpoint = ""] = flags.endpoints!.split(",");
   const client = clients.open(endpoint.trim());
@@ -200,6 +223,7 @@ async function connect(
   return {
     txn: (request) => client.txn(request),
     hasLease: async (ID) => (await client.leaseTimeToLive({ ID, keys: false })).TTL >= 0,
+    deletedSince: (revision) => deletedSince(client, revision, SILENCE_MS_MAX),
     close: () => clients.close(),
   };
 }

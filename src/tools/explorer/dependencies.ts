@@ -32,7 +32,25 @@ export type ExplorerLocation =
   /** `name` is shown instead of the path of a temporary folder. */
   | { readonly path: string; readonly walDir?: string | undefined; readonly name?: string }
   /** `name` is shown instead of the endpoint. `connection` has the flags for printed commands. */
-  | { readonly client: Client; readonly endpoint: string; readonly name?: string; readonly connection?: Connection };
+  | {
+      readonly client: Client;
+      readonly endpoint: string;
+      readonly name?: string;
+      readonly connection?: Connection;
+      readonly fetchBackup?: FetchBackup | undefined;
+    };
+
+/** Writes the backup of a running server into an empty folder, as an archive. @throws CodedError if there is none, or it cannot be used */
+export type FetchBackup = (folder: string, onProgress: OnProgress) => Promise<FetchedBackup>;
+
+/** What the Timeline says of a backup. */
+export interface FetchedBackup {
+  readonly url: string;
+  /** What it lacks, as the commands say it. */
+  readonly warnings: readonly string[];
+  /** The flags with which `walnut undo` reads the same, beside those of the connection. */
+  readonly undoFlags: Readonly<Record<string, string>>;
+}
 
 /** Reports the progress of a read. It throws to end a read that nobody waits for any more. */
 export type OnProgress = (step: string, done: number, total: number) => void;

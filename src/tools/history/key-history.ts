@@ -2,12 +2,15 @@
  * All versions of one key that a data directory still knows, and the requests that made them.
  *
  * `db` has the versions since the last compaction, the log the requests. They are matched without replaying the log where that is certain
- * (`match-versions.ts`). Where it is not, or where the log has requests for older versions, the log is replayed, if it begins at entry 1.
+ * (`match-versions.ts`). Where it is not, or where the log has requests for older versions, the log is replayed, if it begins at entry 1
+ * or continues an older snapshot.
  */
 import { effectsOn, UNKNOWN_KEY, type KeyFacts } from "../../recovery/inference/index.js";
 import { ReplayError, replay } from "../../recovery/replay/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { DiskError } from "../../base/platform/disk.js";
+import { BoltError } from "../../storage/bolt/index.js";
+import { MvccError } from "../../storage/mvcc/index.js";
 import { listSegments } from "../../storage/wal/index.js";
 import { readDbVersions, type DbVersions } from "./db-versions.js";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.js";
@@ -64,8 +67,9 @@ export async function readKeyHistory(
   const matched = db.kind === "known" ? combine(key, db, log) : undefined;
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
   const { scratch } = options;
-  const canReplay = scratch !== undefined && log.firstIndex === 1 && !log.isCut;
-  const replayed = canReplay ? await replayKey(d, walFolder, key, log, applied, { ...options, scratch }) : undefined;
+  const start = scratch === undefined || log.isCut ? undefined : await maybeStart(d, source, key, log);
+  const replayed =
+    start && (await replayKey(d, walFolder, key, log, applied, { ...options, scratch: scratch!, start }));
   if (replayed !== undefined) return { versions: replayed, notes };
   if (db.kind === "unknown") notes.push(`The versions in db were not read: ${db.why}.`);
   else if (db.isCut) notes.push("Older versions in db were left out.");
@@ -167,23 +171,45 @@ function versionsInLog(key: Uint8Array, entries: readonly TouchingEntry[], befor
 
 // ---- replay ---------------------------------------------------------------------------------------------------------
 
-/** Undefined if the log does not have everything from the beginning. */
+/** Where a replay begins: a database, or entry 1 without one, and the versions up to there. */
+interface Start {
+  readonly base?: string;
+  readonly versions: readonly KeyVersion[];
+}
+
+async function maybeStart(
+  d: TouchingDependencies,
+  source: LogSource,
+  key: Uint8Array,
+  log: TouchingEntries,
+): Promise<Start | undefined> {
+  if (log.firstIndex === 1) return { versions: [] };
+  const { base } = source;
+  const db = base === undefined ? undefined : await readDbVersions(d, { ...source, db: base }, key);
+  // Entries from before the base would be left to the matching, whose doubts this result could not report.
+  if (db?.kind !== "known" || db.isCut || log.entries.some(({ index }) => index <= db.consistentIndex))
+    return undefined;
+  return { base: base!, versions: db.rows.map((row) => versionOf(row, undefined)) };
+}
+
+/** Undefined if the log does not have everything from the start on. */
 async function replayKey(
   d: TouchingDependencies,
   walFolder: string,
   key: Uint8Array,
   log: TouchingEntries,
   committedTo: number,
-  options: Required<HistoryOptions>,
+  { start, ...options }: Required<HistoryOptions> & { readonly start: Start },
 ): Promise<KeyVersion[] | undefined> {
-  const versions: KeyVersion[] = [];
+  const versions = [...start.versions];
   const entries = new Map(log.entries.map((entry) => [entry.index, entry]));
   const isStartGone = async (): Promise<boolean> => ((await listSegments(d.disk, walFolder))[0]?.index ?? 0) > 1;
-  let existed = false;
+  let existed = versions.at(-1)?.deleted === false;
   try {
     const { end } = await replay(d, {
       walFolder,
       database: options.scratch,
+      ...(start.base === undefined ? {} : { base: start.base }),
       committedTo,
       onProgress: ({ bytesDone, bytesTotal }) => options.onProgress("replay", bytesDone, bytesTotal),
       onEntry: ({ entry: { index }, hasChanges, revision, store }) => {
@@ -213,7 +239,8 @@ async function replayKey(
     return end === undefined || end.kind === "end" ? versions : undefined;
   } catch (error) {
     const isPurged = error instanceof DiskError && error.code === "DISK_NOT_FOUND" && (await isStartGone());
-    if (error instanceof ReplayError || isPurged) return undefined;
+    const isBaseDamaged = start.base !== undefined && (error instanceof BoltError || error instanceof MvccError);
+    if (error instanceof ReplayError || isPurged || isBaseDamaged) return undefined;
     throw error;
   }
 }

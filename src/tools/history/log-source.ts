@@ -32,6 +32,8 @@ export interface LogSource extends DbSource {
   readonly base?: string | undefined;
   /** A database with the names of the members, where there is no `.snap` file. */
   readonly membersDb?: string;
+  /** Members that the running cluster has named. */
+  readonly knownMembers?: readonly { readonly id: bigint; readonly name: string }[];
   /** In an archive: when the entries of a segment arrived, in the order in which that was noted. */
   readonly arrivalsOf?: (segment: SegmentName) => Promise<readonly Arrival[]>;
 }

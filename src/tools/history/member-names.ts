@@ -23,9 +23,10 @@ export class MemberNames {
   /** Reads the newest `.snap` file in the folder, if there is one that can be read. */
   static async read(
     d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
-    { snapFolder: folder, membersDb }: Pick<LogSource, "snapFolder" | "membersDb">,
+    { snapFolder: folder, membersDb, knownMembers = [] }: Pick<LogSource, "snapFolder" | "membersDb" | "knownMembers">,
   ): Promise<MemberNames> {
     const names = new MemberNames();
+    for (const { id, name } of knownMembers) names.add(id, name);
     if (membersDb !== undefined) {
       const { members } = await withDatabaseFile(d, membersDb, (read) => readMembership(tableOf(read)));
       for (const { id, name } of members) names.add(id, name);

@@ -42,6 +42,8 @@ export class Plan {
   readonly isIncomplete: boolean;
   /** Undefined if the log was replayed, so that everything is certain. */
   readonly gap: Gap | undefined;
+  /** The last revision of the source; undefined if it is not known. */
+  readonly newestRevision: number | undefined;
   readonly #timeline: Timeline;
   readonly #located: Located;
   readonly #filter: KeyFilter;
@@ -54,6 +56,7 @@ export class Plan {
     this.refusal = located.refusal;
     this.isIncomplete = located.isIncomplete;
     this.gap = gap;
+    this.newestRevision = timeline.placeOf(timeline.store.revision).revision;
     this.#timeline = timeline;
     this.#located = located;
     this.#filter = filter;

@@ -48,6 +48,8 @@ export type PutBackOutcome =
 export interface PutBackOptions {
   /** Overwrites newer changes, too. */
   readonly force: boolean;
+  /** Whether the cluster has deleted a key after the end of the source. */
+  readonly isDeletedSince?: (key: Uint8Array) => boolean;
   /** Whether a key whose lease does not exist any more is restored, without a lease. */
   readonly outlivesLease: (key: Uint8Array) => boolean;
   /** Called once for each key. */
@@ -141,7 +143,8 @@ export class PutBack {
 
   #decide({ change, old }: Restorable, current: KeyValue | undefined, lease: bigint): PutBackOutcome {
     if (current !== undefined && current.lease === lease && equalBytes(current.value, old.value)) return "present";
-    if (!this.#options.force && (change.isChangedLater || !isAsLeft(change, current))) return "newer";
+    const isChangedLater = change.isChangedLater || this.#options.isDeletedSince?.(change.key) === true;
+    if (!this.#options.force && (isChangedLater || !isAsLeft(change, current))) return "newer";
     return lease === old.lease || this.#options.outlivesLease(change.key) ? "restored" : "expired";
   }
 

@@ -102,11 +102,12 @@ test("a range of the log needs no snapshot, and few objects beside its own", asy
   }
 });
 
-test("a replay gets the snapshot before its first entry, and the newest state gets the whole log", async () => {
+test("a replay gets the snapshot before its first entry, and the newest state gets the whole log with its base", async () => {
   const undo = await fetched({ kind: "log", from: { index: newer.index + 1 }, to: undefined, isReplayed: true });
   assert.deepEqual([undo.reads.snapshots, undo.entries], [[newer.index], range(newer.index + 1, last)]);
   const { reads, files, entries, warnings } = await fetched({ kind: "newest", log: "all" });
-  assert.deepEqual([reads.snapshots, files, entries], [[newer.index], [last], range(older.index + 1, last)]);
+  assert.deepEqual(reads.snapshots, [newer.index, older.index]);
+  assert.deepEqual([files, entries], [[older.index, last], range(older.index + 1, last)]);
   assert.equal(new Set(reads.merged).size, reads.merged.length);
   assert.match(warnings.join(), /^this is timeline 2 .* add --timeline 1$/);
 });

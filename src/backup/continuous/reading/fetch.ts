@@ -9,6 +9,7 @@ import { UNKNOWN_CLUSTER, type FrameHeader } from "../format/records.js";
 import { KEY_ADVICE, newestPointAdvice, timeText } from "./advice.js";
 import { positionOf, type Catalog, type Opened } from "./catalog.js";
 import { LogFiles } from "./log-files.js";
+import { undefinedIfUnreadable } from "./objects.js";
 import { skippedWarning } from "./rebuild-point.js";
 import { downloadBase, snapshotsBefore, type BackupPoint, type RebuildOptions } from "./rebuild.js";
 import type { Cursor } from "./timeline.js";
@@ -16,7 +17,8 @@ import { skipEarly, walk, type Break } from "./walk.js";
 
 /**
  * - `log` the entries from one point to another; with `isReplayed`, also a snapshot from before them, and all entries since;
- * - `newest` the newest state as the only snapshot, and the whole log, or the part since the state's last compaction.
+ * - `newest` the newest state as a snapshot, and the part of the log since its last compaction; or the whole log, and also the snapshot from
+ *   which it can be replayed, if that can be read.
  */
 export type Need =
   | {
@@ -118,7 +120,9 @@ class Fetcher {
       onProgress: ({ bytesDone: done, bytesTotal: total }) =>
         void onProgress?.({ phase: "replay", done, total, bytes: 0 }),
     });
-    await disk.removeFile(this.#pathOf(base));
+    const oldest = log === "all" && !this.hasGap ? this.#snapshots[0] : undefined;
+    if (oldest !== base) await disk.removeFile(this.#pathOf(base));
+    if (oldest !== undefined && oldest !== base) await this.#fetchBase([oldest]).catch(undefinedIfUnreadable);
     await disk.rename(database, this.#pathOf(newest));
   }
 

@@ -74,6 +74,7 @@ class TimelinePage {
   readonly #ranges: LatestRead;
   readonly #moments: LatestRead;
   readonly #copy = element("p", { class: "tl-copy" });
+  readonly #warnings = element("div", {});
   readonly #damage = element("div", {});
   readonly #head = element("div", { class: "tl-head" });
   readonly #foot = element("div", { class: "tl-foot" });
@@ -113,6 +114,7 @@ class TimelinePage {
       "div",
       { class: "tl" },
       element("div", { class: "tl-title" }, element("h1", { tabindex: "-1" }, "Timeline"), this.#copy),
+      this.#warnings,
       this.#damage,
       element("div", { class: "tl-grid" }, chart, this.#panel.element, this.#list.element),
       this.#recovery,
@@ -124,6 +126,7 @@ class TimelinePage {
     const view = await fetchView<ActivityView>("activity", queryOf(this.#shown), this.#signal);
     this.#view = view;
     this.#copy.textContent = view.copy;
+    this.#warnings.replaceChildren(...view.warnings.map((text) => element("p", { class: "tl-warning" }, text)));
     this.#showDamage(view.damage);
     this.#head.replaceChildren(totalsOf(view.total), this.#switches(view));
     this.#chart.show(view);
@@ -198,7 +201,7 @@ class TimelinePage {
   }
 
   /** Links to the other ways of showing the chart. */
-  #switches({ axis, hasTimes, hasOlderRevisions }: ActivityView): HTMLElement {
+  #switches({ axis, hasTimes, hasOlderRevisions, hasServer }: ActivityView): HTMLElement {
     const { of, first, last } = this.#shown;
     const link = (text: string, query: Query): HTMLElement => element("a", { href: linkTo("timeline", query) }, text);
     const changed = (query: Query): Query => ({ ...this.#address(), index: undefined, time: undefined, ...query });
@@ -210,7 +213,9 @@ class TimelinePage {
       hasTimes
         ? link(isTime ? "Hide pauses" : "Show by time", changed({ axis: isTime ? "revision" : undefined }))
         : undefined,
-      hasOlderRevisions ? link("Older changes in db", { of: "db" }) : undefined,
+      hasServer || hasOlderRevisions
+        ? link(hasServer ? "Changes in the server's db" : "Older changes in db", { of: "db" })
+        : undefined,
       of === "db" ? link("Back to the log", {}) : undefined,
     );
   }

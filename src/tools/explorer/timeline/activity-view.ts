@@ -43,6 +43,8 @@ export function activityView(wording: Wording, reading: Reading, options: Activi
     ticks: chart?.axis.ticks ?? [],
     deletions: chart?.deletions() ?? [],
     notes: [...(chart === undefined ? [] : [chart.timeNote()]), ...countNotes(reading)],
+    warnings: [],
+    hasServer: false,
     damage: log?.damage ?? [],
     hasOlderRevisions: log !== undefined && stored !== undefined && stored.first < oldest,
   };
@@ -123,6 +125,8 @@ class Chart {
       const exact = "Times are exact, by the clock of the member that received each request.";
       return this.hasTimes ? exact : `${exact} These are too close together, so ${instead}.`;
     }
+    if (usual === 0 && this.hasTimes && this.#reading.source.view.kind === "archive")
+      return "Times are exact, except for the requests that are shown with bounds.";
     if (usual === 0 && this.hasTimes)
       return "Times are exact, except for requests that etcd received: these have bounds.";
     const within = usual === 0 || usual === Infinity ? " roughly" : ` to within ${durationText(usual)}`;

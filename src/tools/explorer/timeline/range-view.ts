@@ -3,12 +3,12 @@ import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { escapeLine } from "../../../base/control-characters.js";
 import { hasPrefix } from "../../database-view/index.js";
 import { describeTime } from "../../history/time-text.js";
-import type { ExplorerDependencies, ExplorerLocation, OnProgress, Wording } from "../dependencies.js";
+import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";
 import { type Change, type Counts, deletedPrefix, TEXT_BYTES_MAX, totalOf } from "./read/change.js";
 import { objectOf } from "./read/mass-deletions.js";
 import type { Reading } from "./read/reading.js";
-import { undoView } from "./undo-view.js";
+import { type UndoOrigin, undoView } from "./undo-view.js";
 import type { ChangeView, Filter, Range, RangeView } from "./views.js";
 
 const LISTED_MAX = 100;
@@ -27,7 +27,7 @@ export interface RangeOptions extends Range {
 export async function rangeView(
   d: ExplorerDependencies,
   reading: Reading,
-  source: ExplorerLocation,
+  source: UndoOrigin,
   options: RangeOptions,
   onProgress: OnProgress,
 ): Promise<RangeView> {

@@ -8,6 +8,7 @@ import { NoLogError } from "./no-log-error.js";
 import { activityOptionsOf, momentOf, rangeOptionsOf } from "./parameters.js";
 import { type RangeOptions, rangeView } from "./range-view.js";
 import { Reading } from "./read/reading.js";
+import { ServerBackup } from "./server-backup.js";
 import { readTimeline } from "./timeline-view.js";
 import type { ActivityView, MomentView, RangeView, TimelineView } from "./views.js";
 
@@ -25,6 +26,7 @@ export class Timeline {
   readonly #d: ExplorerDependencies;
   readonly #source: DataSource;
   readonly #shared: SharedReads;
+  readonly #backup: ServerBackup;
   /** By whether they use the log. */
   readonly #readings = new Map<boolean, Reading>();
 
@@ -32,6 +34,7 @@ export class Timeline {
     this.#d = d;
     this.#source = source;
     this.#shared = shared;
+    this.#backup = new ServerBackup(d, source);
   }
 
   /** The read that answers a request; undefined if the view is not the Timeline's, or a parameter is invalid. */
@@ -62,16 +65,23 @@ export class Timeline {
     const readings = [...this.#readings.values()];
     this.#readings.clear();
     for (const reading of readings) await reading.close();
+    await this.#backup.forget();
   }
 
   async #activity(usesLog: boolean, options: ActivityOptions, onProgress: OnProgress): Promise<ActivityView> {
     const reading = await this.#advance(usesLog, onProgress);
-    return activityView(this.#d.wording, reading, options, await this.#describeCopy(reading));
+    const { state } = this.#backup;
+    const view = activityView(this.#d.wording, reading, options, await this.#describeCopy(reading));
+    if (!usesLog || state.kind === "none") return view;
+    if (state.kind === "fetched") return { ...view, warnings: state.warnings.map(sentenceOf), hasServer: true };
+    return { ...view, warnings: [sentenceOf(`times and users need the cluster's backup. ${state.problem}`)] };
   }
 
   async #range(usesLog: boolean, options: RangeOptions, onProgress: OnProgress): Promise<RangeView> {
     const reading = this.#readings.get(usesLog) ?? (await this.#readAll(usesLog, onProgress));
-    return rangeView(this.#d, reading, this.#source.place, options, onProgress);
+    const { state } = this.#backup;
+    const backupFlags = usesLog && state.kind === "fetched" ? state.undoFlags : undefined;
+    return rangeView(this.#d, reading, { place: this.#source.place, backupFlags }, options, onProgress);
   }
 
   async #files(onProgress: OnProgress): Promise<TimelineView> {
@@ -90,7 +100,8 @@ export class Timeline {
 
   /** Reads one more slice. After a failure, the next request begins again. */
   async #advance(usesLog: boolean, onProgress: OnProgress): Promise<Reading> {
-    const reading = this.#readings.get(usesLog) ?? new Reading(this.#d, this.#source, usesLog);
+    const source = (usesLog ? await this.#backup.maybeSource(onProgress) : undefined) ?? this.#source;
+    const reading = this.#readings.get(usesLog) ?? new Reading(this.#d, source, usesLog);
     this.#readings.set(usesLog, reading);
     try {
       await reading.pace.advance(SLICE_MS, onProgress);
@@ -112,10 +123,10 @@ export class Timeline {
   }
 
   /** Says how current the timeline is. */
-  async #describeCopy({ log, stored, readAt, pace }: Reading): Promise<string> {
-    const { place, isInUse } = this.#source;
+  async #describeCopy({ log, stored, readAt, pace, source }: Reading): Promise<string> {
+    const { place, isInUse } = source;
     const { local } = this.#d.wording.time;
-    const { how, time } = await this.#source.asOf(); // another view may have made the copy of the database earlier
+    const { how, time } = await source.asOf(); // another view may have made the copy of the database earlier
     const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
     const upTo = pace.progress === undefined ? `, up to ${end}` : "";
     if ("client" in place) return `A copy of the running server's history as of ${local(time)}${upTo}`;
@@ -125,3 +136,5 @@ export class Timeline {
     return `${isInUse ? `A copy of the running member's ${what}` : `The ${what}`} as of ${local(log === undefined ? time : readAt)}${upTo}`;
   }
 }
+
+const sentenceOf = (text: string): string => `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;

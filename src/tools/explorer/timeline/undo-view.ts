@@ -1,11 +1,18 @@
 /** The commands that undo a range of a timeline. */
+import { commandLine } from "../../doctor/cluster/index.js";
 import type { ExplorerLocation } from "../dependencies.js";
 import { undoOfFiles, undoOfServer } from "../undo-commands.js";
 import type { Filter, UndoView } from "./views.js";
 
-/** A backup is named by its URL, not by the folder into which it was fetched. A running server first has to give a snapshot. */
+/** What was opened. `backupFlags` is set if it is a server whose timeline comes from the backup of its cluster directory. */
+export interface UndoOrigin {
+  readonly place: ExplorerLocation;
+  readonly backupFlags?: Readonly<Record<string, string>> | undefined;
+}
+
+/** A backup is named by its URL, not by the folder into which it was fetched. A running server without one first has to give a snapshot. */
 export function undoView(
-  source: ExplorerLocation,
+  { place: source, backupFlags }: UndoOrigin,
   points: UndoView["points"],
   { namespace, prefix = "" }: Filter,
 ): UndoView {
@@ -21,6 +28,11 @@ export function undoView(
   if (!("client" in source))
     return { points, listing: listing(source.name ?? source.path, source.walDir), writing: null };
   const { connection = { flags: {}, variables: [] }, endpoint } = source;
+  if (backupFlags !== undefined) {
+    const command = (endpoints: readonly string[]): string =>
+      commandLine(connection, ["undo"], endpoints, { flags: { ...flags, ...backupFlags } });
+    return { points, listing: command([]), writing: command([endpoint]) };
+  }
   const [save, write] = undoOfServer(connection, endpoint).commands(flags, name);
   return { points, listing: `${save} && ${listing(`${name}.db`)}`, writing: `${save} && ${write}` };
 }

@@ -87,6 +87,10 @@ export interface ActivityView {
   /** How exact times and counts are, in sentences. */
   readonly notes: readonly string[];
   readonly damage: readonly DamageView[];
+  /** For a running server: what its backup lacks, or why it cannot be read, in sentences. */
+  readonly warnings: readonly string[];
+  /** Whether this is the backup of a running server, which can show its own changes, too. */
+  readonly hasServer: boolean;
   /** Whether `db` has changes from before the log. */
   readonly hasOlderRevisions: boolean;
 }

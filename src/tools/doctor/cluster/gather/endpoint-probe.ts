@@ -72,7 +72,7 @@ export class EndpointProbe {
       this.#read(),
       this.sample(),
       this.metrics(),
-      this.#backup(),
+      this.backup(),
       this.#security(),
       this.quotas(),
       this.#events(),
@@ -140,15 +140,15 @@ export class EndpointProbe {
     return isKnown(page) && page.status === 200 ? parseQuotaPage(page.text) : null;
   }
 
-  close(): void {
-    this.#client.close();
-  }
-
-  async #backup(): Promise<MemberState["backup"]> {
+  async backup(): Promise<MemberState["backup"]> {
     const page = await this.#pageAsUser("/walnut/backup");
     if (!isKnown(page)) return page;
     if (page.status === 200) return parseBackupPage(page.text);
     return page.status === 404 ? null : { unknown: `/walnut/backup: HTTP status ${page.status}` };
+  }
+
+  close(): void {
+    this.#client.close();
   }
 
   async #events(): Promise<MemberState["events"]> {

@@ -33,6 +33,7 @@ export interface StoredSpan {
 }
 
 export class Reading {
+  readonly source: DataSource;
   readonly table: ChangeTable;
   readonly pace: Pace;
   /** When the source was read, in milliseconds since 1970. */
@@ -49,12 +50,11 @@ export class Reading {
   /** The largest first; none until all is read. */
   deletions: readonly MassDeletion[] = [];
   readonly #d: ExplorerDependencies;
-  readonly #source: DataSource;
 
   /** @param usesLog false reads only the database, which can have older changes than the log */
   constructor(d: ExplorerDependencies, source: DataSource, usesLog: boolean) {
     this.#d = d;
-    this.#source = source;
+    this.source = source;
     this.table = new ChangeTable(source.folder);
     this.readAt = d.clock.wallNow();
     this.pace = new Pace(() => this.#read(usesLog));
@@ -72,14 +72,22 @@ export class Reading {
 
   async #read(usesLog: boolean): Promise<void> {
     // The database of a running member is copied first, so that the log has all of its entries.
-    const { log, db } = await this.#source.files(this.pace.report);
+    const { log, db } = await this.source.files(this.pace.report);
     if (log !== undefined && usesLog) await this.#readLog(log, db !== undefined);
     else await this.#readDatabase();
     await this.#findDeletions();
   }
 
   async #readLog(log: LogSource, hasDatabase: boolean): Promise<void> {
-    const facts = new LogFacts(await MemberNames.read(this.#d, log));
+    // An archive has no `.snap` file with the names of the members. Damage of its database is reported below.
+    const isArchive = hasDatabase && this.source.view.kind === "archive";
+    const names = await MemberNames.read(this.#d, isArchive ? { ...log, membersDb: log.db } : log).catch(
+      (error: unknown) => {
+        if (!(error instanceof CodedError)) throw error;
+        return new MemberNames();
+      },
+    );
+    const facts = new LogFacts(names);
     this.log = facts;
     await readLogChanges(this.#d, log, { table: this.table, facts }, this.pace);
     if (this.table.length > LARGE_LOG) releaseMemory();
@@ -128,7 +136,7 @@ export class Reading {
   }
 
   async #showNewest(): Promise<void> {
-    const { place, hasSnapshot } = this.#source;
+    const { place, hasSnapshot } = this.source;
     if (!("client" in place) || hasSnapshot) return;
     this.#addRevisions(await readNewestRevisions(place.client, place.endpoint, this.#d.previewMs));
     this.isPreview = this.table.length > 0;
@@ -149,7 +157,7 @@ export class Reading {
   }
 
   async #readSpan(): Promise<StoredSpan> {
-    this.stored = await this.#source.withDatabase(this.pace.report, (database) => {
+    this.stored = await this.source.withDatabase(this.pace.report, (database) => {
       const { revision: last, applied } = database;
       return Promise.resolve({ first: oldestRevision(database), last, index: applied.consistentIndex });
     });
@@ -166,7 +174,7 @@ export class Reading {
     readBatch: (database: DatabaseFile) => Promise<readonly [number, number] | undefined>,
   ): Promise<void> {
     for (;;) {
-      const progress = await this.#source.withDatabase(this.pace.report, async (database) => {
+      const progress = await this.source.withDatabase(this.pace.report, async (database) => {
         for (;;) {
           const reached = await readBatch(database);
           if (reached === undefined || this.pace.isDue) return reached;

@@ -1,0 +1,45 @@
+/** Lets the Timeline of a running cluster read the backup of its cluster directory. */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import type { ClientOptions } from "../../client/index.js";
+import type { FetchBackup } from "../../tools/explorer/dependencies.js";
+import { FILES, maybeClusterDir } from "../cluster-dir/layout.js";
+import type { NodePlatform } from "../command-line/command.js";
+import { cleanEnvironment } from "../environment.js";
+import type { BackupFlags } from "../sources/source.js";
+
+/**
+ * Undefined without a cluster directory that has settings; that of the chart has only the authorities.
+ *
+ * @param client reaches the cluster that the page shows
+ * @param signal ends a fetch from a store that hangs
+ */
+export function maybeFetchBackup(
+  platform: NodePlatform,
+  flags: BackupFlags,
+  client: ClientOptions,
+  signal: AbortSignal,
+): FetchBackup | undefined {
+  const dir = maybeClusterDir(flags.clusterDir, cleanEnvironment());
+  if (dir === undefined || !existsSync(resolve(dir, FILES.configuration))) return undefined;
+  return async (folder, onProgress) => {
+    const { mustBackupUrlIn } = await import("../cluster-dir/configuration.js");
+    const { parseBackupUrl } = await import("../../backup/continuous/node/url.js");
+    const { PHASE_TITLES } = await import("../sources/backup-store.js");
+    const { fetchOwnBackup } = await import("../sources/own-backup.js");
+    const { url } = parseBackupUrl(mustBackupUrlIn(dir, "set it there and restart the members"));
+    const { timeline, warnings, reach } = await fetchOwnBackup(platform, url, flags, {
+      folder,
+      need: { kind: "newest", log: "uncompacted" },
+      onProgress: ({ phase, done, total }) => onProgress(PHASE_TITLES[phase], done, total),
+      client,
+      signal,
+    });
+    const { backupIdentityFile: identity } = flags;
+    return {
+      url,
+      warnings: [...(reach === undefined || reach.kind === "current" ? [] : [reach.text]), ...warnings],
+      undoFlags: { timeline: String(timeline), ...(identity ? { "backup-identity-file": resolve(identity) } : {}) },
+    };
+  };
+}

@@ -46,6 +46,12 @@ test("the grant covers only the denied range, and takes no permission away", () 
   assert.equal(deny("app", "read", "\0", "\0"), `${GRANT} --prefix app read ''`);
 });
 
+test("the read of a health check is no denial to report", () => {
+  const { calls, lines } = setUp();
+  calls.onError(new DeniedError("app", [{ access: "read", key: "health", rangeEnd: "" }]));
+  assert.deepEqual([lines, calls.recent()], [[], []]);
+});
+
 test("a role that other users have is not changed", () => {
   const added = "walnut role add one-2; walnut user grant-role one one-2";
   assert.equal(setUp().deny("one", "read", "b"), `${added}; ${GRANT} one-2 read b`);

@@ -60,6 +60,7 @@ export class DeniedCalls {
     this.#seen.add(error);
     const { user, needs } = error;
     const missing = needs.filter((need) => !this.#d.current.tables.auth.permits(user, need)).map(simplified);
+    if (missing.length === 1 && isHealthProbe(missing[0]!)) return;
     if (needs.length === 0) this.#add(user, []);
     for (const range of [...new Set(missing.map(rangeIdOf))].slice(0, RANGES_MAX))
       this.#add(user, missing.filter((need) => rangeIdOf(need) === range).map(shortened));
@@ -124,6 +125,9 @@ function setNewest<Value>(map: Map<string, Value>, key: string, value: Value, si
 }
 
 const simplified = (need: Need): Need => (need.rangeEnd === `${need.key}\0` ? { ...need, rangeEnd: "" } : need);
+/** `endpoint health` and clients that look for a working member read this key, and take a denial for a success. */
+const isHealthProbe = ({ access, key, rangeEnd }: Need): boolean =>
+  access === "read" && key === "health" && rangeEnd === "";
 /** Copies the text, because a slice of a string keeps the whole in memory. One byte more than the limit marks a key as cut. */
 const cut = (key: string): string => latin1FromBytes(bytesFromLatin1(key.slice(0, KEY_BYTES_MAX + 1)));
 const shortened = ({ access, key, rangeEnd }: Need): Need => ({ access, key: cut(key), rangeEnd: cut(rangeEnd) });

@@ -30,6 +30,8 @@ import { bigintOf, type RequestId } from "../../../base/proto/request-id.js";
 /** Requests with passwords, hashes or tokens: only the user name is shown. */
 const SECRET_KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
 
+const SHOWN_KEY_BYTES_MAX = 64;
+
 /** The text of the request in a log entry. */
 export function entryText(data: Uint8Array): string {
   if (data.length === 0) return "";
@@ -41,6 +43,30 @@ export function entryText(data: Uint8Array): string {
   if (decoded.kind === "v3") return raftRequestText(decoded.request);
   const { id, method, path } = decoded.request;
   return fieldsText({ ID: id, Method: method, Path: path });
+}
+
+/** Which call of whom an entry with many keys is, for a person: for example `Txn of "/jobs/" by the user "shop"`. */
+export function callText(data: Uint8Array): string {
+  const decoded = decodeRaftRequest(data);
+  if (decoded.kind !== "v3") return "a request of the v2 API";
+  const { header, txn, deleteRange, range, leaseRevoke } = decoded.request;
+  const method = txn
+    ? "Txn"
+    : deleteRange
+      ? "DeleteRange"
+      : range
+        ? "Range"
+        : leaseRevoke
+          ? "LeaseRevoke"
+          : "a request";
+  const operations = [...(txn?.success ?? []), ...(txn?.failure ?? [])].map(({ request }) => request?.value);
+  const ranges = [deleteRange, range, ...(txn?.compare ?? []), ...operations].filter(
+    (each) => each !== undefined && "rangeEnd" in each,
+  );
+  const key = ranges.find(({ rangeEnd }) => rangeEnd.length > 0)?.key;
+  const what = leaseRevoke ? leaseText(leaseRevoke.ID) : key && quoteBytes(key.subarray(0, SHOWN_KEY_BYTES_MAX));
+  const user = header?.username ? ` by the user ${quoteBytes(utf8FromText(header.username))}` : "";
+  return `${method}${what === undefined ? "" : ` of ${what}`}${user}`;
 }
 
 export function rangeText(request: RangeRequest): string {

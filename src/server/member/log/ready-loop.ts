@@ -29,7 +29,7 @@ import type { Access } from "../access/access.js";
 import type { LeaderChanges } from "../cluster/leader-changes.js";
 import type { Ticks } from "../cluster/ticks.js";
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
-import { entryText } from "../keys/request-text.js";
+import { callText } from "../keys/request-text.js";
 import type { SlowRequests } from "../keys/slow-requests.js";
 import type { FailureHandler } from "../lifecycle.js";
 import type { MemberOptions } from "../options.js";
@@ -371,7 +371,7 @@ export class ReadyLoop implements ReadyScheduler {
     const { recorder, ids } = this.#parts;
     const { data } = entries[position]!;
     // Every member applies the entry, but only the one that received the request reports it.
-    const onEnd = recorder?.beginLongEntry(() => (ids.isOwn(data) ? entryText(data).trim() : undefined));
+    const onEnd = recorder?.beginLongEntry(() => (ids.isOwn(data) ? callText(data) : undefined));
     this.#longEntry = longEntry;
     try {
       await longEntry;

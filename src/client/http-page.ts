@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { dial, type Security } from "../net/channel/dial.js";
+import { explainHandshake } from "../net/channel/handshake-error.js";
 import { proxyFor } from "../net/channel/proxy.js";
 import { authorityOf, parseTarget } from "../net/channel/target.js";
 import { pemBlocks, sentBy } from "../net/tls/index.js";
@@ -56,7 +57,9 @@ export async function fetchPage(
     }
     return { status: response.statusCode!, text };
   } catch (error) {
-    throw signal.aborted ? signal.reason : error;
+    if (signal.aborted) throw signal.reason;
+    const isUnanswered = security !== undefined && socket.bytesRead === 0;
+    throw isUnanswered ? explainHandshake(error as Error, "complete", security.ownCertificate?.()) : error;
   } finally {
     socket.destroy();
   }

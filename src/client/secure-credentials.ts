@@ -2,16 +2,21 @@
  * TLS credentials of a client. Server certificates are verified by Go's rules, as in etcd's client: they must be
  * signed by the given authority, or by one of the system's, and be valid for the endpoint's host.
  */
+import { X509Certificate } from "node:crypto";
 import type { SecureContext, TLSSocket } from "node:tls";
-import type { Security } from "../net/channel/index.js";
+import { wallNow } from "../base/platform/node/real-time.js";
+import type { OwnCertificate, Security } from "../net/channel/index.js";
 import {
   clientContext,
+  isTrustedAt,
   pemBlocks,
   readPair,
   sentBy,
+  summaryOf,
   systemAuthorities,
   trustedFrom,
   serverCertificateProblem,
+  validityProblem,
 } from "../net/tls/index.js";
 
 /** PEM files, and how to verify the server. */
@@ -42,9 +47,26 @@ function clientTlsContext(host: string, tls: ClientTls = {}): ClientTlsContext {
 }
 
 /** @param target `host:port`, or `unix:path` */
-export function securityOf(target: string, tls?: ClientTls): Security {
-  const context = clientTlsContext(hostOf(target), tls);
-  return tls?.serverName === undefined ? context : { ...context, serverName: tls.serverName };
+export function securityOf(target: string, tls: ClientTls = {}): Security {
+  const { cert, key, ca, serverName } = tls;
+  return {
+    ...clientTlsContext(hostOf(target), tls),
+    ownCertificate: cert === undefined || key === undefined ? undefined : () => describeOwn(readPair(cert, key).cert, ca),
+    ...(serverName === undefined ? {} : { serverName }),
+  };
+}
+
+/** Most clusters have one authority for servers and clients, so a certificate from another one is the likely cause of a rejection. */
+function describeOwn(pem: string, ca: Uint8Array | undefined): OwnCertificate {
+  const chain = pemBlocks(Buffer.from(pem)).map(({ bytes }) => new X509Certificate(bytes));
+  const [own, issuers] = [summaryOf(chain[0]!), chain.map((each) => summaryOf(each).issuer)];
+  const trusted = ca === undefined ? undefined : trustedFrom(pemBlocks(ca));
+  const isForeign =
+    trusted !== undefined && !(["client", "server"] as const).some((use) => isTrustedAt(wallNow(), chain, trusted, use));
+  return {
+    validityProblem: validityProblem(own, wallNow()),
+    foreignIssuer: isForeign ? JSON.stringify(issuers.at(-1)) : undefined,
+  };
 }
 
 /** The host that a certificate must be valid for; `localhost` for a unix socket. */

@@ -1,5 +1,6 @@
 /** The error of a call for which no endpoint could be reached in time. */
 import { lookupRemark } from "../base/platform/node/names.js";
+import { HandshakeError, type HandshakeFault } from "../net/channel/index.js";
 import { GrpcStatus } from "../net/grpc/status.js";
 import { UnsentError } from "./errors.js";
 
@@ -26,19 +27,42 @@ const MEANINGS: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
 };
 
-/** No endpoint was reached in time. The call was not sent. The message is that of etcd's client. */
+/** The way out of each fault of TLS, and the flags with which a command takes it. */
+const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: string]>> = {
+  "needs-tls": ["Use https:// in the endpoint, and give the server's authority", "--cacert, or --cluster-dir"],
+  "has-no-tls": ["Use http:// in the endpoint, or check its port", "--endpoints"],
+  "tls-versions": ["Check the member's --tls-min-version, --tls-max-version and --cipher-suites"],
+  "server-authority": ["Give the authority that has signed the server's certificate", "--cacert, or --cluster-dir"],
+  "server-name": ["Use a host that the server's certificate names, or add this host to that certificate", "--endpoints"],
+  "server-validity": ["Renew the server's certificate, or correct the clock of this machine"],
+  "server-certificate": ["Replace the server's certificate"],
+  "no-certificate": ["Give a certificate and its key", "--cert and --key, or --cluster-dir"],
+  "client-authority": ["Give a certificate from an authority in the member's --trusted-ca-file", "--cert and --key"],
+  "client-validity": ["Renew the client's certificate, or correct the clock that is wrong"],
+  "client-certificate": ["Find the reason in the member's log, under \"rejected connection\", and give another certificate", "--cert and --key"],
+};
+
+/** No endpoint was reached in time, or all have rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
 export class UnreachableError extends UnsentError {
   override readonly name = "UnreachableError";
-  /** Why, for each endpoint: `HOST:PORT: connection refused`, or `HOST:PORT through proxy HOST:PORT: connection refused`. */
+  /**
+   * Why, for each endpoint: `HOST:PORT: connection refused`, or `HOST:PORT through proxy HOST:PORT: connection refused`.
+   * After a fault of TLS, the way out follows.
+   */
   readonly reason: string;
   /** Whether a proxy was used for any endpoint. */
   readonly isProxied: boolean;
+  /** @internal `reason` with the flags of the commands; undefined without a fault of TLS. */
+  readonly tlsAdvice: string | undefined;
 
   constructor(attempts: readonly Attempt[]) {
-    const reason = attempts.map(describeAttempt).join("; ");
+    const causes = attempts.map(describeAttempt).join("; ");
+    const faults = [...new Set(attempts.flatMap(({ failure }) => (failure instanceof HandshakeError ? failure.fault : [])))];
+    const reason = [causes, ...faults.map((fault) => WAYS_OUT[fault][0])].join(". ");
     const cause = attempts.find(({ failure }) => failure !== undefined)?.failure;
     super(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause: new Error(reason, { cause }) });
     this.reason = reason;
+    this.tlsAdvice = faults.length === 0 ? undefined : [causes, ...faults.map(withFlags)].join(". ");
     this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
   }
 }
@@ -47,6 +71,16 @@ export class UnreachableError extends UnsentError {
 export function unreachableIn(error: unknown): UnreachableError | undefined {
   if (error instanceof UnreachableError) return error;
   return error instanceof Error ? unreachableIn(error.cause) : undefined;
+}
+
+/** The cause of a fault of TLS, and the way out for a command; undefined for other errors. */
+export function tlsAdviceOf(error: unknown): string | undefined {
+  return error instanceof HandshakeError ? `${error.message}. ${withFlags(error.fault)}` : unreachableIn(error)?.tlsAdvice;
+}
+
+function withFlags(fault: HandshakeFault): string {
+  const [text, flags] = WAYS_OUT[fault];
+  return flags === undefined ? text : `${text} (${flags})`;
 }
 
 function describeAttempt({ endpoint, failure, proxy }: Attempt): string {

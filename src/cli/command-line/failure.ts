@@ -120,18 +120,17 @@ function adviceOf(error: unknown): string | undefined {
   if (error instanceof SessionError && error.code === "SESSION_OVER")
     return "the lease could not be renewed in time, so another client may hold the lock or lead now. Check the members with `walnut endpoint health`";
   const unreachable = unreachableIn(error);
+  if (unreachable?.tlsAdvice !== undefined) return `no connection to ${unreachable.tlsAdvice}`;
   const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
-  if (reason.includes("x509: "))
-    return `the server's certificate was rejected${reason}. Check --cacert or --cluster-dir, the host in --endpoints, and the clock`;
   if (!/^(.*\()?context deadline exceeded\)?$/.test(sentenceOf(error))) return nextStep(sentenceOf(error));
-  return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints, and whether it needs TLS (https://, --cacert) or rejects the certificate of --cert; --command-timeout allows more time`;
+  return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints; --command-timeout allows more time`;
 }
 
-/** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect or a rejected certificate, and why. */
+/** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect or a fault of TLS, and why. */
 export function describeCallError(error: unknown): string {
   const unreachable = unreachableIn(error);
-  const isTold = unreachable !== undefined && (unreachable.isProxied || unreachable.reason.includes("x509: "));
-  return isTold ? `${describeError(error)}: ${unreachable.reason}` : describeError(error);
+  const reason = unreachable?.tlsAdvice ?? (unreachable?.isProxied === true ? unreachable.reason : undefined);
+  return reason === undefined ? describeError(error) : `${describeError(error)}: ${reason}`;
 }
 
 function exitCodeOf(error: unknown): number {

@@ -5,6 +5,7 @@
  *
  * Arguments, errors and the environment of the command that is run for each event are etcdctl's.
  */
+import { tlsAdviceOf } from "../../client/unreachable.js";
 import { CommanderError } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
 import { WatchCreateRequest, WatchResponse } from "../../base/proto/index.js";
@@ -39,13 +40,24 @@ export const watch: Run<WatchFlags> = async (context, words, flags) => {
   }
   const keys = keysOf(words, execWords, fromEnvironment);
   const request = requestOf(keys, flags, io.argumentBytes);
-  await show(context, context.client.watch(request), execWords ?? []);
+  await show(context, startWatch(context, request), execWords ?? []);
   throw new CommandFailure(ExitCode.interrupted, "watch is canceled by the server");
 };
 
+/** A watch waits for members that are down. It would wait for ever, and without a word, if TLS is set up wrongly. */
+function startWatch({ client }: CommandContext, request: WatchCreateRequest): Watch {
+  let hasConnected = false;
+  return client.watch(request, {
+    connected: () => (hasConnected = true),
+    disconnected: (cause) => {
+      if (!hasConnected && tlsAdviceOf(cause) !== undefined) throw new CommandFailure(ExitCode.error, cause.message, { cause });
+    },
+  });
+}
+
 /** Runs the lines `watch ...` and `progress` until the end of the input. */
 async function watchInteractively(context: CommandContext, fromEnvironment: readonly string[]): Promise<void> {
-  const { io, client } = context;
+  const { io } = context;
   const watches: Watch[] = [];
   let fail: (error: unknown) => void = () => undefined;
   const failed = new Promise<never>((_, reject) => (fail = reject));
@@ -70,7 +82,7 @@ async function watchInteractively(context: CommandContext, fromEnvironment: read
         io.err(`Invalid command ${line} (${error.message})\n`);
         continue;
       }
-      const started = client.watch(request);
+      const started = startWatch(context, request);
       watches.push(started);
       show(context, started, parsed.execWords ?? []).catch(fail);
     }

@@ -41,6 +41,7 @@ export class Members {
 
   /**
    * Waits until one of the members is connected. All are tried at once, so that an unreachable one delays nothing.
+   * The wait ends early if all reject the client's TLS settings, with the error that the deadline would bring.
    *
    * @param deadline the call's, or an earlier one from `connectDeadline`
    * @throws UnreachableError at the call's deadline; RpcError at an earlier one, or if the client is closed; Error if the
@@ -56,7 +57,8 @@ export class Members {
     const cause = new UnreachableError(members.map(({ attempt }) => attempt));
     if (deadline >= callDeadline) throw cause;
     const endpoints = members.map(({ name }) => name).join(", ");
-    const text = `no connection to ${endpoints} within ${this.#options.connectTimeoutMs} ms: ${cause.reason}`;
+    const within = areRejected(members) ? "" : ` within ${this.#options.connectTimeoutMs} ms`;
+    const text = `no connection to ${endpoints}${within}: ${cause.reason}`;
     throw new UnsentError(GrpcStatus.unavailable, text, { cause });
   }
 
@@ -66,16 +68,20 @@ export class Members {
   }
 }
 
+const areRejected = (members: readonly Member[]): boolean => members.every(({ channel }) => channel.isRejected);
+
 async function connectsInTime(members: readonly Member[], deadline: number, signal?: AbortSignal): Promise<boolean> {
   const wait = manyListeners();
   const stop = (): void => wait.abort();
+  const onFailure = (): void => void (areRejected(members) && stop());
   signal?.addEventListener("abort", stop);
   try {
     signal?.throwIfAborted();
-    await Promise.any(members.map(({ channel }) => channel.whenReady(deadline, wait.signal)));
+    await Promise.any(members.map(({ channel }) => channel.whenReady(deadline, wait.signal, onFailure)));
     return true;
   } catch (error) {
     signal?.throwIfAborted();
+    if (wait.signal.aborted) return false;
     const isLate = (reason: unknown): boolean =>
       reason instanceof GrpcError && reason.status === GrpcStatus.deadlineExceeded;
     const final: unknown = (error as AggregateError).errors.find((reason) => !isLate(reason));

@@ -14,7 +14,8 @@ import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { Farewell } from "../http2/client-listener.js";
 import { ErrorCode } from "../http2/frames.js";
 import { Connection, type KeepAlive } from "./connection.js";
-import { dial, type Security } from "./dial.js";
+import { answersTls, dial, type Security } from "./dial.js";
+import { explainHandshake, HandshakeError } from "./handshake-error.js";
 import { type Environment, placeText, type Proxy, proxyFor } from "./proxy.js";
 import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
@@ -49,8 +50,8 @@ const KEEP_ALIVE_TIMEOUT_MS = 20_000;
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
-  /** Whether it waits for further attempts when one has failed. */
-  readonly isPatient: boolean;
+  /** Asked after each failed attempt: whether it waits for the next one. */
+  readonly isPatient: () => boolean;
 }
 
 export class Channel {
@@ -74,6 +75,9 @@ export class Channel {
   /** Of the last attempt. */
   #proxy: Proxy | undefined;
   #security: Promise<Security> | undefined;
+  /** Describes the client's certificate, once `#security` has resolved. */
+  #ownCertificate: Security["ownCertificate"];
+  #wasReady = false;
 
   constructor(options: ChannelOptions) {
     const { target, authority = authorityOf(target), security, keepAlive } = options;
@@ -98,6 +102,14 @@ export class Channel {
     return this.#failure;
   }
 
+  /**
+   * Whether TLS or a certificate is certainly set up wrongly. Never true after a connection has worked: a server whose
+   * certificates are being replaced is worth waiting for.
+   */
+  get isRejected(): boolean {
+    return !this.#wasReady && this.#failure instanceof HandshakeError && this.#failure.isCertain;
+  }
+
   /** `host:port` of the proxy of the last attempt to connect; undefined if that was direct. */
   get proxy(): string | undefined {
     return this.#proxy === undefined ? undefined : placeText(this.#proxy);
@@ -108,20 +120,21 @@ export class Channel {
    *
    * @param deadline in monotonic milliseconds; Infinity for none
    * @param signal ends the wait: it rejects with the signal's reason
+   * @param onFailure called after each failed attempt
    * @throws GrpcError `DEADLINE_EXCEEDED`, whose `cause` is the failure of the last attempt; `CANCELLED` after `close`;
    * the error of `security`
    */
-  whenReady(deadline: number, signal?: AbortSignal): Promise<void> {
-    return this.#wait(deadline, signal, true);
+  whenReady(deadline: number, signal?: AbortSignal, onFailure?: () => void): Promise<void> {
+    return this.#wait(deadline, signal, () => (onFailure?.(), true));
   }
 
   /** Like `whenReady`, but gives up when an attempt fails, or has just failed. @returns whether the channel is ready */
   async tryConnect(deadline: number, signal?: AbortSignal): Promise<boolean> {
-    if (this.#state !== "paused") await this.#wait(deadline, signal, false).catch(() => undefined);
+    if (this.#state !== "paused") await this.#wait(deadline, signal, () => false).catch(() => undefined);
     return this.isReady;
   }
 
-  #wait(deadline: number, signal: AbortSignal | undefined, isPatient: boolean): Promise<void> {
+  #wait(deadline: number, signal: AbortSignal | undefined, isPatient: () => boolean): Promise<void> {
     if (this.#state === "ready") return Promise.resolve();
     return new Promise((resolve, reject) => {
       const left = deadline - monotonicNow();
@@ -212,6 +225,7 @@ export class Channel {
     } catch (error) {
       return this.#refuse(error as Error);
     }
+    this.#ownCertificate = security?.ownCertificate;
     try {
       const target = this.#target;
       if (target.kind === "tcp") this.#proxy = proxyFor(target, this.#options.proxyVariables ?? process.env);
@@ -250,7 +264,7 @@ export class Channel {
     const via = this.proxy === undefined ? "" : ` through proxy ${this.proxy}`;
     const text = `No connection established${via}. Last error: ${failure.message}`;
     this.#failQueue(new GrpcError(GrpcStatus.unavailable, text, { cause: failure }));
-    for (const waiter of this.#waiters) if (!waiter.isPatient) waiter.reject(failure);
+    for (const waiter of this.#waiters) if (!waiter.isPatient()) waiter.reject(failure);
     const pause = this.#pauseMs * (1 + PAUSE_MS.spread * (Math.random() * 2 - 1));
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);
     this.#timer = startTimer(pause, () => {
@@ -273,6 +287,7 @@ export class Channel {
 
   #becomeReady(): void {
     this.#state = "ready";
+    this.#wasReady = true;
     this.#failure = undefined;
     this.#pauseMs = PAUSE_MS.first;
     stopTimer(this.#timer);
@@ -290,8 +305,20 @@ export class Channel {
   onClosed(connection: Connection, cause: Error): void {
     this.#leaving.delete(connection);
     if (connection !== this.#connection) return;
-    if (this.#state === "connecting") this.#endAttempt(cause);
+    if (this.#state === "connecting") void this.#endUnanswered(cause);
     else if (this.#state !== "closed") this.#becomeIdle();
+  }
+
+  /** The connection has ended before the server's SETTINGS. With TLS 1.3, a rejected certificate shows only now. */
+  async #endUnanswered(cause: Error): Promise<void> {
+    if (this.#options.security !== undefined)
+      return this.#endAttempt(explainHandshake(cause, "complete", this.#ownCertificate?.()));
+    if (this.#wasReady) return this.#endAttempt(cause);
+    // A port with TLS closes a plain connection without a word, and so does a forwarded port without a server.
+    const attempt = this.#attempt!;
+    const needsTls = await answersTls(this.#target, this.#proxy, attempt.signal);
+    if (attempt.signal.aborted) return;
+    this.#endAttempt(needsTls ? new HandshakeError("needs-tls", "the server requires TLS on this port", { cause }) : cause);
   }
 
   #becomeIdle(): void {

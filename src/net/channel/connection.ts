@@ -16,6 +16,7 @@ import type { EarlyEnd, Farewell, Http2ClientListener } from "../http2/client-li
 import { ErrorCode } from "../http2/frames.js";
 import { HTTP2_CLIENT_LIMITS } from "../http2/limits.js";
 import type { Http2Stream } from "../http2/stream.js";
+import { SERVER_CLOSED } from "./handshake-error.js";
 import { afterTurn, monotonicNow, startTimer, stopTimer, withNextTick } from "./real-time.js";
 
 /** A call, as the receiver of its stream's answer. */
@@ -73,7 +74,7 @@ export class Connection implements Http2ClientListener<StreamUser> {
       socket.on("data", (bytes: Uint8Array) => this.#receive(plainBytes(bytes)));
       socket.on("error", (error) => (this.#cause ??= error));
       socket.on("end", () => this.#socket.destroy());
-      socket.on("close", () => this.close(new Error("the server closed the connection")));
+      socket.on("close", () => this.close(new Error(SERVER_CLOSED)));
       this.#flushNow();
       socket.resume(); // a proxy's answer was read before
       socket.unref();
@@ -267,6 +268,6 @@ export class Connection implements Http2ClientListener<StreamUser> {
 
 function farewellError({ code, text }: Farewell): Error {
   return new Error(
-    `the server closed the connection${text === "" ? "" : `: ${text}`}${code === 0 ? "" : ` (${code})`}`,
+    `${SERVER_CLOSED}${text === "" ? "" : `: ${text}`}${code === 0 ? "" : ` (${code})`}`,
   );
 }

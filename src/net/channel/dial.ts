@@ -1,16 +1,26 @@
 /** Opens the socket of a connection: TCP with all addresses of a name, unix sockets, proxies, and TLS. */
+import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
 import { connectToHost } from "../../base/platform/node/host-connection.js";
+import { explainHandshake, type HandshakeStage, hasNoTls, isClosure, maybeAlert, type OwnCertificate, SERVER_CLOSED, serverCertificateError } from "./handshake-error.js";
 import { connectThrough, type Proxy } from "./proxy.js";
-import { realClock, withNextTick } from "./real-time.js";
+import { realClock, startTimer, stopTimer, withNextTick } from "./real-time.js";
 import type { Target } from "./target.js";
+
+/** How long a port that has closed a connection may take to show whether it uses TLS. */
+const PROBE_MS_MAX = 1_000;
+
+/** The preface of HTTP/2, and empty SETTINGS. */
+const PLAIN_HELLO = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /** TLS of outgoing connections. */
 export interface Security {
   readonly context: SecureContext;
   /** Why the server's certificate is rejected; undefined if it is valid. Nothing is sent before this check. */
   readonly rejectionReason: (socket: TLSSocket) => string | undefined;
+  /** Describes the client's certificate, to explain a rejection; undefined without one. */
+  readonly ownCertificate?: (() => OwnCertificate) | undefined;
   /** The name to request from the server (SNI), instead of the target's. */
   readonly serverName?: string;
   /** The protocol to offer (ALPN), instead of `h2`. */
@@ -20,7 +30,7 @@ export interface Security {
 /**
  * Resolves with a connected socket on which nothing was read; after an abort none is left open.
  *
- * @throws Error with the cause: the system's, the proxy's, or why the certificate is rejected
+ * @throws Error with the cause: the system's, the proxy's, or a `HandshakeError`
  */
 export async function dial(
   target: Target,
@@ -39,9 +49,57 @@ export async function dial(
     return await secure(socket, security, name);
   } catch (error) {
     socket.destroy();
+    const isCut = security !== undefined && !signal.aborted && isClosure(error as Error);
+    if (isCut && (await answersPlainly(target, proxy, signal))) throw hasNoTls(error as Error);
     throw signal.aborted ? signal.reason : error;
   } finally {
     signal.removeEventListener("abort", onAbort);
+  }
+}
+
+/** Whether a port answers a TLS hello with TLS. Nothing follows the handshake, so the server is not verified. */
+export async function answersTls(target: Target, proxy: Proxy | undefined, signal: AbortSignal): Promise<boolean> {
+  const context = (await import("node:tls")).createSecureContext({ ca: [] });
+  return probe(target, proxy, signal, (socket) =>
+    secure(socket, { context, rejectionReason: () => undefined }, target.kind === "tcp" ? target.host : "localhost").then(
+      (secured) => (secured.destroy(), true),
+      ({ cause }: Error) => cause instanceof Error && maybeAlert(cause) !== undefined,
+    ),
+  );
+}
+
+/** Whether a port answers HTTP/2 without TLS. No request is sent. */
+function answersPlainly(target: Target, proxy: Proxy | undefined, signal: AbortSignal): Promise<boolean> {
+  return probe(target, proxy, signal, async (socket) => {
+    socket.resume().write(PLAIN_HELLO);
+    const [first] = (await Promise.race([once(socket, "data"), once(socket, "close")])) as unknown[];
+    return first instanceof Uint8Array && first[0] === 0 && first[3] === 4; // SETTINGS
+  });
+}
+
+/** Asks a question on a new connection. False if that fails or takes too long. */
+async function probe(
+  target: Target,
+  proxy: Proxy | undefined,
+  signal: AbortSignal,
+  ask: (socket: Socket) => Promise<boolean>,
+): Promise<boolean> {
+  const ended = new AbortController();
+  const end = (): void => ended.abort();
+  const timer = startTimer(PROBE_MS_MAX, end).unref();
+  signal.addEventListener("abort", end);
+  try {
+    signal.throwIfAborted();
+    const socket = await dial(target, proxy, undefined, ended.signal);
+    socket.on("error", end);
+    ended.signal.addEventListener("abort", () => socket.destroy());
+    return await ask(socket);
+  } catch {
+    return false;
+  } finally {
+    stopTimer(timer);
+    signal.removeEventListener("abort", end);
+    end();
   }
 }
 
@@ -77,14 +135,17 @@ async function secure(socket: Socket, security: Security, name: string): Promise
         ...(isIP(name) === 0 ? { servername: name } : {}),
       }),
     );
-    const onClose = (): void => reject(new Error("the server closed the connection during the TLS handshake"));
-    secured.once("error", reject).once("close", onClose);
+    let stage: HandshakeStage = "hello";
+    const onError = (error: Error): void => reject(explainHandshake(error, stage, security.ownCertificate?.()));
+    const onClose = (): void => reject(new Error(`${SERVER_CLOSED} during the TLS handshake`));
+    secured.once("keylog", () => (stage = "keys"));
+    secured.once("error", onError).once("close", onClose);
     secured.once("secureConnect", () => {
-      secured.off("error", reject).off("close", onClose);
+      secured.off("error", onError).off("close", onClose);
       const reason = rejectionReason(secured);
       if (reason === undefined) return resolve(secured);
       secured.destroy();
-      reject(new Error(reason));
+      reject(serverCertificateError(reason));
     });
   });
 }

@@ -23,7 +23,7 @@ export { alertIn } from "./handshake-failure.js";
 export { logRejectedConnection, type ServerTls } from "./server-tls.js";
 export { type TlsSettings, type TlsVersion, versionsProblem } from "./settings.js";
 export { loadClientTls, loadTls, type Tls } from "./load-tls.js";
-export { sentBy, serverCertificateProblem } from "./x509/connection.js";
+export { isTrustedAt, sentBy, serverCertificateProblem } from "./x509/connection.js";
 export { isValidForHost } from "./x509/hosts.js";
 export { type Pair, readPair } from "./x509/pair.js";
 export { cleanPem, pemBlocks } from "./x509/pem.js";

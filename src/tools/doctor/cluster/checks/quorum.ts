@@ -9,6 +9,9 @@ import { suspects } from "./hashes.js";
 
 const IF_NO_START = "If one does not start, run `walnut doctor` on its data directory";
 
+/** The texts with which the client names a fault of TLS. Such a member is running. */
+const TLS_FAULT = /the server (requires|rejects|does not use TLS|accepts none)|x509: |after the TLS handshake/;
+
 /** The waits of autopilot that show another cause for a missing leader than lost members. */
 const OTHER_CAUSES = [
   "peer-tls",
@@ -53,6 +56,8 @@ function noAnswer(cluster: ClusterView): Outcome {
   const steps =
     waiting.length > 0
       ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
+      : silent.length > 0 && silent.every((why) => TLS_FAULT.test(why))
+      ? [step("The members are running, but TLS fails. Correct that as described, and check again")]
       : [
           step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
           cluster.checkAgain(

@@ -10,7 +10,7 @@ import { parseQuotaPage, QUOTAS_PATH } from "../../../../base/quota-page.js";
 import { SECURITY_PATH } from "../../../../base/security-page.js";
 import { fetchPage, usesTls } from "../../../../client/http-page.js";
 import { Client, type ClientOptions, type Member, RangeRequest, RpcError } from "../../../../client/index.js";
-import { unreachableIn } from "../../../../client/unreachable.js";
+import { tlsAdviceOf, unreachableIn } from "../../../../client/unreachable.js";
 import { isTokenProblem } from "../../../../client/calls/login.js";
 import { isTransient } from "../../../../client/errors.js";
 import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
@@ -100,7 +100,7 @@ export class EndpointProbe {
       this.#needsLogin ||= isTokenProblem(error);
       const metrics = await this.metrics();
       const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
-      return sample ?? { unknown: unreachableIn(error)?.reason ?? `${this.endpoint}: ${reasonOf(error)}` };
+      return sample ?? { unknown: `${unreachableIn(error) === undefined ? `${this.endpoint}: ` : ""}${reasonOf(error)}` };
     }
   }
 
@@ -219,8 +219,8 @@ export function timeout(ms: number): AbortSignal {
 
 /** Why a request has failed, with the flag that helps. */
 export function reasonOf(error: unknown): string {
-  const unreachable = unreachableIn(error);
-  if (unreachable !== undefined) return unreachable.reason;
+  const unreachable = tlsAdviceOf(error) ?? unreachableIn(error)?.reason;
+  if (unreachable !== undefined) return unreachable;
   const isLate =
     error instanceof Error && (error.name === "TimeoutError" || error.message === "context deadline exceeded");
   if (isLate) return "no answer in time";

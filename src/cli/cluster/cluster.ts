@@ -140,7 +140,8 @@ export const alarmDisarm: Run<object> = async ({ client, printer }, args) => {
 export const endpointStatus: Run<{ cluster?: boolean }> = async (context, _args, { cluster }) => {
   const { list, last } = await askEach(context, cluster, "status", (endpoint) => context.client.status(endpoint));
   context.printer.endpointStatus(list);
-  if (last !== undefined) throw new CommandFailure(ExitCode.error, describeError(last), { isReported: true });
+  if (last !== undefined)
+    throw new CommandFailure(ExitCode.error, describeError(last), { isReported: true, cause: last });
 };
 
 /** `endpoint hashkv` */

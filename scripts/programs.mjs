@@ -147,7 +147,7 @@ export const CAMPAIGNS = {
   ),
   "raft-scripts": program("dist/src/raft/scripts/main.js", "runs scripts of etcd's raft library; takes their folder"),
   page: program(
-    "node --test --test-concurrency=2 --test-timeout=480000 dist/test/page/page.js dist/test/page/live.js dist/test/page/timeline.js",
+    "node --test --test-concurrency=2 --test-timeout=480000 dist/test/page/page.js dist/test/page/live.js dist/test/page/timeline.js dist/test/page/users.js",
     "uses the page of walnut open; needs Chromium",
   ),
   chart: program(

@@ -51,7 +51,8 @@ export function securityOf(target: string, tls: ClientTls = {}): Security {
   const { cert, key, ca, serverName } = tls;
   return {
     ...clientTlsContext(hostOf(target), tls),
-    ownCertificate: cert === undefined || key === undefined ? undefined : () => describeOwn(readPair(cert, key).cert, ca),
+    ownCertificate:
+      cert === undefined || key === undefined ? undefined : () => describeOwn(readPair(cert, key).cert, ca),
     ...(serverName === undefined ? {} : { serverName }),
   };
 }
@@ -62,7 +63,8 @@ function describeOwn(pem: string, ca: Uint8Array | undefined): OwnCertificate {
   const [own, issuers] = [summaryOf(chain[0]!), chain.map((each) => summaryOf(each).issuer)];
   const trusted = ca === undefined ? undefined : trustedFrom(pemBlocks(ca));
   const isForeign =
-    trusted !== undefined && !(["client", "server"] as const).some((use) => isTrustedAt(wallNow(), chain, trusted, use));
+    trusted !== undefined &&
+    !(["client", "server"] as const).some((use) => isTrustedAt(wallNow(), chain, trusted, use));
   return {
     validityProblem: validityProblem(own, wallNow()),
     foreignIssuer: isForeign ? JSON.stringify(issuers.at(-1)) : undefined,

@@ -33,13 +33,19 @@ const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: 
   "has-no-tls": ["Use http:// in the endpoint, or check its port", "--endpoints"],
   "tls-versions": ["Check the member's --tls-min-version, --tls-max-version and --cipher-suites"],
   "server-authority": ["Give the authority that has signed the server's certificate", "--cacert, or --cluster-dir"],
-  "server-name": ["Use a host that the server's certificate names, or add this host to that certificate", "--endpoints"],
+  "server-name": [
+    "Use a host that the server's certificate names, or add this host to that certificate",
+    "--endpoints",
+  ],
   "server-validity": ["Renew the server's certificate, or correct the clock of this machine"],
   "server-certificate": ["Replace the server's certificate"],
   "no-certificate": ["Give a certificate and its key", "--cert and --key, or --cluster-dir"],
   "client-authority": ["Give a certificate from an authority in the member's --trusted-ca-file", "--cert and --key"],
   "client-validity": ["Renew the client's certificate, or correct the clock that is wrong"],
-  "client-certificate": ["Find the reason in the member's log, under \"rejected connection\", and give another certificate", "--cert and --key"],
+  "client-certificate": [
+    'Find the reason in the member\'s log, under "rejected connection", and give another certificate',
+    "--cert and --key",
+  ],
 };
 
 /** No endpoint was reached in time, or all have rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
@@ -57,7 +63,9 @@ export class UnreachableError extends UnsentError {
 
   constructor(attempts: readonly Attempt[]) {
     const causes = attempts.map(describeAttempt).join("; ");
-    const faults = [...new Set(attempts.flatMap(({ failure }) => (failure instanceof HandshakeError ? failure.fault : [])))];
+    const faults = [
+      ...new Set(attempts.flatMap(({ failure }) => (failure instanceof HandshakeError ? failure.fault : []))),
+    ];
     const reason = [causes, ...faults.map((fault) => WAYS_OUT[fault][0])].join(". ");
     const cause = attempts.find(({ failure }) => failure !== undefined)?.failure;
     super(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause: new Error(reason, { cause }) });
@@ -75,7 +83,9 @@ export function unreachableIn(error: unknown): UnreachableError | undefined {
 
 /** The cause of a fault of TLS, and the way out for a command; undefined for other errors. */
 export function tlsAdviceOf(error: unknown): string | undefined {
-  return error instanceof HandshakeError ? `${error.message}. ${withFlags(error.fault)}` : unreachableIn(error)?.tlsAdvice;
+  return error instanceof HandshakeError
+    ? `${error.message}. ${withFlags(error.fault)}`
+    : unreachableIn(error)?.tlsAdvice;
 }
 
 function withFlags(fault: HandshakeFault): string {

@@ -15,7 +15,10 @@ const HOUR_MS = 3_600_000;
 /** With these, a command that waited for its timeout would hang the test. */
 const PATIENT = ["--dial-timeout=1h", "--command-timeout=1h"];
 
-const pairFlags = ({ certificate, key }: CertificateFiles): string[] => [`--cert=${certificate.path}`, `--key=${key.path}`];
+const pairFlags = ({ certificate, key }: CertificateFiles): string[] => [
+  `--cert=${certificate.path}`,
+  `--key=${key.path}`,
+];
 
 for (const name of ["walnut", "etcd"]) {
   for (const version of ["TLS1.2", "TLS1.3"]) {
@@ -37,11 +40,17 @@ for (const name of ["walnut", "etcd"]) {
           `--tls-max-version=${version}`,
         ],
       });
-      const at = (endpoint: string, authorities = ca): string[] => [`--endpoints=${endpoint}`, `--cacert=${authorities}`];
+      const at = (endpoint: string, authorities = ca): string[] => [
+        `--endpoints=${endpoint}`,
+        `--cacert=${authorities}`,
+      ];
       const cases: [flags: string[], expected: RegExp][] = [
         [at(url), /requires a client certificate, and none was given\. Give a .*--cert and --key/],
         [[...at(url), "--user=a:b"], /requires a client certificate/],
-        [[...at(url), ...pairFlags(stranger.issue())], /rejects the client's certificate, .*not trust.*--trusted-ca-file/],
+        [
+          [...at(url), ...pairFlags(stranger.issue())],
+          /rejects the client's certificate, .*not trust.*--trusted-ca-file/,
+        ],
         [[...at(url), ...pairFlags(expired)], /rejects the client's certificate, which expired at .*Renew/],
         [[...at(url, stranger.trustedAuthority.path), ...pairFlags(good)], /unknown authority.*--cacert/],
         [[...at(`https://localhost:${port}`), ...pairFlags(good)], /x509: .*localhost.*Use a host/],
@@ -55,23 +64,46 @@ for (const name of ["walnut", "etcd"]) {
         assert.doesNotMatch(stderr, /no response in time|SSL routines/);
       }
       // A server that only closes the connection may be stopping, so the command waits for its timeout.
-      const late = await runInProcess({ args: ["--command-timeout=2s", ...at(url), ...pairFlags(revoked), "get", "a"] });
+      const late = await runInProcess({
+        args: ["--command-timeout=2s", ...at(url), ...pairFlags(revoked), "get", "a"],
+      });
       assert.match(late.stderr, /certificate is revoked or not allowed\. Find the reason in the member's log/);
 
-      const client = new Client({ endpoints: [url], tls: { ca: readFileSync(ca) }, callTimeoutMs: HOUR_MS, dialTimeoutMs: HOUR_MS });
+      const client = new Client({
+        endpoints: [url],
+        tls: { ca: readFileSync(ca) },
+        callTimeoutMs: HOUR_MS,
+        dialTimeoutMs: HOUR_MS,
+      });
       t.after(() => client.close());
       await assert.rejects(client.range(RangeRequest.create({ key: Buffer.from("a") })), (error) => {
         assert.ok(error instanceof UnreachableError);
-        assert.match(error.reason, /requires a client certificate, and none was given\. Give a certificate and its key$/);
+        assert.match(
+          error.reason,
+          /requires a client certificate, and none was given\. Give a certificate and its key$/,
+        );
         return true;
       });
 
       if (name !== "walnut" || version !== "TLS1.3") return;
       const [node, ...rest] = walnut().command;
-      for (const command of ["doctor", "open", "top", "endpoint health", "endpoint status", "watch a", "lease keep-alive 1", "lock a"]) {
+      for (const command of [
+        "doctor",
+        "open",
+        "top",
+        "endpoint health",
+        "endpoint status",
+        "watch a",
+        "lease keep-alive 1",
+        "lock a",
+      ]) {
         const { code, stdout, stderr } = await run(node!, [...rest, ...command.split(" "), ...PATIENT, ...at(url)]);
         assert.notEqual(code, 0, command);
-        assert.match((stdout + stderr).replaceAll(/\s+/g, " "), /requires a client certificate.*--cert and --key/, command);
+        assert.match(
+          (stdout + stderr).replaceAll(/\s+/g, " "),
+          /requires a client certificate.*--cert and --key/,
+          command,
+        );
         assert.doesNotMatch(stdout + stderr, /SSL routines|Start the members|no response in time/, command);
       }
     });

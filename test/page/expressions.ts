@@ -1,5 +1,7 @@
 /** What the tests of the page ask it, and the checks that every view must pass. */
 import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Page } from "./chromium.js";
 
 /** A key as it is named in addresses. */
@@ -42,11 +44,15 @@ export async function checkFits(page: Page, view: string, width: number): Promis
   assert.deepEqual(await page.evaluate(BROKEN_FLAGS), [], `${view} in a window of ${width}`);
 }
 
-/** The view fits at 400 and at 1280 pixels. */
+/** The view fits at 400 and at 1280 pixels. With `WALNUT_SCREENSHOTS`, both pictures are written to that folder. */
 export async function checkWidths(page: Page, view: string): Promise<void> {
   for (const width of [400, 1280]) {
     await page.show(width, "light");
     await checkFits(page, view, width);
+    const pictures = process.env["WALNUT_SCREENSHOTS"];
+    if (pictures === undefined) continue;
+    mkdirSync(pictures, { recursive: true });
+    writeFileSync(join(pictures, `live-${view.replaceAll(" ", "-")}-${width}.png`), await page.picture());
   }
 }
 

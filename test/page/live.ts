@@ -197,5 +197,7 @@ test("Kubernetes' objects have previews and whole labels, a value opens beside i
   await page.until(has(".journal li", " bootstrapped a new cluster: "));
   await killed!.kill();
   await page.until(has(".journal li", ` cannot reach ${killed!.name}. `));
+  await page.until(has('[data-id="The last hour"] [data-kind="lost-peer"]', killed!.name));
+  await checkWidths(page, "cluster with events");
   await checkHarmless(page, open.url);
 });

@@ -50,7 +50,8 @@ function startWatch({ client }: CommandContext, request: WatchCreateRequest): Wa
   return client.watch(request, {
     connected: () => (hasConnected = true),
     disconnected: (cause) => {
-      if (!hasConnected && tlsAdviceOf(cause) !== undefined) throw new CommandFailure(ExitCode.error, cause.message, { cause });
+      if (!hasConnected && tlsAdviceOf(cause) !== undefined)
+        throw new CommandFailure(ExitCode.error, cause.message, { cause });
     },
   });
 }

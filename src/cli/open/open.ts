@@ -5,7 +5,18 @@
  */
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
-import { type ExplorerLocation, LiveCluster, Explorer, serveExplorer } from "../../tools/explorer/index.js";
+import {
+  type ExplorerLocation,
+  type IssuedCertificate,
+  LiveCluster,
+  Explorer,
+  serveExplorer,
+} from "../../tools/explorer/index.js";
+import { escapeLine } from "../../base/control-characters.js";
+import { ClusterDir } from "../cluster-dir/cluster-dir.js";
+import { issuedBy, userOf } from "../cluster-dir/issued.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
+import { cleanEnvironment } from "../environment.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { type BackupFlags, sourceOrEndpoint } from "../sources/source.js";
@@ -22,6 +33,7 @@ const EXIT_FAILED = 1;
 
 interface OpenFlags extends BackupFlags {
   readonly endpoints?: string;
+  readonly clusterDir?: string;
   readonly walDir?: string;
   readonly port: number;
   readonly browser: boolean;
@@ -50,11 +62,13 @@ async function openSource(platform: ReadingPlatform, path: string | undefined, f
   }
   const endpoints = parseEndpoints(flags.endpoints ?? source.given);
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
+  const clusterDir = maybeClusterDir(flags.clusterDir, cleanEnvironment());
   // A server that does not answer is reported here, not on the page.
   const live = await LiveCluster.open({
     client: { ...client, endpoints },
     connection: connectionOf({ ...flags }),
     wording: { key: shownKey },
+    issued: clusterDir === undefined ? undefined : () => issuedIn(new ClusterDir(clusterDir)),
     onBug: reportBug,
   });
   const ending = new AbortController();
@@ -69,6 +83,17 @@ async function openSource(platform: ReadingPlatform, path: string | undefined, f
   } finally {
     close();
   }
+}
+
+/** @throws ClusterDirError */
+function issuedIn(folder: ClusterDir): IssuedCertificate[] {
+  return issuedBy(folder).map(({ serial, subject, state, issuedAt, notAfter }) => ({
+    user: userOf(subject) ?? subject,
+    serial: escapeLine(serial),
+    state,
+    issuedAt: Date.parse(issuedAt) || null,
+    expiresAt: Date.parse(notAfter) || null,
+  }));
 }
 
 /** Serves the page until the process is interrupted. */

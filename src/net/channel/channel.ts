@@ -318,7 +318,9 @@ export class Channel {
     const attempt = this.#attempt!;
     const needsTls = await answersTls(this.#target, this.#proxy, attempt.signal);
     if (attempt.signal.aborted) return;
-    this.#endAttempt(needsTls ? new HandshakeError("needs-tls", "the server requires TLS on this port", { cause }) : cause);
+    this.#endAttempt(
+      needsTls ? new HandshakeError("needs-tls", "the server requires TLS on this port", { cause }) : cause,
+    );
   }
 
   #becomeIdle(): void {

@@ -267,7 +267,5 @@ export class Connection implements Http2ClientListener<StreamUser> {
 }
 
 function farewellError({ code, text }: Farewell): Error {
-  return new Error(
-    `${SERVER_CLOSED}${text === "" ? "" : `: ${text}`}${code === 0 ? "" : ` (${code})`}`,
-  );
+  return new Error(`${SERVER_CLOSED}${text === "" ? "" : `: ${text}`}${code === 0 ? "" : ` (${code})`}`);
 }

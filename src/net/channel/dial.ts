@@ -3,7 +3,16 @@ import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
 import { connectToHost } from "../../base/platform/node/host-connection.js";
-import { explainHandshake, type HandshakeStage, hasNoTls, isClosure, maybeAlert, type OwnCertificate, SERVER_CLOSED, serverCertificateError } from "./handshake-error.js";
+import {
+  explainHandshake,
+  type HandshakeStage,
+  hasNoTls,
+  isClosure,
+  maybeAlert,
+  type OwnCertificate,
+  SERVER_CLOSED,
+  serverCertificateError,
+} from "./handshake-error.js";
 import { connectThrough, type Proxy } from "./proxy.js";
 import { realClock, startTimer, stopTimer, withNextTick } from "./real-time.js";
 import type { Target } from "./target.js";
@@ -61,7 +70,11 @@ export async function dial(
 export async function answersTls(target: Target, proxy: Proxy | undefined, signal: AbortSignal): Promise<boolean> {
   const context = (await import("node:tls")).createSecureContext({ ca: [] });
   return probe(target, proxy, signal, (socket) =>
-    secure(socket, { context, rejectionReason: () => undefined }, target.kind === "tcp" ? target.host : "localhost").then(
+    secure(
+      socket,
+      { context, rejectionReason: () => undefined },
+      target.kind === "tcp" ? target.host : "localhost",
+    ).then(
       (secured) => (secured.destroy(), true),
       ({ cause }: Error) => cause instanceof Error && maybeAlert(cause) !== undefined,
     ),

@@ -69,7 +69,11 @@ export function explainHandshake(cause: Error, stage: HandshakeStage, own: OwnCe
   const alert = maybeAlert(cause);
   if (stage === "hello" && NOT_TLS.test(code)) return hasNoTls(cause);
   if (stage === "hello" && /protocol version|handshake failure|insufficient security/.test(alert ?? ""))
-    return new HandshakeError("tls-versions", "the server accepts none of the client's TLS versions and cipher suites", { cause });
+    return new HandshakeError(
+      "tls-versions",
+      "the server accepts none of the client's TLS versions and cipher suites",
+      { cause },
+    );
   // TLS 1.2 has no alert of its own for a missing certificate.
   if (stage !== "hello" && /certificate|unknown ca|handshake failure|access denied/.test(alert ?? ""))
     return rejection(cause, alert!, own);
@@ -80,7 +84,7 @@ export function explainHandshake(cause: Error, stage: HandshakeStage, own: OwnCe
 
 /** Whether the server has ended the connection without a word. */
 export function isClosure({ code, message }: NodeJS.ErrnoException): boolean {
-  return code === "ECONNRESET" || code === "EPIPE" || message.startsWith(SERVER_CLOSED) && !message.includes(":");
+  return code === "ECONNRESET" || code === "EPIPE" || (message.startsWith(SERVER_CLOSED) && !message.includes(":"));
 }
 
 export function hasNoTls(cause: Error): HandshakeError {
@@ -91,7 +95,8 @@ function rejection(cause: Error, alert: string, own: OwnCertificate | undefined)
   const error = (fault: HandshakeFault, text: string): HandshakeError => new HandshakeError(fault, text, { cause });
   if (own === undefined) return error("no-certificate", "the server requires a client certificate, and none was given");
   if (own.validityProblem !== undefined) return error("client-validity", `${REJECTS}, which ${own.validityProblem}`);
-  if (alert === "certificate expired") return error("client-validity", `${REJECTS}, which is not valid at the server's time`);
+  if (alert === "certificate expired")
+    return error("client-validity", `${REJECTS}, which is not valid at the server's time`);
   if (alert === "unknown ca") return error("client-authority", `${REJECTS}, whose authority it does not trust`);
   if (alert === "certificate revoked") return error("client-certificate", `${REJECTS}, which is revoked`);
   if (own.foreignIssuer !== undefined) return foreign(cause, own.foreignIssuer);
@@ -106,9 +111,17 @@ function silentRejection(cause: Error, own: OwnCertificate | undefined): Handsha
   const options = { cause, isCertain: false };
   return own === undefined
     ? new HandshakeError("no-certificate", `${closed}, perhaps because it requires a client certificate`, options)
-    : new HandshakeError("client-certificate", `${closed}, as it does if the client's certificate is revoked or not allowed`, options);
+    : new HandshakeError(
+        "client-certificate",
+        `${closed}, as it does if the client's certificate is revoked or not allowed`,
+        options,
+      );
 }
 
 function foreign(cause: Error, issuer: string): HandshakeError {
-  return new HandshakeError("client-authority", `${REJECTS}, probably because it does not trust the authority ${issuer}`, { cause });
+  return new HandshakeError(
+    "client-authority",
+    `${REJECTS}, probably because it does not trust the authority ${issuer}`,
+    { cause },
+  );
 }

@@ -7,4 +7,5 @@
 export type { ExplorerLocation } from "./dependencies.js";
 export { Explorer } from "./explorer.js";
 export { LiveCluster } from "./live/live-cluster.js";
+export type { IssuedCertificate } from "./live/users.js";
 export { type ExplorerServer, serveExplorer } from "./server.js";

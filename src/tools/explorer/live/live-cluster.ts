@@ -2,12 +2,13 @@
  * The live views of a running cluster. Each is answered at once from memory, and kept current in the background while a page asks for it: so
  * the work for the cluster does not grow with the number of pages, and no view waits for a member.
  */
+import { compareBytes } from "../../../base/bytes.js";
 import type { ClientOptions } from "../../../client/index.js";
 import type { Connection } from "../../doctor/cluster/index.js";
 import type { ExplorerLocation, Wording } from "../dependencies.js";
 import type { ViewRequest } from "../explorer.js";
 import { bytesOfId, nameOf, namesAbove } from "../name.js";
-import { searchRequestOf } from "../search-view.js";
+import { type SearchRequest, searchRequestOf } from "../search-view.js";
 import { undoOfServer } from "../undo-commands.js";
 import { versionView } from "../versions-view.js";
 import type { SearchView } from "../views.js";
@@ -23,7 +24,8 @@ import { Leases } from "./keys/leases.js";
 import { Listing } from "./keys/listing.js";
 import { Previews } from "./keys/previews.js";
 import { searchServer } from "./keys/search.js";
-import type { BrowseView, ClusterView, LeasesView, LiveKeyView } from "./views.js";
+import { isDenied, type IssuedCertificate, maybeUserName, readUsers, readViewer } from "./users.js";
+import type { BrowseView, ClusterView, LeasesView, LiveKeyView, UsersView, ViewerView } from "./views.js";
 
 /** Prefixes, and keys, that are watched at the same time. */
 const FOLLOWERS_MAX = 8;
@@ -34,7 +36,7 @@ const END_NOTES: Readonly<Record<VersionsEnd, readonly string[]>> = {
   limit: [],
 };
 
-type LiveView = ClusterView | BrowseView | LiveKeyView | LeasesView | SearchView;
+type LiveView = ClusterView | BrowseView | LiveKeyView | LeasesView | SearchView | UsersView | ViewerView | null;
 
 /** What the live views need. */
 export interface LiveOptions {
@@ -43,6 +45,8 @@ export interface LiveOptions {
   /** For the commands on the page. */
   readonly connection: Connection;
   readonly wording: Pick<Wording, "key">;
+  /** Reads the record of the cluster directory; undefined without one. */
+  readonly issued?: (() => readonly IssuedCertificate[]) | undefined;
   readonly onBug: OnBug;
 }
 
@@ -62,6 +66,8 @@ export class LiveCluster {
   /** Ends when all searches so far have ended. */
   #searches: Promise<unknown> = Promise.resolve();
   #firstEndpoint: string;
+  /** As of the last time that a page was loaded. */
+  #viewer: ViewerView | null = null;
 
   private constructor(options: LiveOptions) {
     const { client, connection, wording, onBug } = options;
@@ -79,8 +85,19 @@ export class LiveCluster {
   static async open(options: LiveOptions): Promise<LiveCluster> {
     const live = new LiveCluster(options);
     const { client, named } = live.#access;
+    // Some versions tell the status only to root. An application can do without it.
+    const unlessDenied = (error: unknown): void => {
+      if (!isDenied(error) || maybeUserName(options.client) === undefined) throw error;
+    };
     try {
-      live.#firstEndpoint = await Promise.any(named.map((endpoint) => client.status(endpoint).then(() => endpoint)));
+      live.#firstEndpoint = await Promise.any(
+        named.map((endpoint) =>
+          client
+            .status(endpoint)
+            .catch(unlessDenied)
+            .then(() => endpoint),
+        ),
+      );
     } catch (error) {
       live.close();
       throw (error as AggregateError).errors[0];
@@ -107,7 +124,7 @@ export class LiveCluster {
   /**
    * Returns a view; undefined if there is no such live view, or a parameter is invalid.
    *
-   * @throws RpcError if a search fails
+   * @throws RpcError if a search fails, or the users cannot be read
    */
   read({ view, parameters }: ViewRequest, signal: AbortSignal): LiveView | Promise<LiveView> | undefined {
     this.#monitor.activity.want();
@@ -120,6 +137,7 @@ export class LiveCluster {
     const isRevision = (number: number | undefined): boolean => number === undefined || number > 1;
     if (key === undefined || from === undefined || Number.isNaN(skip) || ![before, deleted].every(isRevision))
       return undefined;
+    const { wording, client, issued } = this.#options;
     switch (view) {
       case "cluster":
         return this.#cluster();
@@ -129,6 +147,12 @@ export class LiveCluster {
         return key.length === 0 ? undefined : this.#key(key, { before, deleted }, parameters.get("stamp"));
       case "leases":
         return this.#leases.view(skip ?? 0);
+      case "viewer":
+        return readViewer(wording, this.#access.client, maybeUserName(client)).then(
+          (viewer) => (this.#viewer = viewer),
+        );
+      case "users":
+        return readUsers(wording, this.#access.client, issued?.());
       default:
         return undefined;
     }
@@ -196,9 +220,21 @@ export class LiveCluster {
   #search(parameters: URLSearchParams, signal: AbortSignal): Promise<SearchView> | undefined {
     const request = searchRequestOf(parameters);
     if (request === undefined) return undefined;
-    const found = this.#searches.then(() => searchServer(this.#options.wording, this.#access.client, request, signal));
+    const found = this.#searches.then(() => this.#searchStep(request, signal));
     this.#searches = found.catch(() => undefined); // the caller gets the error
     return found;
+  }
+
+  /** A search of all keys covers the prefixes that an application may read, one after the other. */
+  async #searchStep(request: SearchRequest, signal: AbortSignal): Promise<SearchView> {
+    const search = (prefix: Uint8Array): Promise<SearchView> =>
+      searchServer(this.#options.wording, this.#access.client, { ...request, prefix }, signal);
+    const ids = request.prefix.length > 0 ? [] : (this.#viewer?.prefixes ?? []);
+    const first = ids.findLastIndex((id) => compareBytes(bytesOfId(id)!, request.from) <= 0);
+    const [id, next] = ids.slice(Math.max(0, first));
+    if (id === undefined) return search(request.prefix);
+    const view = await search(bytesOfId(id)!);
+    return next === undefined ? view : { ...view, next: view.next ?? next, unsearched: null };
   }
 
   /** A follower that has stopped is replaced, because what it has is old. */

@@ -1,4 +1,5 @@
 /** What the page shows of a running cluster: the JSON of each live view. Times are milliseconds since 1970. */
+import type { Incident } from "../../../base/incidents/incidents.js";
 import type { PrefixQuota } from "../../../base/quota-page.js";
 import type { CommandsView, Name, PreviewView, VersionsView } from "../views.js";
 
@@ -81,6 +82,8 @@ export interface CheckupView {
   readonly backup: BackupView | "none" | "idle" | "unknown";
   /** The newest first; null if no member has autopilot. */
   readonly autopilot: readonly PilotRowView[] | null;
+  /** Those of the last hour, the newest first. */
+  readonly incidents: readonly Pick<Incident, "time" | "kind" | "sentence">[];
   /** The fullest first. */
   readonly quotas: readonly PrefixQuota[];
 }
@@ -191,4 +194,47 @@ export interface LeasesView {
   readonly skipped: number;
   /** `keys` has the first of `keyCount` keys; that is null until it is known. */
   readonly leases: readonly (LeaseView & { readonly keys: readonly Name[]; readonly keyCount: number | null })[];
+}
+
+/** A permission of a role. The empty prefix stands for all keys. */
+export interface PermissionView {
+  readonly access: "read" | "write" | "read and write";
+  readonly kind: "key" | "prefix" | "range";
+  readonly key: Name;
+  /** The first key after a range; null if it has no end, and for the other kinds. */
+  readonly end: Name | null;
+}
+
+/** The user of the page, if it lacks the role root. */
+export interface ViewerView {
+  readonly name: string;
+  /** False for a certificate whose common name is no user. */
+  readonly exists: boolean;
+  readonly permissions: readonly PermissionView[];
+  /** The IDs of the prefixes that it may read, in the order of the keys. None lies within another. */
+  readonly prefixes: readonly string[];
+}
+
+/** A line of `walnut authority list`. A time is null if it was not recorded. */
+export interface CertificateView {
+  readonly serial: string;
+  readonly state: "valid" | "expired" | "revoked" | "untrusted";
+  readonly issuedAt: number | null;
+  readonly expiresAt: number | null;
+}
+
+/** All users, and then the names that only certificates have. */
+export interface UsersView {
+  readonly time: number;
+  readonly isAuthEnabled: boolean;
+  /** Whether there is a cluster directory, which records the certificates. */
+  readonly hasRecord: boolean;
+  readonly users: readonly {
+    readonly name: string;
+    readonly exists: boolean;
+    readonly roles: readonly string[];
+    readonly permissions: readonly PermissionView[];
+    /** The newest first. */
+    readonly certificates: readonly CertificateView[];
+  }[];
 }

@@ -1,4 +1,5 @@
 /** The page of `walnut open`: shows the view that the address names. */
+import type { ViewerView } from "../live/views.js";
 import type { FileView, KeysView, SourceView, VerdictView, VersionsView } from "../views.js";
 import { addressOf, idOfText, linkTo } from "./address.js";
 import { fetchView, forget, textOf } from "./answers.js";
@@ -9,6 +10,7 @@ import { showBrowse, showCounts } from "./live/browse.js";
 import { showCluster } from "./live/cluster.js";
 import { showLiveKey } from "./live/key.js";
 import { showLeases } from "./live/leases.js";
+import { mayList, showUsers, viewerPage } from "./live/users.js";
 import { showSearch } from "./search.js";
 import { hasTimeline, showTimeline } from "./timeline.js";
 import { goUp } from "./trail.js";
@@ -21,6 +23,8 @@ const WAITING_MS = 300;
 
 const main = byId("main");
 let source: SourceView = { name: "", kind: "directory" };
+/** Null unless the user is an application, which may read only some keys. */
+let viewer: ViewerView | null = null;
 /** Ends the reads of the view that is being left. */
 let reading = new AbortController();
 let waiting = 0;
@@ -32,6 +36,11 @@ const COUNTS_WAIT_MS = 1_500;
 const keysView = (): string => (isLive() ? "browse" : "keys");
 
 const views = (): [view: string, title: string][] => {
+  if (viewer !== null)
+    return [
+      ["browse", "Keys"],
+      ["cluster", "Cluster"],
+    ]; // the others need the role root
   const all: [view: string, title: string, isShown: boolean][] = [
     ["cluster", "Cluster", isLive()],
     ["verdict", "Verdict", source.kind === "directory"],
@@ -39,6 +48,7 @@ const views = (): [view: string, title: string][] => {
     ["leases", "Leases", isLive()],
     ["timeline", "Timeline", hasTimeline(source)],
     ["keys", isLive() ? "Sizes" : "Keys", true],
+    ["users", "Users", isLive()],
   ];
   return all.filter(([, , isShown]) => isShown).map(([view, title]) => [view, title]);
 };
@@ -76,6 +86,9 @@ async function showView(view: string, parameters: URLSearchParams, signal: Abort
     return replace(verdictPage(await fetchView<VerdictView>("verdict", parameters, signal, showAsOf)));
   if (view === "versions") return showVersions(parameters, signal);
   if (isLive() && view === "cluster") return showCluster(shown);
+  if (viewer !== null && view === "browse" && !mayList(viewer, parameters.get("key") ?? ""))
+    return replace(viewerPage(viewer));
+  if (isLive() && view === "users") return showUsers(shown);
   if (isLive() && view === "browse") return showBrowse(shown);
   if (isLive() && view === "leases") return showLeases(shown);
   return showKeys(parameters, signal);
@@ -153,13 +166,18 @@ function start(): void {
   addEventListener("hashchange", () => void show());
 }
 
+/** An application with a single permission begins at its prefix. */
+async function open(): Promise<void> {
+  const ask = <View>(view: string): Promise<View> =>
+    fetchView<View>(view, new URLSearchParams(), new AbortController().signal);
+  source = await ask<SourceView>("source");
+  byId("source").textContent = byId("source").title = source.name;
+  if (isLive()) viewer = await ask<ViewerView | null>("viewer");
+  if (viewer?.permissions.length === 1 && location.hash === "")
+    history.replaceState(null, "", linkTo("browse", { key: viewer.prefixes[0] }));
+  byId("views").append(...views().map(([view, title]) => element("a", { href: linkTo(view) }, title)));
+  await show();
+}
+
 start();
-fetchView<SourceView>("source", new URLSearchParams(), new AbortController().signal).then(
-  (opened) => {
-    source = opened;
-    byId("source").textContent = byId("source").title = opened.name;
-    byId("views").append(...views().map(([view, title]) => element("a", { href: linkTo(view) }, title)));
-    return show();
-  },
-  (error: unknown) => replace([element("p", { class: "error" }, textOf(error))]),
-);
+open().catch((error: unknown) => replace([element("p", { class: "error" }, textOf(error))]));

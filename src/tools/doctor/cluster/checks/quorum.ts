@@ -57,14 +57,14 @@ function noAnswer(cluster: ClusterView): Outcome {
     waiting.length > 0
       ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
       : silent.length > 0 && silent.every((why) => TLS_FAULT.test(why))
-      ? [step("The members are running, but TLS fails. Correct that as described, and check again")]
-      : [
-          step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
-          cluster.checkAgain(
-            `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
-          ),
-          step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
-        ];
+        ? [step("The members are running, but TLS fails. Correct that as described, and check again")]
+        : [
+            step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
+            cluster.checkAgain(
+              `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
+            ),
+            step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
+          ];
   const summary =
     waiting.length === 0
       ? `No member answers: ${silent.join("; ")}.`

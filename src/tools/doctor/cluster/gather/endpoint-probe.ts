@@ -100,7 +100,9 @@ export class EndpointProbe {
       this.#needsLogin ||= isTokenProblem(error);
       const metrics = await this.metrics();
       const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
-      return sample ?? { unknown: `${unreachableIn(error) === undefined ? `${this.endpoint}: ` : ""}${reasonOf(error)}` };
+      return (
+        sample ?? { unknown: `${unreachableIn(error) === undefined ? `${this.endpoint}: ` : ""}${reasonOf(error)}` }
+      );
     }
   }
 

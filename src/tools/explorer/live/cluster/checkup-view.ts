@@ -22,7 +22,7 @@ const escaped = (text: string | null): string | null => text && escapeLine(text)
 
 /** Judges the facts. */
 export function checkupView(facts: ClusterFacts, connection: Connection): CheckupView {
-  const { verdict, findings, checks } = judgeCluster(facts, connection);
+  const { verdict, findings, checks, incidents } = judgeCluster(facts, connection);
   const time = Date.parse(facts.time);
   const login = facts.loginProblem === null ? [] : [`login: ${facts.loginProblem}`];
   const gaps = checks.flatMap(({ check, notChecked }) => notChecked.map((why) => ({ check, why })));
@@ -43,6 +43,7 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
     command: commandLine(connection, ["doctor"], facts.endpoints),
     backup: backupView(facts, time),
     autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
+    incidents: incidents.map(({ time, kind, sentence }) => ({ time, kind, sentence: escapeLine(sentence) })).reverse(),
     quotas: quotasOf(facts).map((quota) => ({ ...quota, prefix: escapeLine(quota.prefix) })),
   };
 }

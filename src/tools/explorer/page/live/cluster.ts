@@ -12,6 +12,7 @@ import { quotasCard } from "./quotas.js";
 const FULL = { warning: 0.8, critical: 0.95 } as const;
 const WRITE_BARS = 40;
 const ACTIONS_SHOWN = 4;
+const INCIDENTS_SHOWN = 6;
 const BACKUP_LAG_SECONDS = 10;
 
 const ROLE_TONES: Readonly<Record<MemberView["role"], Tone>> = {
@@ -56,7 +57,7 @@ function clusterPage(view: ClusterView): (HTMLElement | undefined)[] {
       "div",
       { class: "columns", "data-id": "columns" },
       element("div", {}, doctorCard(checkup), clientsCard(view.clients)),
-      element("div", {}, quotasCard(checkup, toneOfShare), autopilotCard(checkup)),
+      element("div", {}, incidentsCard(checkup), quotasCard(checkup, toneOfShare), autopilotCard(checkup)),
     ),
   ];
 }
@@ -261,6 +262,16 @@ function findingOf({ severity, summary, steps }: FindingView, i: number): HTMLEl
   );
 }
 
+function incidentsCard(checkup: CheckupView | null): HTMLElement {
+  const title = "The last hour";
+  if (checkup === null) return card(title, undefined, nothing("Not known yet."));
+  if (checkup.incidents.length === 0) return card(title, undefined, nothing("No member has reported an event."));
+  const items = checkup.incidents.map(({ time, kind, sentence }) =>
+    element("li", { "data-kind": kind }, element("time", {}, timeText(time)), element("p", {}, ...prose(sentence))),
+  );
+  return journalCard(title, items, INCIDENTS_SHOWN);
+}
+
 function autopilotCard(checkup: CheckupView | null): HTMLElement {
   const rows = checkup?.autopilot;
   if (rows === undefined) return card("Autopilot", undefined, nothing("Not known yet."));
@@ -285,12 +296,17 @@ function autopilotCard(checkup: CheckupView | null): HTMLElement {
       ),
     ),
   );
+  return journalCard("Autopilot", items, ACTIONS_SHOWN);
+}
+
+/** @param shown the items after these are folded */
+function journalCard(title: string, items: readonly HTMLElement[], shown: number): HTMLElement {
   const journal = (some: readonly HTMLElement[]): HTMLElement => element("ol", { class: "journal" }, ...some);
-  const earlier = items.slice(ACTIONS_SHOWN);
+  const earlier = items.slice(shown);
   return card(
-    "Autopilot",
+    title,
     "the newest first",
-    journal(items.slice(0, ACTIONS_SHOWN)),
+    journal(items.slice(0, shown)),
     earlier.length === 0
       ? undefined
       : element("details", {}, element("summary", {}, `${earlier.length} earlier`), journal(earlier)),

@@ -1,0 +1,135 @@
+/**
+ * Users and their permissions. Each question is an entry in the cluster's log, so none is repeated in the background.
+ *
+ * Invariant: an application is asked only what etcd tells every user: its own roles, and their permissions.
+ */
+import { compareBytes, equalBytes } from "../../../base/bytes.js";
+import { escapeLine } from "../../../base/control-characters.js";
+import { wallNow } from "../../../base/platform/node/real-time.js";
+import { AuthDefinition, type authpb } from "../../../base/proto/index.js";
+import { certificatesIn } from "../../../client/http-page.js";
+import { type Client, type ClientOptions, EVERYTHING_FROM, prefixEnd, RpcError } from "../../../client/index.js";
+import type { Wording } from "../dependencies.js";
+import { bytesOfId, nameOf } from "../name.js";
+import type { CertificateView, PermissionView, UsersView, ViewerView } from "./views.js";
+
+const { methods } = AuthDefinition;
+const CALLS_AT_ONCE = 16;
+/** Without a quorum these questions have no answer, and the page must open then, too. */
+const VIEWER_TIMEOUT_MS = 3_000;
+
+/** A certificate in the record of a cluster directory. */
+export interface IssuedCertificate extends CertificateView {
+  readonly user: string;
+}
+
+type KeyWording = Pick<Wording, "key">;
+
+export const isDenied = (error: unknown): boolean =>
+  error instanceof RpcError && error.text.endsWith("permission denied");
+
+/** The user that a server sees: that of the login, or else the common name of the certificate. */
+export function maybeUserName({ user, token, tls }: ClientOptions): string | undefined {
+  if (user !== undefined || token !== undefined) return user?.name;
+  const name: unknown = certificatesIn(tls?.cert)[0]?.toLegacyObject().subject?.CN;
+  return typeof name === "string" ? name : undefined;
+}
+
+/** What the user may read and write; null if that is everything, or if the cluster does not say. */
+export async function readViewer(
+  wording: KeyWording,
+  client: Client,
+  name: string | undefined,
+): Promise<ViewerView | null> {
+  if (name === undefined || name === "root") return null;
+  const options = { timeoutMs: VIEWER_TIMEOUT_MS };
+  try {
+    await client.auth(methods.userList, {}, options); // succeeds with the role root, and without authentication
+    return null;
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    if (!isDenied(error) && !isMissing(error)) return null;
+  }
+  const user = await client.auth(methods.userGet, { name }, options).catch(unlessMissing);
+  const roles = await inBatches(user?.roles ?? [], (role) => permissionsOf(wording, client, role));
+  const permissions = roles.flat();
+  return { name: escapeLine(name), exists: user !== undefined, permissions, prefixes: readablePrefixes(permissions) };
+}
+
+/** @param issued undefined without a cluster directory @throws RpcError */
+export async function readUsers(
+  wording: KeyWording,
+  client: Client,
+  issued: readonly IssuedCertificate[] | undefined,
+): Promise<UsersView> {
+  const time = wallNow();
+  const [{ users }, { enabled }] = await Promise.all([
+    client.auth(methods.userList, {}),
+    client.auth(methods.authStatus, {}),
+  ]);
+  const answers = await inBatches(users, (name) => client.auth(methods.userGet, { name }).catch(unlessMissing));
+  const rolesOf = new Map(users.map((name, i) => [name, answers[i]?.roles]));
+  const roles = [...new Set(answers.flatMap((answer) => answer?.roles ?? []))].filter((role) => role !== "root");
+  const granted = await inBatches(roles, (role) => permissionsOf(wording, client, role));
+  const names = new Set([...users, ...(issued ?? []).map(({ user }) => user)]);
+  return {
+    time,
+    isAuthEnabled: enabled,
+    hasRecord: issued !== undefined,
+    users: [...names].map((name) => {
+      const own = rolesOf.get(name);
+      return {
+        name: escapeLine(name),
+        exists: own !== undefined,
+        roles: (own ?? []).map(escapeLine),
+        permissions: (own ?? []).flatMap((role) => granted[roles.indexOf(role)] ?? []),
+        certificates: (issued ?? []).filter(({ user }) => user === name).toReversed(),
+      };
+    }),
+  };
+}
+
+async function permissionsOf(wording: KeyWording, client: Client, role: string): Promise<PermissionView[]> {
+  const answer = await client.auth(methods.roleGet, { role }).catch(unlessMissing);
+  return (answer?.perm ?? []).map((permission) => permissionView(wording, permission));
+}
+
+function permissionView(wording: KeyWording, { permType, key, rangeEnd }: authpb.Permission): PermissionView {
+  const access = (["read", "write", "read and write"] as const)[permType as 0 | 1 | 2] ?? "write";
+  const isOpen = equalBytes(rangeEnd, EVERYTHING_FROM);
+  if (isOpen && compareBytes(key, EVERYTHING_FROM) <= 0)
+    return { access, kind: "prefix", key: nameOf(wording, new Uint8Array(0)), end: null };
+  const kind = rangeEnd.length === 0 ? "key" : equalBytes(rangeEnd, prefixEnd(key)) ? "prefix" : "range";
+  return {
+    access,
+    kind,
+    key: nameOf(wording, key),
+    end: kind === "range" && !isOpen ? nameOf(wording, rangeEnd) : null,
+  };
+}
+
+/** In the order of the keys, without those that lie within another. */
+function readablePrefixes(permissions: readonly PermissionView[]): string[] {
+  const all = permissions.filter(({ kind, access }) => kind === "prefix" && access !== "write");
+  const outer: Uint8Array[] = [];
+  for (const prefix of all.map(({ key }) => bytesOfId(key.id)!).sort(compareBytes)) {
+    const last = outer.at(-1);
+    if (last === undefined || !equalBytes(last, prefix.subarray(0, last.length))) outer.push(prefix);
+  }
+  return outer.map((prefix) => Buffer.from(prefix).toString("base64url"));
+}
+
+const isMissing = (error: unknown): boolean =>
+  error instanceof RpcError && /(user|role) name not found$/.test(error.text);
+
+/** A user or a role may have been deleted since it was listed. */
+function unlessMissing(error: unknown): undefined {
+  if (!isMissing(error)) throw error;
+}
+
+async function inBatches<Answer>(names: readonly string[], ask: (name: string) => Promise<Answer>): Promise<Answer[]> {
+  const answers: Answer[] = [];
+  for (let i = 0; i < names.length; i += CALLS_AT_ONCE)
+    answers.push(...(await Promise.all(names.slice(i, i + CALLS_AT_ONCE).map(ask))));
+  return answers;
+}

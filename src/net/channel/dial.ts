@@ -150,7 +150,7 @@ async function secure(socket: Socket, security: Security, name: string): Promise
     );
     let stage: HandshakeStage = "hello";
     const onError = (error: Error): void => reject(explainHandshake(error, stage, security.ownCertificate?.()));
-    const onClose = (): void => reject(new Error(`${SERVER_CLOSED} during the TLS handshake`));
+    const onClose = (): void => onError(new Error(`${SERVER_CLOSED} during the TLS handshake`));
     secured.once("keylog", () => (stage = "keys"));
     secured.once("error", onError).once("close", onClose);
     secured.once("secureConnect", () => {

@@ -78,7 +78,8 @@ export function explainHandshake(cause: Error, stage: HandshakeStage, own: OwnCe
   if (stage !== "hello" && /certificate|unknown ca|handshake failure|access denied/.test(alert ?? ""))
     return rejection(cause, alert!, own);
   if (alert !== undefined) return new Error(`remote error: tls: ${alert}`, { cause });
-  if (stage === "complete" && isClosure(cause)) return silentRejection(cause, own);
+  // With TLS 1.2, Walnut closes the connection before its last message of the handshake.
+  if (stage !== "hello" && isClosure(cause)) return silentRejection(cause, own);
   return code.startsWith("ERR_SSL_") && reason !== undefined ? new Error(`tls: ${reason}`, { cause }) : cause;
 }
 

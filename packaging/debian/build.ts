@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { installExecutable } from "../executable/build.js";
 import { licenses } from "../licenses.js";
+import { installMonitoring } from "../monitoring.js";
 import { type Build, PACKAGES, packagesOf, PROJECT, type Target, VERSION } from "../release.js";
 import { tool } from "../tool.js";
 import { gzip, GZIP_LEVEL, hashOf, PROGRAM_MODE, Tree } from "../tree.js";
@@ -30,6 +31,7 @@ export function buildDebianPackage({ scratch, epoch }: Build, target: Target): v
   tree.link(`${UNITS}/walnut.service`, "etcd.service");
   // postinst restores the unit from here.
   tree.copy("usr/share/walnut/etcd.service", source("etcd.service"));
+  installMonitoring(tree, "usr/share/walnut/monitoring");
   tree.copy(SETTINGS, source("default"));
   tree.copy("usr/share/lintian/overrides/walnut", source("lintian-overrides"));
   for (const [shell, name] of Object.entries(COMPLETIONS))

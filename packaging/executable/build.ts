@@ -5,6 +5,7 @@ import { rolldown } from "rolldown";
 import { NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.js";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
+import { installMonitoring } from "../monitoring.js";
 import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, RUNTIME, type Target } from "../release.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
@@ -61,6 +62,7 @@ export function packExecutable({ scratch, epoch }: Build, target: Target): void 
   const tree = new Tree(join(scratch, "packed"));
   tree.copy("walnut", packagesOf(target).executable, PROGRAM_MODE);
   tree.write("LICENSES.txt", licenses(target));
+  installMonitoring(tree, "monitoring");
   const archive = packagesOf(target).packedExecutable.replace(/\.gz$/, "");
   tree.archive(archive, epoch);
   gzip(archive);

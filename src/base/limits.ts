@@ -255,3 +255,6 @@ invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
 invariant(CATCH_UP_THROTTLED_BYTES_MIN > MESSAGE_ENTRY_BYTES_MAX, "a single message is not delayed");
 invariant(PEER_MESSAGE_BYTES_MAX < PEER_REQUESTS_BYTES_MAX, "one message fits into the memory for all requests");
 invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a part of a stream is smaller than its queue");
+
+/** How far back `walnut doctor` looks for slow disks, failed writes and a lack of CPU time. */
+export const RECENT_MINUTES = 15;

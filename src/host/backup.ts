@@ -105,6 +105,7 @@ function contentOf({ url, state }: BackupService, mayRead: boolean, now: number)
     rehearsalAgeSeconds: age(rehearsal?.at ?? 0),
     rehearsalOutcome: rehearsal?.outcome,
     rehearsalOverdueSeconds: age(state.rehearsalDueAt),
+    gapAgeSeconds: age(state.gapAt ?? 0),
     restore: restore && Math.abs(now - restore.at) < RESTORE_SHOWN_MS ? restore : undefined,
     problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
   };

@@ -38,8 +38,8 @@ import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
 import { RequestLogFile } from "./request-log-file.js";
 import { type ListeningPort, securityEndpoint, warnIfOpen } from "./security.js";
+import { SETTING_METRICS, showSettings } from "./setting-metrics.js";
 import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
-import { VERSION } from "./version.js";
 
 const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
 
@@ -120,13 +120,12 @@ export class MemberResources {
       figures: {
         ...METRICS,
         ...PEER_METRICS,
-        walnut_build_info: { kind: "gauge", help: "Version of Walnut. The value is 1.", labels: ["version"] },
+        ...SETTING_METRICS,
         ...(options.autopilot && (await import("../autopilot/index.js")).AUTOPILOT_METRICS),
         ...(options.backup && (await import("../backup/service/index.js")).BACKUP_METRICS),
       },
       replaces: former?.metrics,
     });
-    metrics.set("walnut_build_info", 1, { version: VERSION });
     const credentials = await credentialsOf(options, platform);
     const peerPort = await openPeerPort(
       {
@@ -147,6 +146,7 @@ export class MemberResources {
       const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
       const parts = { metrics, credentials, peerPort, ports, requestLog, events };
       const resources = new MemberResources(options, platform, parts);
+      showSettings(metrics, resources.memberOptions(), () => resources.#listening());
       if (former === undefined) warnIfOpen("peer", resources.#listening().peer, platform.log);
       return resources;
     } catch (error) {

@@ -45,7 +45,7 @@ export class PilotedServer {
   readonly #journal: Journal;
   readonly #page: JournalPage;
   readonly #autopilot: Autopilot;
-  readonly #managesMembers: boolean;
+  readonly #parts: AutopilotSettings["parts"];
   #resources: MemberResources;
   #standIn: { readonly ports: readonly SharedPort[]; readonly reports: Timer } | undefined;
   #closing: Promise<unknown> | undefined;
@@ -55,7 +55,7 @@ export class PilotedServer {
     const options = resources.memberOptions();
     this.#d = dependencies;
     this.#options = options;
-    this.#managesMembers = settings.parts.includes("members");
+    this.#parts = settings.parts;
     this.#resources = resources;
     this.#journal = new Journal(platform, (action, reason) => resources.events?.onAction(action, reason));
     this.#page = new JournalPage({ ...options, settings }, this.#journal);
@@ -112,6 +112,7 @@ export class PilotedServer {
     const { backup } = this.#d;
     const { onMember } = this.#d.control;
     let served: readonly SharedPort[] = [];
+    for (const part of this.#parts) metrics.set("walnut_autopilot_needs_person", 0, { part });
     metrics.beforeScrape(() => this.#journal.writeTo(metrics));
     backup?.showIn(metrics);
     this.#beginStandIn();
@@ -151,7 +152,7 @@ export class PilotedServer {
       },
     });
     // Clients of etcd 3.5 give up at a learner, but go on to another member at the stand-in.
-    if (awaitsPromotion || this.#managesMembers) await this.#untilVoter(member, hooks);
+    if (awaitsPromotion || this.#parts.includes("members")) await this.#untilVoter(member, hooks);
     return member;
   }
 

@@ -7,18 +7,21 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { parse } from "yaml";
+import { ALERTS_FILE } from "../../packaging/monitoring.js";
 import { VERSION } from "../../packaging/release.js";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
+import { queriesOf, selectorsIn } from "../monitoring/files.js";
 import { PROJECT, walnut } from "../support/binaries.js";
 import { ControlPlane } from "../support/control-plane.js";
 import { metricsOf, nameOf } from "../support/metrics-page.js";
 import { runWalnut } from "../support/recovered.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
+import { assertAlertsFire } from "./alerts.js";
 import { testUpgradesOfParents } from "./dependency.js";
 import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
 import { hostOf, Members, type Secrets } from "./members.js";
@@ -53,7 +56,12 @@ const SECURED = {
   networkPolicy: { clients: [{ podSelector: {} }] },
   dashboard: { enabled: true },
 };
-const MONITORED = { ...SECURED, podMonitor: { enabled: true }, alerts: { enabled: true } };
+const MONITORED = {
+  ...SECURED,
+  prefixQuotas: { "/shop/": "1MiB" },
+  podMonitor: { enabled: true },
+  alerts: { enabled: true },
+};
 const ISSUED = { tls: { client: { issuerRef: { name: "clients" } }, peer: { issuerRef: { name: "peers" } } } };
 const MUTUAL = { tls: { mutual: true } };
 const OWN_AUTHORITIES = { tls: { authoritiesSecretName: "own", extraHosts: ["etcd.example.com"] } };
@@ -206,13 +214,17 @@ test("helm template generates no authority, and takes an existing Secret", async
   assert.ok(containers[0]!.args.includes(`--certificate-hosts=${hosts}`));
 });
 
-test("promtool accepts the rules", async (t) => {
+test("each alert of the shipped file fires for its case, and for no other", (t) =>
+  assertAlertsFire(ALERTS_FILE, "walnut", TestServers.for(t).folder));
+
+test("promtool accepts the chart's rules, and they fire too", async (t) => {
   const { spec } = mustFind(await render(MONITORED), "PrometheusRule");
   const path = join(TestServers.for(t).folder, "rules.json");
   writeFileSync(path, JSON.stringify(spec));
   const { code, stdout, stderr } = await run(join(PROGRAMS, "promtool"), ["check", "rules", path]);
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, new RegExp(`SUCCESS: ${spec.groups.flatMap(({ rules }) => rules).length} rules`));
+  await assertAlertsFire(path, "shop/walnut", dirname(path));
 });
 
 test("members with TLS, a password and a backup serve, and have every metric of the rules and the dashboard", async (t) => {
@@ -231,10 +243,9 @@ test("members with TLS, a password and a backup serve, and have every metric of 
   assert.ok(named.includes("etcd_server_is_leader") && named.includes("walnut_backup_rejected"), named.join());
   const pages = await Promise.all([0, 1, 2].map((ordinal) => metricsOf(members.address(ordinal, "metrics"))));
   const served = new Set(pages.flatMap(({ series }) => [...series.keys()].map(nameOf)));
-  // Prometheus itself makes `up`.
   assert.deepEqual(
     named.filter((name) => !served.has(name)),
-    ["up"],
+    [],
   );
 });
 
@@ -390,15 +401,12 @@ function makeSecrets(t: TestContext): { secrets: Secrets; clientFlags: string[] 
   };
 }
 
-/** The metrics in the rules and the dashboard: what is left of the expressions without labels, ranges, functions and numbers. */
+/** The metrics in the rules and the dashboard. */
 function metricsNamedIn(manifests: readonly Manifest[]): string[] {
   const [dashboard] = Object.values(mustFind(manifests, "ConfigMap", "walnut-dashboard").data);
-  const { panels } = JSON.parse(dashboard!) as { panels: { targets: { expr: string }[] }[] };
   const rules = mustFind(manifests, "PrometheusRule").spec.groups.flatMap((group) => group.rules);
-  const names = [...rules, ...panels.flatMap(({ targets }) => targets)].flatMap(
-    ({ expr }) => expr.replaceAll(/\{.*?\}|\[.*?\]|\w+ by \(.*?\)|\w+\(/g, " ").match(/[a-z_]\w*/g) ?? [],
-  );
-  return [...new Set(names)];
+  const selectors = [...rules.map(({ expr }) => expr), ...queriesOf(dashboard)].flatMap(selectorsIn);
+  return [...new Set(selectors.map(([name]) => name))];
 }
 
 function privilegedPod(spec: PodSpec): object {

@@ -126,3 +126,15 @@ test("the rules have each alert that the backup's page recommends", async () => 
   assert.match(await rulesWith("7d"), /rehearsal_age_seconds.* > 1209600$/m);
   assert.match(await rulesWith("0"), /rehearsal_age_seconds.* > \+Inf$/m);
 });
+
+test("the alerts and the dashboard name pods, link below docsUrl, and have no backup without one", async () => {
+  const manifests = await render({
+    alerts: { enabled: true, docsUrl: "https://example.com/manual/" },
+    dashboard: { enabled: true },
+  });
+  const rules = JSON.stringify(mustFind(manifests, "PrometheusRule").spec);
+  const [dashboard] = Object.values(mustFind(manifests, "ConfigMap", "walnut-dashboard").data);
+  assert.ok(rules.includes('"https://example.com/manual/recover/quorum-is-lost.md"'), rules);
+  assert.ok(rules.includes("$labels.pod") && dashboard!.includes("{{pod}}"));
+  assert.doesNotMatch(rules + dashboard!, /walnut_backup|labels\.instance|\{instance\}|\$job|"docs\//);
+});

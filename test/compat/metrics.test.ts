@@ -10,7 +10,7 @@ import { asReference, etcd, PROJECT, skipReason, underTest, type ServerBinary } 
 import type { EtcdClient } from "../support/client.js";
 import { Cluster, eventually } from "../support/cluster.js";
 import { askGateway } from "../support/gateway.js";
-import { familyOf, type MetricsPage, metricsOf, nameOf } from "../support/metrics-page.js";
+import { familyOf, hasSeries, type MetricsPage, metricsOf, MIXIN_SERIES, nameOf } from "../support/metrics-page.js";
 import { freePort } from "../support/ports.js";
 import { type Server, TestServers } from "../support/servers.js";
 import { ROWS } from "./auth-table.js";
@@ -232,42 +232,6 @@ const START_DEPENDENT = new Set([
 ]);
 const dependsOnStart = (name: string): boolean => START_DEPENDENT.has(name);
 
-/** Metrics in the alerts and the dashboard of etcd's monitoring mixin, with the labels that they select or group by. */
-const MONITORED: readonly (readonly [name: string, ...labels: string[]])[] = [
-  ["etcd_server_has_leader"],
-  ["etcd_server_leader_changes_seen_total"],
-  ["etcd_server_proposals_failed_total"],
-  ["etcd_server_proposals_pending"],
-  ["etcd_server_proposals_committed_total"],
-  ["etcd_server_proposals_applied_total"],
-  ["etcd_server_quota_backend_bytes"],
-  ["etcd_mvcc_db_total_size_in_bytes"],
-  ["etcd_mvcc_db_total_size_in_use_in_bytes"],
-  ["etcd_disk_wal_fsync_duration_seconds_bucket", "le"],
-  ["etcd_disk_backend_commit_duration_seconds_bucket", "le"],
-  ["etcd_network_peer_round_trip_time_seconds_bucket", "To", "le"],
-  ["etcd_network_peer_sent_failures_total", "To"],
-  ["etcd_network_peer_sent_bytes_total", "To"],
-  ["etcd_network_peer_received_bytes_total", "From"],
-  ["etcd_network_client_grpc_received_bytes_total"],
-  ["etcd_network_client_grpc_sent_bytes_total"],
-  ["process_resident_memory_bytes"],
-  ["grpc_server_started_total", 'grpc_type="unary"'],
-  ["grpc_server_started_total", 'grpc_service="etcdserverpb.Watch"', 'grpc_type="bidi_stream"'],
-  ["grpc_server_started_total", 'grpc_service="etcdserverpb.Lease"', 'grpc_type="bidi_stream"'],
-  ["grpc_server_handled_total", 'grpc_code="OK"', "grpc_method", "grpc_service", 'grpc_type="unary"'],
-  ["grpc_server_handled_total", 'grpc_code="Unavailable"', "grpc_method", "grpc_service", 'grpc_type="unary"'],
-  ["grpc_server_handled_total", 'grpc_service="etcdserverpb.Watch"', 'grpc_type="bidi_stream"'],
-  ["grpc_server_handled_total", 'grpc_service="etcdserverpb.Lease"', 'grpc_type="bidi_stream"'],
-  ["grpc_server_handling_seconds_bucket", "grpc_method", "grpc_service", 'grpc_type="unary"', "le"],
-];
-
-/** Whether a page has a series with this name and these labels (`label` or `label="value"`). */
-const hasSeries = (page: MetricsPage, name: string, labels: readonly string[]): boolean =>
-  [...page.series.keys()].some(
-    (key) => nameOf(key) === name && labels.every((label) => key.includes(label.includes("=") ? label : `${label}="`)),
-  );
-
 test("members of a cluster have the same metrics about their peers as etcd", { skip }, async (t) => {
   const testServers = TestServers.for(t);
   const theirs = await clusterPages(testServers, etcd("newest"));
@@ -280,7 +244,7 @@ test("members of a cluster have the same metrics about their peers as etcd", { s
     assert.equal(versions.length, 1, "one cluster version");
   }
   assert.deepEqual(
-    MONITORED.filter(([name, ...labels]) => !hasSeries(ours.leader, name, labels)),
+    MIXIN_SERIES.filter((selector) => !hasSeries(ours.leader, selector)),
     [],
   );
   for (const { series } of [theirs.leader, ours.leader]) {

@@ -381,15 +381,6 @@ has_keys() { [ -n "$(etcdctl get "$2" --prefix --keys-only --endpoints="$1")" ];
 # ENDPOINTS: all of them have the same keys.
 same_hash() { [ "$(etcdctl endpoint hashkv --endpoints="$1" | cut -d' ' -f2 | sort -u | wc -l)" = 1 ]; }
 
-# PAGE URL [FLAGS OF CURL]: every metric that the page names is served.
-metrics_of() {
-  local served name
-  served=$(curl -s "$2/metrics" "${@:3}")
-  for name in $(grep -oE '\b(etcd|process|nodejs|walnut_autopilot|walnut_backup)_[a-z0-9_]+' "$PROJECT/$1" | sort -u); do
-    grep -q "^$name" <<<"$served" || { echo "$1 names $name, which is not served" >&2; return 1; }
-  done
-}
-
 # The reader's own program, which a page runs under a lock.
 printf '#!/bin/sh\n' >job.sh
 chmod +x job.sh

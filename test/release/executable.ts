@@ -78,6 +78,11 @@ test("the packed executable is below 60 MB, and has the licenses", () => {
     assert.match(licenses, new RegExp(`^${name} \\d`, "m"));
 });
 
+test("the packed executable and the Debian package have the alerts and the dashboard", () => {
+  const lists = [host("tar", "-tzf", PACKAGES.packedExecutable), host("dpkg-deb", "--contents", PACKAGES.debian)];
+  for (const list of lists) assert.match(list, /monitoring\/alerts\.yaml\n.*monitoring\/dashboard\.json\n/);
+});
+
 test("every command for files has a case here", () => {
   const commands = allCommands().flatMap(([path, command]) => (isOwn(command) ? [path] : []));
   const tested = [...ON_FILES.map(([command]) => command), ...OTHERS];

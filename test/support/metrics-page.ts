@@ -51,3 +51,42 @@ export const nameOf = (key: string): string => key.replace(/\{.*/s, "");
 /** The family that a series belongs to. */
 export const familyOf = (page: MetricsPage, key: string): string =>
   page.families.has(nameOf(key)) ? nameOf(key) : nameOf(key).replace(PARTS, "");
+
+/** A metric, and labels that a series of it has, as `label` or `label="value"`. */
+export type Selector = readonly [name: string, ...labels: string[]];
+
+/** Metrics in the alerts and the dashboard of etcd's monitoring mixin, with the labels that they select or group by. */
+export const MIXIN_SERIES: readonly Selector[] = [
+  ["etcd_server_has_leader"],
+  ["etcd_server_leader_changes_seen_total"],
+  ["etcd_server_proposals_failed_total"],
+  ["etcd_server_proposals_pending"],
+  ["etcd_server_proposals_committed_total"],
+  ["etcd_server_proposals_applied_total"],
+  ["etcd_server_quota_backend_bytes"],
+  ["etcd_mvcc_db_total_size_in_bytes"],
+  ["etcd_mvcc_db_total_size_in_use_in_bytes"],
+  ["etcd_disk_wal_fsync_duration_seconds_bucket", "le"],
+  ["etcd_disk_backend_commit_duration_seconds_bucket", "le"],
+  ["etcd_network_peer_round_trip_time_seconds_bucket", "To", "le"],
+  ["etcd_network_peer_sent_failures_total", "To"],
+  ["etcd_network_peer_sent_bytes_total", "To"],
+  ["etcd_network_peer_received_bytes_total", "From"],
+  ["etcd_network_client_grpc_received_bytes_total"],
+  ["etcd_network_client_grpc_sent_bytes_total"],
+  ["process_resident_memory_bytes"],
+  ["grpc_server_started_total", 'grpc_type="unary"'],
+  ["grpc_server_started_total", 'grpc_service="etcdserverpb.Watch"', 'grpc_type="bidi_stream"'],
+  ["grpc_server_started_total", 'grpc_service="etcdserverpb.Lease"', 'grpc_type="bidi_stream"'],
+  ["grpc_server_handled_total", 'grpc_code="OK"', "grpc_method", "grpc_service", 'grpc_type="unary"'],
+  ["grpc_server_handled_total", 'grpc_code="Unavailable"', "grpc_method", "grpc_service", 'grpc_type="unary"'],
+  ["grpc_server_handled_total", 'grpc_service="etcdserverpb.Watch"', 'grpc_type="bidi_stream"'],
+  ["grpc_server_handled_total", 'grpc_service="etcdserverpb.Lease"', 'grpc_type="bidi_stream"'],
+  ["grpc_server_handling_seconds_bucket", "grpc_method", "grpc_service", 'grpc_type="unary"', "le"],
+];
+
+/** Whether a page has a series with this name and these labels. */
+export const hasSeries = (page: MetricsPage, [name, ...labels]: Selector): boolean =>
+  [...page.series.keys()].some(
+    (key) => nameOf(key) === name && labels.every((label) => key.includes(label.includes("=") ? label : `${label}="`)),
+  );

@@ -389,6 +389,7 @@ const EXPECTED_FILES = [
   /^member\/snap\/[0-9a-f]{16}-[0-9a-f]{16}\.snap(\.broken)?$/,
   /^member\/snap\/[0-9a-f]{16}\.snap\.db$/,
   /^member\/snap\/db$/,
+  /^member\/backup-lag\.txt$/,
   /^member\/(?:restored-from|backup-in-use|autopilot|events)\.json$/,
   /^fixtures\/(client|peer)\/(cert|key)\.pem$/,
 ];

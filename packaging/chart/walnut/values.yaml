@@ -84,6 +84,7 @@ podMonitor:
 alerts:
   enabled: false
   labels: {}
+  docsUrl: "" # where the folder docs is published, for the links of the alerts
 
 dashboard:
   enabled: false

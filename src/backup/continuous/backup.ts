@@ -107,7 +107,7 @@ export class Backup implements BackupService {
 
   get state(): BackupState {
     const { problems, failures } = this.#tasks;
-    const { uploadedBytes, gaps } = this.#totals;
+    const { uploadedBytes, gaps, gapAt } = this.#totals;
     const { isConditional } = this.#store;
     const fault = this.#d.codec.keyFault?.error;
     const ofKeys = fault === undefined ? [] : [{ task: "store" as const, code: fault.code, reason: fault.detail }];
@@ -120,6 +120,7 @@ export class Backup implements BackupService {
       failures: { ...failures },
       uploadedBytes: { ...uploadedBytes },
       gaps,
+      ...(gapAt !== undefined && { gapAt }),
     };
   }
 

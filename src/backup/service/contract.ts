@@ -114,6 +114,8 @@ export interface BackupState {
   readonly failures: Readonly<Record<BackupTask, number>>;
   /** Timelines that were begun because entries could not be uploaded in time, or the newest object was damaged. */
   readonly gaps: number;
+  /** When the last of them was begun, in milliseconds since 1970. */
+  readonly gapAt?: number | undefined;
 }
 
 /** The end of a backup. It moves with each upload. */

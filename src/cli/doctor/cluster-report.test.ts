@@ -19,7 +19,7 @@ test("sentences are wrapped, commands are not, and what was not checked is liste
     "",
     "Not checked:",
     "  - m3: no answer (leader, lag, size, reclaimable, hashes, versions,",
-    "    disks)",
+    "    disks, load)",
     "",
     "Not healthy: 1 warning.",
   ]);

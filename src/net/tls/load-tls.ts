@@ -1,6 +1,7 @@
 /** Creates both sides of TLS from the settings. */
 import type { Log } from "../../base/platform/index.js";
 import { CertificateFiles } from "./certificate-files.js";
+import { type CertificateLife, livesOf } from "./certificate-lives.js";
 import { type ClientTls, RenewedClientTls } from "./client-tls.js";
 import { Revocations } from "./revocations.js";
 import { RenewedServerTls, type ServerTls } from "./server-tls.js";
@@ -11,6 +12,8 @@ export interface Tls {
   readonly server: ServerTls;
   readonly client: ClientTls;
   readonly connections: VerifiedConnections;
+  /** The certificates that are in use now. */
+  readonly lives: () => readonly CertificateLife[];
 }
 
 /** @throws TlsError `TLS_INVALID` for unreadable files, a key that does not match, or invalid settings */
@@ -22,6 +25,7 @@ export function loadTls(settings: TlsSettings, log: Log): Tls {
     server: new RenewedServerTls(settings, files, connections, log),
     client: new RenewedClientTls(settings, files, connections),
     connections,
+    lives: () => livesOf(files.current()),
   };
 }
 

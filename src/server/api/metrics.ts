@@ -5,6 +5,7 @@ import { ANSWERS, type EtcdVersion } from "../../base/versions/index.js";
 import { CallMetrics } from "./metrics/call-metrics.js";
 import { featureFamily, type FeatureOptions } from "./metrics/feature-metrics.js";
 import { ProcessMetrics } from "./metrics/process-metrics.js";
+import { RecentMetrics } from "./metrics/recent-metrics.js";
 import { type Distribution, type Family, inOrder, type Labels, Registry, type Sample } from "./metrics/registry.js";
 import { familyText, TEXT_CONTENT_TYPE } from "./metrics/text-format.js";
 
@@ -53,6 +54,15 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#scrapes = scrapesIn(this.#registry);
     this.set("etcd_server_go_version", 1, { server_go_version: `node${process.versions.node}` });
     if (options.processFigures) this.#process = (options.replaces && options.replaces.#process) ?? new ProcessMetrics();
+    if (this.#process !== undefined) this.#process.recent = this.#maybeRecent();
+  }
+
+  /** Undefined if `figures` are not those of a member. */
+  #maybeRecent(): RecentMetrics | undefined {
+    const logSyncs = this.#histograms.get("etcd_disk_wal_fsync_duration_seconds");
+    const commits = this.#histograms.get("etcd_disk_backend_commit_duration_seconds");
+    const failedProposals = this.#samples.get("etcd_server_proposals_failed_total")?.with(NO_LABELS);
+    return logSyncs && commits && failedProposals && new RecentMetrics({ logSyncs, commits, failedProposals });
   }
 
   /** Adds the traffic of a port to the metrics. */

@@ -37,7 +37,7 @@ import type {
 import { autopilotRoute, AUTOPILOT_PATH } from "./autopilot-route.js";
 import { Dialer } from "./dialer.js";
 import { identityHeaders } from "./headers.js";
-import { noPeerMetrics, type PeerMetrics } from "./metrics.js";
+import { listPeer, noPeerMetrics, type PeerMetrics } from "./metrics.js";
 import { Prober } from "./prober.js";
 import { PeerPort } from "./peer-port.js";
 import { Pipeline } from "./pipeline.js";
@@ -218,6 +218,7 @@ class RemotePeer {
     this.#id = id;
     this.#picker = new UrlPicker(urls);
     this.status = new PeerStatus({ local: context.local.memberId, remote: id }, context);
+    listPeer(context.metrics, memberIdText(id));
     const picker = this.#picker;
     const status = this.status;
     this.#writers = {

@@ -59,6 +59,16 @@ export interface PeerMetrics {
   count(name: PeerMetricName, by?: number, labels?: Readonly<Record<string, string>>): void;
   set(name: PeerMetricName, value: number, labels?: Readonly<Record<string, string>>): void;
   observe(name: PeerMetricName, value: number, labels?: Readonly<Record<string, string>>): void;
+  /** Creates the series of a histogram. */
+  observations?(name: PeerMetricName, labels: Readonly<Record<string, string>>): unknown;
+}
+
+/** Creates the series of a peer, so that `rate()` sees its first failure. */
+export function listPeer(metrics: PeerMetrics, id: string): void {
+  metrics.count("etcd_network_peer_sent_bytes_total", 0, { To: id });
+  metrics.count("etcd_network_peer_sent_failures_total", 0, { To: id });
+  metrics.count("etcd_network_peer_received_bytes_total", 0, { From: id });
+  metrics.observations?.("etcd_network_peer_round_trip_time_seconds", { To: id });
 }
 
 /** Discards all metrics. */

@@ -1,59 +1,193 @@
-# JOB stands for the selector of the release's members.
-- alert: WalnutMemberDown
-  expr: up{JOB} == 0
-  for: 5m
-  labels: { severity: warning }
-  annotations:
-    summary: "{{ $labels.pod }} does not respond."
-- alert: WalnutNoMembers
-  expr: absent(up{JOB} == 1)
-  for: 5m
-  labels: { severity: critical }
-  annotations:
-    summary: "No member responds."
-- alert: WalnutNoLeader
-  expr: etcd_server_has_leader{JOB} == 0
-  for: 1m
-  labels: { severity: critical }
-  annotations:
-    summary: "{{ $labels.pod }} has no leader: it does not reach a majority of the members."
-    description: >-
-      Bring the other pods and their volumes back if you can: that loses nothing. If most volumes are lost for good, run
-      `kubectl exec -it POD -- walnut autopilot continue /var/lib/etcd/data` once, in a pod that still has its data.
-      It shows what would be lost, and asks first.
-- alert: WalnutNeedsPerson
-  expr: walnut_autopilot_needs_person{JOB} == 1
-  for: 5m
-  labels: { severity: critical }
-  annotations:
-    summary: "Autopilot on {{ $labels.pod }} waits for a person. Its log has the reason."
-- alert: WalnutFrequentElections
-  expr: increase(etcd_server_leader_changes_seen_total{JOB}[15m]) > 3
-  for: 5m
-  labels: { severity: warning }
-  annotations:
-    summary: "{{ $labels.pod }} sees frequent elections: the network, the disk or the CPU is too slow."
-- alert: WalnutSlowDisk
-  expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{JOB}[5m])) > 0.1
-  for: 10m
-  labels: { severity: warning }
-  annotations:
-    summary: "{{ $labels.pod }} takes longer than a heartbeat interval to sync its log."
-- alert: WalnutWritesFail
-  expr: rate(etcd_server_proposals_failed_total{JOB}[5m]) > 0
-  for: 15m
-  labels: { severity: warning }
-  annotations:
-    summary: "Writes to {{ $labels.pod }} are failing."
-- alert: WalnutQuotaNearlyFull
-  expr: etcd_mvcc_db_total_size_in_use_in_bytes{JOB} / etcd_server_quota_backend_bytes{JOB} > 0.8
-  for: 10m
-  labels: { severity: warning }
-  annotations:
-    summary: "The data of {{ $labels.pod }} fills more than 80 % of the quota."
-- alert: WalnutTooLittleCpu
-  expr: nodejs_eventloop_lag_p99_seconds{JOB} > 0.1
-  for: 10m
-  labels: { severity: warning }
-  annotations:
-    summary: "{{ $labels.pod }} has too little CPU time."
+# Prometheus rules for a Walnut cluster that is scraped as the job "walnut". docs/operate/monitoring.md explains them.
+groups:
+  - name: walnut
+    rules:
+      - alert: WalnutMemberDown
+        expr: up{job="walnut"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not respond."
+          runbook_url: docs/operate/monitoring.md#a-member-is-down
+      - alert: WalnutNoMembers
+        expr: absent(up{job="walnut"} == 1)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member responds."
+          runbook_url: docs/recover/quorum-is-lost.md
+      - alert: WalnutNoLeader
+        expr: etcd_server_has_leader{job="walnut"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader: it does not reach a majority of the members."
+          description: >-
+            Bring the other members and their disks back if you can: that loses nothing. If most disks are lost for good,
+            `walnut doctor` prints how to continue from a member that still has its data. With the Helm chart, run
+            `kubectl exec -it POD -- walnut autopilot continue /var/lib/etcd/data` once, in such a pod.
+            It shows what would be lost, and asks first.
+          runbook_url: docs/recover/quorum-is-lost.md
+      - alert: WalnutNeedsPerson
+        expr: walnut_autopilot_needs_person{job="walnut"} == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Autopilot on {{ $labels.instance }} waits for a person. Its log has the reason."
+          runbook_url: docs/operate/autopilot.md#when-you-must-decide
+      - alert: WalnutFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total{job="walnut"}[15m]) > 3
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sees frequent elections. `walnut doctor` names their causes."
+          runbook_url: docs/operate/incidents.md
+      # It fires for the total of a member's stalls, with the label of the largest cause.
+      - alert: WalnutStalls
+        expr: >-
+          topk without (cause) (1, increase(walnut_stall_seconds_total{job="walnut"}[15m]))
+          and ignoring (cause) sum without (cause) (increase(walnut_stall_seconds_total{job="walnut"}[15m])) > 10
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} was stalled for more than 10 seconds in 15 minutes. Main cause: {{ $labels.cause }}."
+          runbook_url: docs/operate/incidents.md#{{ $labels.cause }}
+      # 0.128 is the bound of a bucket. One slow sync of an idle member says nothing about its disk.
+      - alert: WalnutSlowDisk
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="walnut"}[5m])) > 0.128
+          and increase(etcd_disk_wal_fsync_duration_seconds_count{job="walnut"}[5m])
+          - ignoring (le) increase(etcd_disk_wal_fsync_duration_seconds_bucket{job="walnut", le="0.128"}[5m]) >= 4
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} takes longer than a heartbeat interval to sync its log."
+          runbook_url: docs/operate/monitoring.md#the-disk-is-slow
+      - alert: WalnutWritesFail
+        expr: rate(etcd_server_proposals_failed_total{job="walnut"}[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes to {{ $labels.instance }} are failing."
+          runbook_url: docs/operate/monitoring.md#writes-fail
+      - alert: WalnutTooLittleCpu
+        expr: nodejs_eventloop_lag_p99_seconds{job="walnut"} > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has too little CPU time."
+          runbook_url: docs/operate/monitoring.md#a-member-has-too-little-cpu-time
+      - alert: WalnutManyOpenFiles
+        expr: process_open_fds{job="walnut"} / process_max_fds{job="walnut"} > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80 % of its limit of open files."
+          runbook_url: docs/operate/monitoring.md#many-files-are-open
+      - alert: WalnutQuotaNearlyFull
+        expr: >-
+          etcd_mvcc_db_total_size_in_use_in_bytes{job="walnut"}
+          / (etcd_server_quota_backend_bytes{job="walnut"} > 0) > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The data of {{ $labels.instance }} fills more than 80 % of the quota."
+          runbook_url: docs/recover/database-is-full.md
+      # This alert and the next leave out members whose autopilot defragments them.
+      - alert: WalnutFileNearQuota
+        expr: >-
+          etcd_mvcc_db_total_size_in_bytes{job="walnut"} / (etcd_server_quota_backend_bytes{job="walnut"} > 0) > 0.8
+          unless on (job, instance) walnut_autopilot_needs_person{job="walnut", part="space"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database file of {{ $labels.instance }} has more than 80 % of the quota."
+          runbook_url: docs/recover/database-is-full.md
+      - alert: WalnutFragmented
+        expr: >-
+          etcd_mvcc_db_total_size_in_bytes{job="walnut"} - etcd_mvcc_db_total_size_in_use_in_bytes{job="walnut"}
+          > clamp_min(etcd_mvcc_db_total_size_in_bytes{job="walnut"} / 2, 100e6)
+          unless on (job, instance) walnut_autopilot_needs_person{job="walnut", part="space"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "More than half of the database file of {{ $labels.instance }} is free pages."
+          runbook_url: docs/operate/without-autopilot.md#compact-and-defragment
+      - alert: WalnutPrefixQuotaNearlyFull
+        expr: walnut_prefix_quota_used_bytes{job="walnut"} / (walnut_prefix_quota_limit_bytes{job="walnut"} > 0) > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The prefix in line {{ $labels.line }} of the quota file of {{ $labels.instance }} has more than 80 % of its quota."
+          runbook_url: docs/operate/prefix-quotas.md#when-a-prefix-is-full
+      # 30 days before, or in the last fifth of a short life: until then, a program may still renew it.
+      - alert: WalnutCertificateExpires
+        expr: >-
+          walnut_certificate_expiry_timestamp_seconds{job="walnut"} - time() > 0
+          < clamp_max((walnut_certificate_expiry_timestamp_seconds{job="walnut"}
+          - walnut_certificate_start_timestamp_seconds{job="walnut"}) / 5, 30 * 86400)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.use }} certificate of the {{ $labels.port }} port of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          runbook_url: docs/operate/monitoring.md#a-certificate-expires
+      - alert: WalnutCertificateExpired
+        expr: walnut_certificate_expiry_timestamp_seconds{job="walnut"} <= time()
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.use }} certificate of the {{ $labels.port }} port of {{ $labels.instance }} has expired."
+          runbook_url: docs/operate/monitoring.md#a-certificate-expires
+  - name: walnut-backup
+    rules:
+      - alert: WalnutBackupOffDuty
+        expr: max by (job) (walnut_backup_on_duty{job="walnut"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member uploads the log."
+          runbook_url: docs/operate/backup.md#metrics
+      - alert: WalnutBackupLags
+        expr: walnut_backup_lag_seconds{job="walnut"} > 10
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup is more than 10 seconds behind {{ $labels.instance }}."
+          runbook_url: docs/operate/backup.md#when-the-store-is-down
+      - alert: WalnutBackupRejected
+        expr: walnut_backup_rejected{job="walnut"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The backup URL has the backup of another cluster."
+          runbook_url: docs/operate/backup.md#one-cluster-for-each-url
+      - alert: WalnutBackupFails
+        expr: walnut_backup_failing{job="walnut"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup's task {{ $labels.task }} fails on {{ $labels.instance }}."
+          runbook_url: docs/operate/backup.md#when-the-store-is-down
+      - alert: WalnutBackupRehearsalFailed
+        expr: walnut_backup_rehearsal_outcome{job="walnut", outcome="failed"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The last rehearsal of a restore has failed."
+          runbook_url: docs/operate/backup.md#check-the-backup
+      - alert: WalnutBackupGap
+        expr: increase(walnut_backup_gaps_total{job="walnut"}[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Entries were deleted before they were uploaded. Some moments cannot be restored."
+          runbook_url: docs/operate/backup.md#when-the-store-is-down
+      # The number is twice the default of --backup-rehearsal-interval, in seconds.
+      - alert: WalnutBackupRehearsalOverdue
+        expr: walnut_backup_rehearsal_age_seconds{job="walnut"} > 172800
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "No restore has been rehearsed for more than twice the interval."
+          runbook_url: docs/operate/backup.md#check-the-backup
+      - alert: WalnutBackupWithoutConditionalWrites
+        expr: walnut_backup_conditional_writes{job="walnut"} == 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup's store has no conditional writes, so two writers can overwrite each other's objects."
+          runbook_url: docs/operate/backup-stores.md#s3

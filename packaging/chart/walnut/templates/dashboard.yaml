@@ -1,18 +1,11 @@
 {{- if .Values.dashboard.enabled }}
 {{- $job := include "walnut.job" . }}
-{{- $source := dict "type" "prometheus" "uid" "${datasource}" }}
+{{- /* The file lets the reader choose a job, and names members by their address. */}}
+{{- $file := .Files.Get "files/dashboard.json" | replace "$job" $job | replace "{{instance}}" "{{pod}}" | fromJson }}
 {{- $panels := list }}
-{{- range $i, $panel := .Files.Get "files/panels.yaml" | replace "JOB" (printf "job=%q" $job) | fromYamlArray }}
-{{- if or $.Values.backup.url (not $panel.needsBackup) }}
-{{- $panels = append $panels (dict
-  "id" (add1 $i)
-  "type" "timeseries"
-  "title" $panel.title
-  "datasource" $source
-  "gridPos" (dict "x" (mul 8 (mod $i 3)) "y" (mul 8 (div $i 3)) "w" 8 "h" 8)
-  "fieldConfig" (dict "defaults" (dict "unit" $panel.unit) "overrides" list)
-  "targets" (list (dict "refId" "A" "expr" $panel.expr "legendFormat" ($panel.legend | default "{{pod}}")))
-) }}
+{{- range $file.panels }}
+{{- if or $.Values.backup.url (not (contains "walnut_backup_" (first .targets).expr)) }}
+{{- $panels = append $panels . }}
 {{- end }}
 {{- end }}
 apiVersion: v1
@@ -22,13 +15,10 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- merge (include "walnut.labels" . | fromYaml) .Values.dashboard.labels | toYaml | nindent 4 }}
 data:
-  {{ replace "/" "-" $job }}.json: | {{- dict
+  {{ replace "/" "-" $job }}.json: | {{- mergeOverwrite $file (dict
     "uid" (printf "walnut-%s" (sha256sum $job | trunc 12))
     "title" (printf "Walnut %s" $job)
-    "schemaVersion" 39
-    "refresh" "30s"
-    "time" (dict "from" "now-3h" "to" "now")
-    "templating" (dict "list" (list (dict "name" "datasource" "type" "datasource" "query" "prometheus")))
+    "templating" (dict "list" (list (first $file.templating.list)))
     "panels" $panels
-  | toPrettyJson | nindent 4 }}
+  ) | toPrettyJson | nindent 4 }}
 {{- end }}

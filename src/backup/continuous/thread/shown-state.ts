@@ -28,6 +28,7 @@ export class ShownState {
   #reported = UNKNOWN;
   /** The totals of the threads that have ended. */
   #before: Totals = UNKNOWN;
+  #gapAt: number | undefined;
   readonly #problems = new Map<BackupTask, Problem>();
   /** A new thread counts the lag from its own start. `first` is the `completeAt` of its first report. */
   #behind: { readonly completeAt: number; first?: number } | undefined;
@@ -38,6 +39,7 @@ export class ShownState {
     return {
       ...reported,
       ...sum(this.#before, reported),
+      ...(this.#gapAt !== undefined && { gapAt: this.#gapAt }),
       // A new uploader may know of a lag from before it had that role.
       completeAt: Math.min(this.#behind?.completeAt ?? reported.completeAt, reported.completeAt || Infinity),
       problems: [...this.#problems.values(), ...others],
@@ -47,6 +49,7 @@ export class ShownState {
   onReport(state: BackupState): void {
     // A new thread does not know the member's role at once.
     this.#reported = this.isBehind && state.role === "none" ? { ...state, role: this.#reported.role } : state;
+    this.#gapAt = state.gapAt ?? this.#gapAt;
     this.#problems.delete("log");
     if (this.#behind === undefined || state.role === "none") return;
     this.#behind.first ??= state.completeAt;

@@ -39,6 +39,7 @@ const ATTACH_MAX = 3;
 export interface Totals {
   readonly uploadedBytes: Record<"log" | "snapshot", number>;
   gaps: number;
+  gapAt?: number;
 }
 
 export interface WriterDependencies extends BackupDependencies {
@@ -302,6 +303,7 @@ export class Writer implements ChainHolder {
     const fields = { url: store.url, timeline, index };
     if (began?.cause === "gap" || began?.cause === "damage") {
       totals.gaps++;
+      totals.gapAt = this.#d.clock.wallNow();
       log.warn("began a new timeline of the backup: the moments since the end of the last one cannot be restored", {
         ...fields,
         cause: began.cause,

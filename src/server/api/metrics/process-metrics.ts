@@ -5,7 +5,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
 import { anonymousBytes } from "../../../base/platform/node/process-tuning.js";
-import { setTimeout } from "../../../base/platform/node/real-time.js";
+import { setInterval, setTimeout } from "../../../base/platform/node/real-time.js";
+import type { RecentMetrics } from "./recent-metrics.js";
 import { type MetricKind, Registry } from "./registry.js";
 
 interface ProcessMetric {
@@ -83,12 +84,36 @@ const LAG_INTERVAL_MS = 100;
 const LAG_EXCESS_SECONDS = (LAG_INTERVAL_MS - 10) / 1000;
 const LAG_METRIC = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
 
-/** Keeps timers running, which measure the event loop and the garbage collector. */
+/** Reading this metric updates all those of the lag, and begins a new measurement. */
+const LAG_COLLECTOR = "nodejs_eventloop_lag_seconds";
+const LAG_P99 = "nodejs_eventloop_lag_p99_seconds";
+const MINUTE_MS = 60_000;
+
+/** Keeps timers running, which measure the event loop and the garbage collector, and remember the last minutes. */
 export class ProcessMetrics {
+  /** Those of the member that runs now. */
+  recent: RecentMetrics | undefined;
   #node: NodeRegistry | undefined;
+  #wasReadThisMinute = false;
 
   constructor() {
     setTimeout(() => this.#nodeMetrics(), NODE_METRICS_AFTER_MS).unref();
+    setInterval(() => void this.#endMinute(), MINUTE_MS).unref();
+  }
+
+  async #endMinute(): Promise<void> {
+    // Where a scraper reads the lag, another reading would take samples away from it.
+    if (!this.#wasReadThisMinute) {
+      await this.#nodeMetrics().getSingleMetric(LAG_COLLECTOR)?.get();
+      await this.#rememberLag();
+    }
+    this.#wasReadThisMinute = false;
+    this.recent?.beginMinute();
+  }
+
+  async #rememberLag(): Promise<void> {
+    const lag = await this.#nodeMetrics().getSingleMetric(LAG_P99)?.get();
+    this.recent?.onLag((lag?.values[0]?.value ?? 0) - LAG_EXCESS_SECONDS);
   }
 
   /** Measures Node from the first call on. */
@@ -108,6 +133,9 @@ export class ProcessMetrics {
       if (!Number.isNaN(value)) registry.samples({ name, kind, help }).with({}).value = value;
     }
     for (const metric of await this.#nodeMetrics().getMetricsAsJSON()) addNodeMetric(registry, metric);
+    this.#wasReadThisMinute = true;
+    await this.#rememberLag();
+    this.recent?.addTo(registry);
     return registry;
   }
 }

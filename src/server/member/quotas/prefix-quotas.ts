@@ -184,6 +184,10 @@ export class PrefixQuotas {
       metrics.set("walnut_prefix_quota_limit_bytes", limitBytes, { line: String(line) });
     };
     for (const line of this.#shown) show(line, 0, 0);
+    for (const { line, limitBytes } of this.#rules) {
+      show(line, 0, limitBytes);
+      metrics.count("walnut_prefix_quota_rejected_total", 0, { line: String(line) });
+    }
     for (const { rule, sums } of this.#currentCount()?.use.largest(1) ?? [])
       show(rule.line, sums[0]?.[1] ?? 0, rule.limitBytes);
     this.#shown = this.#rules.map(({ line }) => line);

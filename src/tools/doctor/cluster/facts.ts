@@ -38,6 +38,8 @@ export const CHECK_NAMES = [
   "folder",
   "permissions",
   "disks",
+  "load",
+  "timeouts",
   "autopilot",
   "backup",
 ] as const;
@@ -163,7 +165,15 @@ export interface MemberState {
   readonly replication: { readonly stuckSeconds: number; readonly steppedDownAt: number };
   /** The members to which it has a connection; empty without metrics. */
   readonly connectedPeers: readonly string[];
-  readonly disk: { readonly logSyncs: Histogram; readonly commits: Histogram } | Unknown;
+  /** The durations of the last 15 minutes if `isRecent`, or else those since its start. */
+  readonly disk: { readonly logSyncs: Histogram; readonly commits: Histogram; readonly isRecent?: boolean } | Unknown;
+  readonly load: Load | Unknown;
+  /** Null for etcd, for an earlier release, and without metrics. */
+  readonly timeouts: { readonly electionMs: number; readonly heartbeatMs: number } | null;
+  /** Those in its metrics, which include some that no handshake shows. */
+  readonly certificates: readonly OwnCertificate[];
+  /** The prefix quotas in its metrics, which any user may read, by their line in the file. */
+  readonly quotaLines: readonly { readonly line: number; readonly usedBytes: number; readonly limitBytes: number }[];
   readonly hash: KeysHash | Unknown;
   /** Null without `--backup-url`. */
   readonly backup: BackupPage | null | Unknown;
@@ -181,6 +191,26 @@ export interface MemberState {
   readonly v2Requests: number;
   /** The codes of `SWITCH_WARNINGS` that Walnut has logged since its start. */
   readonly switchWarnings: readonly string[];
+}
+
+/** Signs of overload in the metrics of a member. */
+export interface Load {
+  /** Proposals that have timed out since its start. */
+  readonly failedWrites: number;
+  /** In how many of the last 15 minutes a proposal failed, and the event loop lagged. Null for etcd, which does not remember that. */
+  readonly recent: { readonly failingMinutes: number; readonly laggingMinutes: number } | null;
+  /** File descriptors; null for a member without the metrics of its process. */
+  readonly files: { readonly open: number; readonly max: number } | null;
+}
+
+/** A certificate that a member uses. Times are in ISO 8601. */
+export interface OwnCertificate {
+  /** `client` or `peer`. */
+  readonly port: string;
+  /** `server`, `client` or `authority`. */
+  readonly use: string;
+  readonly notBefore: string;
+  readonly notAfter: string;
 }
 
 /** Undefined if the member has not told. */
@@ -210,6 +240,8 @@ export interface BackupPage {
   /** `restored`, `checked` or `failed`. */
   readonly rehearsalOutcome: string | null;
   readonly rehearsalOverdueSeconds: number;
+  /** Since this process last found that entries were deleted before their upload. */
+  readonly gapAgeSeconds?: number | null;
   readonly problems: readonly { readonly task: string; readonly code: string; readonly reason: string | null }[];
 }
 
@@ -226,7 +258,7 @@ export interface Alarm {
   readonly member: string | null;
 }
 
-/** Durations since the member has started. */
+/** Durations, counted by their length. */
 export interface Histogram {
   readonly count: number;
   /** In ascending order; each counts the durations up to its bound. */
@@ -248,8 +280,8 @@ export interface StrayEndpoint {
 
 /** A certificate that a port has sent, or that is in a file of the client's flags. */
 export interface CertificateFacts {
-  /** `server` is that of a client URL, `peer` that of a peer URL, `client` that of `--cert`, `authority` one of `--cacert` or of a member, `seen` that of a client which a member has seen. */
-  readonly use: "server" | "peer" | "client" | "authority" | "seen";
+  /** `server` is that of a client URL, `peer` that of a peer URL, `outgoing` that with which a member connects to peers, `client` that of `--cert`, `authority` one of `--cacert` or of a member, `seen` that of a client which a member has seen. */
+  readonly use: "server" | "peer" | "outgoing" | "client" | "authority" | "seen";
   /** The URL, or the flag. */
   readonly place: string;
   /** Set for the certificate of a member or client that is an authority itself. */

@@ -19,6 +19,7 @@ const LEARNER = { member: { isLearner: true }, read: { unknown: "learner" }, has
 const NOSPACE = { alarms: [{ type: "NOSPACE", member: "a1" }] };
 const CORRUPT = { alarms: [{ type: "CORRUPT", member: "a3" }] };
 const FULL = { dbBytes: 2e9, dbBytesInUse: 1.9e9 };
+const timeouts = (electionMs: number, heartbeatMs = 100): MemberChange => ({ timeouts: { electionMs, heartbeatMs } });
 const slowSyncs = (slow: number): MemberChange => ({
   disk: { logSyncs: histogram(1000, slow), commits: histogram(9) },
 });
@@ -134,6 +135,19 @@ const VERDICTS: readonly (readonly [string, ClusterFacts, ClusterVerdict, ...fin
   ],
   ["1 % of the syncs are slow", third(slowSyncs(10)), "healthy"],
   ["more of the syncs are slow", third(slowSyncs(11)), "warning", "disk-slow a3"],
+  [
+    "writes have failed in two minutes, and the event loop has lagged in nine",
+    third({ load: { failedWrites: 50, recent: { failingMinutes: 2, laggingMinutes: 9 }, files: null } }),
+    "healthy",
+  ],
+  [
+    "writes to etcd have failed at some time",
+    third({ load: { failedWrites: 50, recent: null, files: null } }),
+    "healthy",
+  ],
+  ["the timeouts are equal, and etcd reveals none", facts([timeouts(1000), timeouts(1000), {}]), "healthy"],
+  ["election timeouts differ", facts([timeouts(1000), {}, timeouts(5000)]), "warning", "timeouts-differ a1 a3"],
+  ["heartbeat intervals differ", facts([timeouts(1000), timeouts(1000, 50)]), "warning", "timeouts-differ a1 a2"],
   ["a disk hangs", third({ isStalled: true }), "critical", "disk-stalled a3"],
   ["a member has no metrics", third({ disk: DENIED }), "incomplete"],
   ["the check that lacks them is skipped", facts([{ disk: DENIED }], { skipped: ["disks"] }), "healthy"],
@@ -167,7 +181,7 @@ function commandsOf(given: ClusterFacts, code: string, connection = PLAIN): stri
 test("no check of every member is healthy while one does not answer", () => {
   const { checks } = judgeCluster(third("down"), PLAIN);
   const lacking = checks.filter(({ notChecked }) => notChecked.includes("m3: no answer"));
-  const names = ["leader", "lag", "size", "reclaimable", "hashes", "versions", "disks"];
+  const names = ["leader", "lag", "size", "reclaimable", "hashes", "versions", "disks", "load"];
   assert.deepEqual(
     lacking.map(({ check, result }) => [check, result]),
     names.map((name) => [name, "incomplete"]),

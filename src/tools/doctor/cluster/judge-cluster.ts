@@ -12,6 +12,7 @@ import { checkDisks } from "./checks/disks.js";
 import { checkFolder, showsFolder } from "./checks/folder.js";
 import { checkHashes } from "./checks/hashes.js";
 import { checkIncidents, incidentsIn } from "./checks/incidents.js";
+import { checkLoad, showsLoad } from "./checks/load.js";
 import { checkLearners, checkMembers } from "./checks/members.js";
 import { checkPermissions, deniedBy } from "./checks/permissions.js";
 import { checkQuorum } from "./checks/quorum.js";
@@ -19,6 +20,7 @@ import { checkQuotas, showsQuotas } from "./checks/quotas.js";
 import { checkLag, checkLeader } from "./checks/replication.js";
 import { checkAlarms } from "./checks/alarms.js";
 import { checkReclaimable, checkSize } from "./checks/space.js";
+import { checkTimeouts, showsTimeouts } from "./checks/timeouts.js";
 import { checkVersions } from "./checks/versions.js";
 import { ClusterView, HISTORY_CHOICES } from "./cluster-view.js";
 import type { Connection } from "./command-lines.js";
@@ -44,6 +46,8 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   folder: checkFolder,
   permissions: checkPermissions,
   disks: checkDisks,
+  load: checkLoad,
+  timeouts: checkTimeouts,
   autopilot: checkAutopilot,
   backup: checkBackup,
 };
@@ -86,6 +90,8 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Judge
     folder: facts.members.some(showsFolder),
     quotas: facts.members.some(showsQuotas),
     permissions: facts.members.some((member) => deniedBy(member).length > 0),
+    load: facts.members.some(showsLoad),
+    timeouts: facts.members.filter(showsTimeouts).length > 1,
     autopilot: facts.autopilot.length > 0,
     backup: facts.members.some(backupOf),
   };

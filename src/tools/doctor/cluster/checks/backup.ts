@@ -10,6 +10,8 @@ const LAG_WARNING_SECONDS = 10;
 const LAG_CRITICAL_SECONDS = 300;
 /** A rehearsal of a large `db` takes minutes, and may wait for a snapshot. */
 const OVERDUE_SECONDS = 3600;
+/** As long as the alert `WalnutBackupGap` fires. */
+const GAP_SHOWN_SECONDS = 3600;
 /** A restored state that was older than this suggests a backup that had stopped. */
 const STALE_STATE_SECONDS = 24 * 3600;
 
@@ -47,6 +49,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
     ...all.flatMap((each) => lag(cluster, each)),
     ...problems(cluster, all),
     ...(leading === undefined ? [] : rehearsal(leading)),
+    ...all.flatMap(recentGap),
     ...unconditional(all),
     ...unencrypted(all),
     ...differentRecipients(all),
@@ -209,6 +212,16 @@ function rehearsal({ member, page }: BackedUp): Problem[] {
   const summary = `A rehearsal of a restore has been due for ${timeText(overdue)}.`;
   const steps = [step(`End the backup's other problems; the log of ${nameOf(member)} has them, too`), verify];
   return [{ code: "backup-rehearsal-overdue", severity: "warning", members, summary, steps }];
+}
+
+function recentGap({ member, page: { gapAgeSeconds: age = null, url } }: BackedUp): Problem[] {
+  if (age === null || age > GAP_SHOWN_SECONDS) return [];
+  const summary = `${nameOf(member)} found ${timeText(age)} ago that entries were deleted before they were uploaded. Some moments cannot be restored.`;
+  const steps = [
+    step("See which times can be restored", ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`])),
+    step("Raise --max-wals, so that the members keep their log through a longer outage of the store"),
+  ];
+  return [{ code: "backup-gap", severity: "warning", members: [member.id], summary, steps }];
 }
 
 function unconditional(all: readonly BackedUp[]): Problem[] {

@@ -1,5 +1,5 @@
 /** Whether certificates are valid now and for long enough, whether they can sign others, and which ports have no protection. */
-import { type ClusterView, counted } from "../cluster-view.js";
+import { type ClusterView, counted, nameOf } from "../cluster-view.js";
 import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
 import { clientsInUse } from "./authorities.js";
@@ -14,6 +14,8 @@ const NOTICE_SHARE = 0.2;
 const RENEWALS: Readonly<Record<CertificateFacts["use"], string>> = {
   server: "Replace the member's files of --cert-file and --key-file; it reads them at the next connection",
   peer: "Replace the member's files of --peer-cert-file and --peer-key-file; it reads them at the next connection",
+  outgoing:
+    "Replace the member's files of --peer-client-cert-file and --peer-client-key-file; it reads them at the next connection",
   client: "Replace the files of --cert and --key, also for other clients that use them",
   seen: "Give that client a new certificate; with a cluster directory, `walnut certificate NAME --force` writes one",
   authority:
@@ -58,7 +60,7 @@ function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
 }
 
 /** Those that were read, and those of which the members tell. A member's certificate that renews itself is represented by its authority. */
-function certificatesOf({ facts }: ClusterView, port: "client" | "peer"): CertificateFacts[] {
+function certificatesOf({ facts, answering }: ClusterView, port: "client" | "peer"): CertificateFacts[] {
   const signers = facts.members.flatMap((member) =>
     (securityOf(member)?.[port].authorities ?? [])
       .filter(({ isSigner }) => isSigner)
@@ -78,6 +80,19 @@ function certificatesOf({ facts }: ClusterView, port: "client" | "peer"): Certif
   for (const { validity } of signers) add("authority", `the ${port} port`, validity);
   for (const used of port === "client" ? clientsInUse(facts.members) : [])
     add("seen", `the client at ${used.address || "a unix socket"}`, used, used.canSign);
+  for (const member of answering) {
+    for (const { use, notBefore, notAfter } of member.state.certificates.filter((each) => each.port === port)) {
+      // The metrics have no subject.
+      if (all.some(({ validity }) => isKnown(validity) && Date.parse(validity.notAfter) === Date.parse(notAfter)))
+        continue;
+      const place = `the ${port} port of ${nameOf(member)}`;
+      const validity = { subject: "", notBefore, notAfter };
+      if (use === "authority") all.push({ use, place: `the authority that ${place} trusts`, validity });
+      else if (use === "server") all.push({ use: port === "peer" ? "peer" : "server", place, validity });
+      else if (port === "peer")
+        all.push({ use: "outgoing", place: `${nameOf(member)} for connections to peers`, validity });
+    }
+  }
   return all;
 }
 

@@ -1,4 +1,5 @@
-/** Whether the disks keep up, by the durations that each member has measured since its start. */
+/** Whether the disks keep up, by the durations that each member has measured in the last 15 minutes, or that etcd has measured since its start. */
+import { RECENT_MINUTES } from "../../../../base/limits.js";
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.js";
 import { type Histogram, isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
@@ -12,16 +13,18 @@ const SLOW_COUNT_MIN = 10;
 
 /** Disks that hang now, or that are often slow. */
 export function checkDisks(cluster: ClusterView): Outcome {
-  const syncs = cluster.answering.flatMap(({ state: { disk } }) => (isKnown(disk) ? [usualMs(disk.logSyncs)] : []));
-  const worst = Math.max(...syncs);
   return {
-    seen:
-      syncs.length === 0
-        ? ""
-        : `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`,
+    seen: seenOf(cluster.answering.flatMap(({ state: { disk } }) => (isKnown(disk) ? [disk.logSyncs] : []))),
     findings: cluster.answering.flatMap((member) => problemOf(cluster, member) ?? []),
     gaps: cluster.gaps(({ disk }) => disk),
   };
+}
+
+function seenOf(syncs: readonly Histogram[]): string {
+  if (syncs.length === 0) return "";
+  if (syncs.every(({ count }) => count === 0)) return "no recent log syncs";
+  const worst = Math.max(...syncs.map(usualMs));
+  return `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`;
 }
 
 /** The time within which 99 % have ended; Infinity if that is beyond the last bucket. */
@@ -75,6 +78,8 @@ function problemOf(cluster: ClusterView, member: Answering): Problem | undefined
       steps,
     };
   }
-  const summary = `The disk of ${name} is slow: since its start, ${slowness.join(", and ")}.`;
+  const { disk } = member.state;
+  const period = isKnown(disk) && disk.isRecent === true ? `in the last ${RECENT_MINUTES} minutes` : "since its start";
+  const summary = `The disk of ${name} is slow: ${period}, ${slowness.join(", and ")}.`;
   return { code: "disk-slow", severity: "warning", members, summary, steps };
 }

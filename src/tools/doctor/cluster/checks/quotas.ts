@@ -3,7 +3,7 @@ import { humanBytes } from "../../../../base/human-bytes.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { type PrefixQuota, QUOTA_WARNING_SHARE, quotaShare } from "../../../../base/quota-page.js";
 import { utcText } from "../../../../base/utc-time.js";
-import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { type ClusterFacts, isKnown, type MemberFacts } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 
@@ -11,8 +11,9 @@ const PREFIXES_NAMED_MAX = 5;
 
 /** Whether a member has a quota, or a mistake in their file. */
 export function showsQuotas({ state }: MemberFacts): boolean {
-  const page = isKnown(state) ? state.quotas : null;
-  return page !== null && (page.quotas.length > 0 || page.fault !== null);
+  if (!isKnown(state)) return false;
+  const page = state.quotas;
+  return page === null ? state.quotaLines.length > 0 : page.quotas.length > 0 || page.fault !== null;
 }
 
 /** Each prefix once, as the member shows it on which it is fullest. The fullest come first. */
@@ -28,6 +29,7 @@ export function checkQuotas(cluster: ClusterView): Outcome {
     seen: quotas[0] === undefined ? "" : describe(quotas[0]),
     findings: [
       ...nearlyFull(cluster, quotas),
+      ...nearlyFullLines(cluster),
       ...invalidFiles(cluster),
       ...differences(cluster),
       ...rejections(cluster),
@@ -46,13 +48,30 @@ function nearlyFull(cluster: ClusterView, quotas: readonly PrefixQuota[]): Probl
   const full = quotas.filter((quota) => quotaShare(quota) >= QUOTA_WARNING_SHARE);
   if (full[0] === undefined) return [];
   const sizes = firstOf(full.map(describe), "; ");
-  const members = cluster.answering.filter(showsQuotas);
+  const members = withPage(cluster).filter(showsQuotas);
   const title = `See what fills the prefix. Delete keys, or raise its quota in ${members[0]!.state.quotas!.file} on all members, which needs no restart`;
   const command = cluster.command(["sizes"], members.slice(0, 1), { flags: { prefix: full[0].prefix } });
   const summary = `Writes that would grow a prefix beyond its quota are rejected: ${sizes}.`;
   return [
     { code: "prefix-near-quota", severity: "warning", members: idsOf(members), summary, steps: [step(title, command)] },
   ];
+}
+
+/** For a user other than root, who sees the metrics but not the prefixes. */
+function nearlyFullLines(cluster: ClusterView): Problem[] {
+  const full = cluster.answering
+    .filter(({ state }) => state.quotas === null)
+    .flatMap((member) => member.state.quotaLines.map((quota) => ({ member, ...quota })))
+    .filter(({ usedBytes, limitBytes }) => usedBytes >= limitBytes * QUOTA_WARNING_SHARE);
+  if (full.length === 0) return [];
+  const sizes = full.map(
+    ({ member, line, usedBytes, limitBytes }) =>
+      `line ${line} of the quota file of ${nameOf(member)} has ${humanBytes(usedBytes)} of ${humanBytes(limitBytes)}`,
+  );
+  const summary = `Writes that would grow a prefix beyond its quota are rejected: ${firstOf(sizes, "; ")}.`;
+  const steps = [step("Delete keys, or raise the quota. A user with the role root sees the prefix in this report")];
+  const members = [...new Set(full.map(({ member }) => member.id))];
+  return [{ code: "prefix-near-quota", severity: "warning", members, summary, steps }];
 }
 
 function invalidFiles(cluster: ClusterView): Problem[] {

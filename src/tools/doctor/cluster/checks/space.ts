@@ -6,7 +6,7 @@ import { isKnown, type MemberState } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
 import { DEFRAGMENT_OFFLINE } from "../machine-lines.js";
 
-/** The limits of the alerts in docs/operate/without-autopilot.md. */
+/** The limits of the alerts (docs/operate/monitoring.md). */
 const QUOTA_SHARE_MAX = 0.8;
 const FREE_SHARE_MAX = 0.5;
 /** Less is not worth the pause of a defragmentation. */

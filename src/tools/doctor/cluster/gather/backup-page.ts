@@ -23,6 +23,7 @@ export function parseBackupPage(text: string): BackupPage | null {
     rehearsalAgeSeconds: number("rehearsalAgeSeconds"),
     rehearsalOutcome: textOf(page["rehearsalOutcome"]),
     rehearsalOverdueSeconds: number("rehearsalOverdueSeconds") ?? 0,
+    gapAgeSeconds: number("gapAgeSeconds"),
     problems: problems.map(fieldsOf).map(({ task, code, reason }) => ({
       task: textOf(task) ?? "",
       code: textOf(code) ?? "",

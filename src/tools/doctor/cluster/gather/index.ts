@@ -22,6 +22,7 @@ import {
 } from "../facts.js";
 import { EndpointProbe, type Visit } from "./endpoint-probe.js";
 import { isDowngrade, logIn, withoutUser } from "./log-in.js";
+import { measuredOf } from "./measured.js";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.js";
 import {
   type Listed,
@@ -142,8 +143,6 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
   const page = isKnown(metrics) ? metrics : undefined;
   const missing = isKnown(metrics) ? { unknown: "/metrics does not have it" } : metrics;
   const quotaBytes = latest.quotaBytes ?? page?.value("etcd_server_quota_backend_bytes");
-  const logSyncs = page?.histogram("etcd_disk_wal_fsync_duration_seconds");
-  const commits = page?.histogram("etcd_disk_backend_commit_duration_seconds");
   const startSeconds = page?.value("process_start_time_seconds");
   const leaders = page?.value("etcd_server_leader_changes_seen_total");
   return {
@@ -172,7 +171,7 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
       steppedDownAt: page?.value("walnut_replication_step_down_timestamp_seconds") ?? 0,
     },
     connectedPeers: page?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
-    disk: logSyncs === undefined || commits === undefined ? missing : { logSyncs, commits },
+    ...measuredOf(metrics),
     hash,
     backup: first.backup,
     security: first.security,

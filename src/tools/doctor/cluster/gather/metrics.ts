@@ -46,11 +46,23 @@ export class Metrics {
 
   /** A histogram of seconds, without other labels. */
   histogram(name: string): Histogram | undefined {
-    const count = this.value(`${name}_count`);
-    const buckets = this.#series(`${name}_bucket`, "le")
-      .map(([bound, count]) => ({ upToMs: Math.round(Number(bound) * 1e6) / 1e3, count }))
-      .filter(({ upToMs }) => Number.isFinite(upToMs));
-    return count === undefined || buckets.length === 0 ? undefined : { count, buckets };
+    return histogramOf(this.value(`${name}_count`), this.#series(`${name}_bucket`, "le"));
+  }
+
+  /** The durations of the last 15 minutes, which Walnut shows as gauges. */
+  recent(name: string): Histogram | undefined {
+    const series = this.#series(name, "max_seconds");
+    return histogramOf(series.find(([bound]) => bound === "+Inf")?.[1], series);
+  }
+
+  /** The values of two metrics, for each set of labels that both have. */
+  pairs(first: string, second: string): [labels: Sample["labels"], first: number, second: number][] {
+    const named = (name: string): Sample[] => this.samples.filter((each) => each.name === name);
+    const seconds = new Map(named(second).map(({ labels, value }) => [JSON.stringify(labels), value]));
+    return named(first).flatMap(({ labels, value }): [Sample["labels"], number, number][] => {
+      const other = seconds.get(JSON.stringify(labels));
+      return other === undefined ? [] : [[labels, value, other]];
+    });
   }
 
   #series(name: string, label: string): [label: string, value: number][] {
@@ -58,4 +70,15 @@ export class Metrics {
       found === name && label in labels ? [[labels[label]!, value]] : [],
     );
   }
+}
+
+function histogramOf(
+  total: number | undefined,
+  series: readonly [bound: string, count: number][],
+): Histogram | undefined {
+  const buckets = series
+    .map(([bound, count]) => ({ upToMs: Math.round(Number(bound) * 1e6) / 1e3, count }))
+    .filter(({ upToMs }) => Number.isFinite(upToMs))
+    .sort((a, b) => a.upToMs - b.upToMs);
+  return total === undefined || buckets.length === 0 ? undefined : { count: total, buckets };
 }

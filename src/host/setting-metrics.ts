@@ -1,0 +1,41 @@
+/** The metrics that show how a member is set up: its version, its timeouts and its certificates. */
+import type { Tls } from "../net/tls/index.js";
+import type { PrometheusMetrics } from "../server/api/index.js";
+import type { MemberOptions } from "../server/member/index.js";
+import { VERSION } from "./version.js";
+
+export const SETTING_METRICS = {
+  walnut_build_info: { kind: "gauge", help: "Version of Walnut. The value is 1.", labels: ["version"] },
+  walnut_election_timeout_seconds: { kind: "gauge", help: "The value of --election-timeout." },
+  walnut_heartbeat_interval_seconds: { kind: "gauge", help: "The value of --heartbeat-interval." },
+  walnut_certificate_start_timestamp_seconds: {
+    kind: "gauge",
+    help: "When a certificate became valid.",
+    labels: ["port", "use"],
+  },
+  walnut_certificate_expiry_timestamp_seconds: {
+    kind: "gauge",
+    help: "When a certificate expires.",
+    labels: ["port", "use"],
+  },
+} as const;
+
+/** @param ports is called at each scrape, so that renewed certificates are shown */
+export function showSettings(
+  metrics: PrometheusMetrics,
+  { electionMs, heartbeatMs }: MemberOptions,
+  ports: () => Readonly<Record<string, { readonly tls: Tls | undefined }>>,
+): void {
+  metrics.set("walnut_build_info", 1, { version: VERSION });
+  metrics.set("walnut_election_timeout_seconds", electionMs / 1000);
+  metrics.set("walnut_heartbeat_interval_seconds", heartbeatMs / 1000);
+  metrics.beforeScrape(() => {
+    for (const [port, { tls }] of Object.entries(ports())) {
+      for (const { use, from, until } of tls?.lives() ?? []) {
+        if (port === "client" && use === "client") continue; // etcd's gateway connects with it, but Walnut's does not
+        metrics.set("walnut_certificate_start_timestamp_seconds", from / 1000, { port, use });
+        metrics.set("walnut_certificate_expiry_timestamp_seconds", until / 1000, { port, use });
+      }
+    }
+  });
+}

@@ -1,0 +1,29 @@
+/** Whether the members have the same election timeout and heartbeat interval. etcd does not reveal its own. */
+import { groupsOf } from "../../../../base/majority.js";
+import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.js";
+import { isKnown, type MemberFacts } from "../facts.js";
+import { type Outcome, step } from "../finding.js";
+
+/** Whether a member reveals them. */
+export function showsTimeouts({ state }: MemberFacts): boolean {
+  return isKnown(state) && state.timeouts !== null;
+}
+
+function flagsOf({ state: { timeouts } }: Answering): string {
+  return `--election-timeout=${timeouts!.electionMs} --heartbeat-interval=${timeouts!.heartbeatMs}`;
+}
+
+export function checkTimeouts(cluster: ClusterView): Outcome {
+  const members = cluster.answering.filter(showsTimeouts);
+  const groups = groupsOf(members, flagsOf);
+  const gaps = cluster.gaps();
+  if (groups.length === 1) return { seen: `equal on ${namesOf(members)}`, gaps };
+  const settings = groups.map((group) => `${flagsOf(group[0]!)} on ${namesOf(group)}`).join("; ");
+  const summary = `The members have different timeouts, which can cause needless elections and slow failovers: ${settings}.`;
+  const steps = [step("Give all members the same values, and restart those that change, one at a time")];
+  return {
+    seen: "differ",
+    findings: [{ code: "timeouts-differ", severity: "warning", members: idsOf(members), summary, steps }],
+    gaps,
+  };
+}

@@ -1,0 +1,73 @@
+/** A new member has every series that the alerts, the dashboard and etcd's mixin use, and `doctor` understands them. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+import { pathToFileURL } from "node:url";
+import { HANG_MS } from "../../src/base/testing/until.js";
+import { Client } from "../../src/client/index.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
+import { gatherFacts } from "../../src/tools/doctor/cluster/gather/index.js";
+import { isKnown, type MemberFacts } from "../../src/tools/doctor/cluster/index.js";
+import { walnut } from "../support/binaries.js";
+import { hasSeries, metricsOf, MIXIN_SERIES } from "../support/metrics-page.js";
+import { freePort } from "../support/ports.js";
+import { TestServers } from "../support/servers.js";
+import { queriesOf, RULES, selectorsIn } from "./files.js";
+
+const PATIENT = { dialTimeoutMs: HANG_MS, callTimeoutMs: HANG_MS, proxyVariables: {} };
+
+test("a new member has every series, also for a peer that has never answered", async (t) => {
+  const servers = TestServers.for(t);
+  const authority = TestAuthority.for(t);
+  const files = authority.issue();
+  const quotas = join(servers.folder, "quotas");
+  writeFileSync(quotas, "/shop/=1MiB\n");
+  const { address } = await servers.start(walnut(), await servers.memberConfig(), {
+    flags: [
+      "--autopilot=space",
+      "--metrics=extensive",
+      "--election-timeout=1200",
+      `--backup-url=${pathToFileURL(servers.folder).href}/backup`,
+      `--prefix-quota-file=${quotas}`,
+      `--listen-metrics-urls=https://127.0.0.1:${await freePort()}`,
+      `--cert-file=${files.certificate.path}`,
+      `--key-file=${files.key.path}`,
+      `--trusted-ca-file=${authority.trustedAuthority.path}`,
+    ],
+  });
+  const endpoints = [`http://${address}`];
+  const used = [...RULES.map(({ expr }) => expr), ...queriesOf()].flatMap(selectorsIn);
+  const first = await metricsOf(address);
+  assert.ok(used.length > RULES.length);
+  assert.deepEqual(
+    used.filter((selector) => !hasSeries(first, selector)),
+    [],
+  );
+
+  const notAfter = Date.parse("2099-01-01T00:00:00Z");
+  authority.reissue(files, { notAfter });
+  const [{ state }] = (await gatherFacts({ endpoints, ...PATIENT })).members as [MemberFacts];
+  assert.ok(isKnown(state) && isKnown(state.disk) && isKnown(state.load));
+  assert.ok(state.disk.isRecent === true && state.disk.logSyncs.count > 0);
+  assert.equal(state.load.recent?.failingMinutes, 0);
+  assert.ok(state.load.files!.open < state.load.files!.max);
+  assert.deepEqual(state.timeouts, { electionMs: 1200, heartbeatMs: 100 });
+  assert.deepEqual(state.quotaLines, [{ line: 1, usedBytes: 0, limitBytes: 2 ** 20 }]);
+  assert.deepEqual(
+    state.certificates.map((each) => [each.port, each.use, Date.parse(each.notAfter) === notAfter]),
+    [
+      ["client", "authority", false],
+      ["client", "server", true],
+    ],
+  );
+
+  const client = new Client({ endpoints, ...PATIENT });
+  t.after(() => client.close());
+  await client.memberAdd({ peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true });
+  const withPeer = await metricsOf(address);
+  assert.deepEqual(
+    MIXIN_SERIES.filter((selector) => !hasSeries(withPeer, selector)),
+    [],
+  );
+});

@@ -13,3 +13,9 @@ const CASES: [title: string, floor: number, capacity: number, limit: number][] =
 for (const [title, floor, capacity, limit] of CASES) {
   test(`${title}: the file may reach ${limit}`, () => assert.equal(overrunLimitOf(1_000, floor, capacity), limit));
 }
+
+test("for a minute only the disk limits the file, unless live data fills the quota", () => {
+  assert.equal(overrunLimitOf(1_000, 0, 9_625, 59_999), 9_000);
+  assert.equal(overrunLimitOf(1_000, 0, 9_625, 60_000), 2_000);
+  assert.equal(overrunLimitOf(1_000, 980, 9_625, 0), 0);
+});

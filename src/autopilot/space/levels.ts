@@ -16,6 +16,11 @@ const FULL_SHARE = 0.97;
 const BASE_SHARE = 0.6;
 /** While room is being made, `db` may exceed its quota up to this multiple without an alarm. */
 const OVERRUN_FACTOR = 2;
+/**
+ * For this long only the disk limits it. A member that catches up applies old puts faster than the compactions between them free space. An alarm
+ * would come after those puts anyway, and stop the writes of the whole cluster.
+ */
+const CATCH_UP_MS = 60_000;
 /** Room that a defragmentation needs, as a multiple of the data: the copy grows by the writes that are made meanwhile. */
 export const COPY_FACTOR = 1.25;
 
@@ -32,11 +37,17 @@ export interface Levels {
  * The size that `db` may reach above its quota without an alarm; 0 for none. The disk must keep room for the copy that shrinks it again.
  *
  * @param capacityBytes size of the file, and what the disk has left for it
+ * @param overdueMs for how long the file has been above the limit that applies without this argument
  */
-export function overrunLimitOf(quotaBytes: number, floorBytes: number, capacityBytes: number): number {
+export function overrunLimitOf(
+  quotaBytes: number,
+  floorBytes: number,
+  capacityBytes: number,
+  overdueMs = Infinity,
+): number {
   if (floorBytes >= FULL_SHARE * quotaBytes) return 0;
   const copyBytes = COPY_FACTOR * Math.max(floorBytes, TARGET_SHARE * quotaBytes);
-  return Math.min(OVERRUN_FACTOR * quotaBytes, capacityBytes - copyBytes);
+  return Math.min(overdueMs < CATCH_UP_MS ? Infinity : OVERRUN_FACTOR * quotaBytes, capacityBytes - copyBytes);
 }
 
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */

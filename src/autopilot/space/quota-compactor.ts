@@ -34,6 +34,8 @@ export class QuotaCompactor implements QuotaGuard {
   #levels: Levels;
   #isWorking = false;
   #isCommitting = false;
+  /** Since when the file has been above its lasting limit. */
+  #overdueSince: number | undefined;
   /** The last state in which no compaction helped, and when the next one may be measured. */
   #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;
   /** Empty space within the pages in use, as far as it is known. A defragmentation frees it. */
@@ -86,7 +88,11 @@ export class QuotaCompactor implements QuotaGuard {
   }
 
   allowsOverrun(dbBytes: number): boolean {
-    return dbBytes < overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes);
+    const limit = (overdueMs: number): number =>
+      overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes, overdueMs);
+    if (dbBytes < limit(Infinity)) return true;
+    const now = this.#run.context.platform.clock.now();
+    return dbBytes < limit(now - (this.#overdueSince ??= now));
   }
 
   onCommit(): void {
@@ -97,6 +103,7 @@ export class QuotaCompactor implements QuotaGuard {
   check(): void {
     this.#quotaBytes = Math.min(this.#space.quotaBytes, this.#peers.quotaBytesMin);
     this.#setFloor(this.#floorBytes);
+    if (this.#space.fileBytes < this.#space.quotaBytes) this.#overdueSince = undefined;
     if (this.#isWorking || !this.#isDue()) return;
     this.#isWorking = true;
     this.#work().catch((error: unknown) => this.#run.fail(error));

@@ -56,6 +56,8 @@ export class GatewayCall implements UnaryCall {
   onAnswer: (message: Uint8Array | MessageInParts) => void = () => undefined;
   /** Called for every end without an answer: an error of the handler, the deadline, or `CLIENT_CANCELED`. */
   onFailure: (error: unknown) => void = () => undefined;
+  /** Returns true if the handler is run again after this error, so that the call goes on. */
+  repeatsAfter: (error: unknown) => boolean = () => false;
 
   constructor(path: string, request: HttpRequest, timeoutMs: number | undefined, clock: Clock) {
     this.path = path;
@@ -113,7 +115,7 @@ export class GatewayCall implements UnaryCall {
   }
 
   fail(error: unknown): void {
-    if (this.#hasEnded) return;
+    if (this.#hasEnded || this.repeatsAfter(error)) return;
     this.end();
     this.onFailure(error);
   }

@@ -7,7 +7,7 @@
  * - The HTTP status is sent with the first message, or with the error that came instead.
  * - At most one message of a request is kept in memory, and none above the size limit of the handlers.
  */
-import { describeError } from "../../base/errors.js";
+import { CodedError, describeError } from "../../base/errors.js";
 import { LimitLog } from "../../net/grpc/limit-log.js";
 import type {
   CallObserver,
@@ -65,6 +65,9 @@ export interface GatewayOptions {
 /** Limit for a request's JSON, relative to its message: base64 adds a third; the rest is for names and whitespace. */
 const JSON_BYTES_FACTOR = 2;
 const JSON_BYTES_MORE = 64 * 1024;
+
+/** Each repetition needs another change of users or roles, of which one command makes several. */
+const REPEATS_MAX = 100;
 
 /** HTTP status for each gRPC status, as in grpc-gateway. */
 const HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -162,7 +165,7 @@ export class Gateway implements HttpTable {
       observed.begin(); // an invalid message is not counted in the metrics
       observed.onReceived(message);
       if (handler.kind === "serverStreaming") return await this.#stream(route, handler.handle, message, call, observed);
-      const answer = await runUnary(handler.handle, message, call);
+      const answer = await runUnary(handler.handle, message, call, this.#clock);
       return { status: 200, headers: SERVED, body: this.#bodyOf(request, route, answer, call, observed) };
     } catch (error) {
       call.end();
@@ -480,23 +483,42 @@ async function runUnary(
   handle: Extract<Handler, { kind: "unary" }>["handle"],
   message: Uint8Array,
   call: GatewayCall,
+  clock: Clock,
 ): Promise<Message> {
   return new Promise((resolve, reject) => {
     call.onAnswer = resolve;
     call.onFailure = reject;
     if (call.hasEnded) throw CLIENT_CANCELED;
-    try {
-      const answer = handle(message, call);
-      if (answer instanceof Promise) {
-        answer.then(
-          (found) => call.answer(found),
-          (error: unknown) => call.fail(error),
-        );
-      } else if (answer !== undefined) call.answer(answer);
-    } catch (error) {
-      call.fail(error);
-    }
+    const run = (): void => {
+      try {
+        const answer = call.hasEnded ? undefined : handle(message, call);
+        if (answer instanceof Promise) {
+          answer.then(
+            (found) => call.answer(found),
+            (error: unknown) => call.fail(error),
+          );
+        } else if (answer !== undefined) call.answer(answer);
+      } catch (error) {
+        call.fail(error);
+      }
+    };
+    let repeats = 0;
+    call.repeatsAfter = (error) => {
+      if (!isOvertaken(error, call) || ++repeats > REPEATS_MAX) return false;
+      void clock.yield().then(run);
+      return true;
+    };
+    run();
   });
+}
+
+/**
+ * Whether a change of users or roles has overtaken the call of a certificate's user. The call had no effect, and is checked anew when it is
+ * repeated. Patroni would try to log in after this error, and without a password it would never recover.
+ */
+function isOvertaken(error: unknown, call: GatewayCall): boolean {
+  if (!(error instanceof CodedError) || error.code !== "AUTH_OLD_REVISION") return false;
+  return (call.metadata("token") ?? call.metadata("authorization")) === undefined;
 }
 
 /** Reports a call to the metrics and its meter. One that ends before `begin` is reported only to its meter. */

@@ -4,6 +4,7 @@
  * Before each use, the files' metadata are compared, and the files are only read if they have changed. Metadata that
  * are as recent as the last read prove nothing: a file system's clock has limited resolution, and a second write
  * within one step may change neither time nor size. Such a file is read again until it is old enough.
+ * A failed read is always repeated, because its cause, such as a lack of file descriptors, may end without a change of the file.
  */
 import { readFileSync, type Stats, statSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
@@ -37,7 +38,7 @@ export class RenewedFiles {
   current(): readonly Buffer[] {
     const stamp = this.#checkForChanges();
     const isOldEnough = Math.abs(this.#readAt - this.#changedAt) > CLOCK_STEP_MS_MAX;
-    if (stamp !== this.#stamp || !isOldEnough) {
+    if (stamp !== this.#stamp || !isOldEnough || "error" in this.#outcome) {
       this.#stamp = stamp;
       this.#readAt = wallNow();
       this.#outcome = sameOr(this.#outcome, this.#read());

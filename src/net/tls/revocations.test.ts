@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import fs, { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import test from "node:test";
 import { createAuthority, readAuthorities } from "./authority.js";
@@ -43,4 +44,31 @@ test("the optional list may be missing, applies beside the other one, and revive
   authority.revoke(optional, files, "der");
   assert.deepEqual([lists.reload(), lists.report().revokedEarlier], [undefined, []]);
   assert.deepEqual(warned, [optional, optional], "one warning for each change that lacks a certificate");
+});
+
+test("an optional list that cannot be reached is not taken for a missing one", (t) => {
+  const authority = TestAuthority.for(t);
+  const [link, target] = [join(authority.folder, "link.crl"), join(authority.folder, "target.crl")];
+  symlinkSync(target, link);
+  const lists = new Revocations({ optionalRevocationList: link }, { warn: assert.fail });
+  assert.match(lists.rejectionReason([]) ?? "", /link\.crl cannot be read/);
+  authority.revoke(target, [authority.issue()], "der");
+  assert.equal(lists.rejectionReason([]), undefined);
+});
+
+test("a list is read again after a failed read, although it has not changed", (t) => {
+  const authority = TestAuthority.for(t);
+  const path = join(authority.folder, "given.crl");
+  authority.revoke(path, [authority.issue()]);
+  const lists = new Revocations({ revocationList: { path } }, { warn: assert.fail });
+  t.after(() => {
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+  });
+  t.mock.method(fs, "statSync", () => ({ ctimeMs: 1 })); // an old file
+  t.mock.method(fs, "readFileSync", () => assert.fail("EMFILE"), { times: 1 });
+  syncBuiltinESMExports();
+  assert.match(lists.reload() ?? "", /EMFILE/);
+  syncBuiltinESMExports();
+  assert.equal(lists.reload(), undefined);
 });

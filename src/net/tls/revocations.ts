@@ -3,7 +3,7 @@
  * the list, and the issuer of a certificate, are ignored.
  */
 import { sign, type X509Certificate } from "node:crypto";
-import { existsSync } from "node:fs";
+import { lstatSync } from "node:fs";
 import { concatBytes } from "../../base/bytes.js";
 import type { Log } from "../../base/platform/index.js";
 import type { PortCertificates } from "../../base/security-page.js";
@@ -157,7 +157,7 @@ class OptionalList {
 
   /** @returns why the file cannot be read */
   reload(): string | undefined {
-    const exists = existsSync(this.#path);
+    const exists = mayExist(this.#path);
     const why = exists ? this.#file.reload() : undefined;
     const listed = exists ? this.#file.serials : NO_SERIALS;
     if (why !== undefined || listed === this.listed) return why;
@@ -171,6 +171,15 @@ class OptionalList {
         advice: "`walnut doctor --cluster-dir` prints the command that adds them again",
       });
     return undefined;
+  }
+}
+
+/** Unlike `existsSync`, this is true for a broken link and on a failing disk: the list behind them may revoke any certificate. */
+function mayExist(path: string): boolean {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch {
+    return true;
   }
 }
 

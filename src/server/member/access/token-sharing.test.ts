@@ -41,6 +41,7 @@ class Node {
   readonly id: bigint;
   state: "up" | "down" | "silent" | "etcd" = "up";
   since = 0;
+  clockAheadMs = 0;
   tables = { auth: { isEnabled: true, revision: 1 } };
   readonly tokens: SimpleTokens;
   readonly sharing: TokenSharing;
@@ -48,7 +49,7 @@ class Node {
   constructor(site: Site, id: bigint) {
     this.#site = site;
     this.id = id;
-    const clock = { now: () => site.now };
+    const clock = { now: () => site.now, wallNow: () => site.now + this.clockAheadMs };
     this.tokens = new SimpleTokens(clock, { below: () => 0 }, { ttlSeconds: TTL, digestOf });
     this.tokens.enable();
     const tables = (): Node["tables"] => this.tables;
@@ -203,6 +204,31 @@ test("a frozen member does not bring an expired token back with the login and th
   for (const node of [a, b]) assert.equal(await node.accepts(token), false);
 });
 
+test("a report that has waited for a frozen member does not prolong its token", async () => {
+  for (const frozen of ["receiver", "receiver with the login", "sender"]) {
+    const [site, a, b, c] = siteFixture();
+    await site.pass(1);
+    (frozen === "sender" ? a : c).state = "silent";
+    const token = site.login(a, frozen === "receiver with the login" ? [a, b] : [a, b, c]);
+    await site.pass(TTL - 10);
+    [a.state, c.state] = ["up", "up"];
+    c.tokens.assign("alice", "secret", 1);
+    if (frozen !== "sender")
+      c.sharing.answer(site.sent.find((text) => text.includes(`"used":["${digestOf(token)}"]`))!);
+    await site.pass(20);
+    for (const node of [a, b, c]) assert.equal(await node.accepts(token), false, frozen);
+  }
+});
+
+test("a token in use stays valid on members whose clocks differ", async () => {
+  const [site, a, b, c] = siteFixture();
+  [a.clockAheadMs, b.clockAheadMs] = [3_600_000, 7_200_000];
+  const token = site.login(a);
+  await site.pass(2 * TTL, () => a.tokens.find(token));
+  a.state = "down";
+  for (const node of [b, c]) assert.ok(node.tokens.find(token));
+});
+
 test("a response that is older than its token's lifetime confirms nothing", async () => {
   const [site, a, b, c] = siteFixture();
   const token = site.login(a, [a, b]);
@@ -326,6 +352,6 @@ test("an etcd member is asked once for each connection", async () => {
 
 test("a malformed request is rejected", () => {
   const [, a] = siteFixture();
-  for (const request of ["", "{}", '{"used":[1],"wanted":[],"wantsAll":false}'])
+  for (const request of ["", "{}", '{"used":[1],"usedAfter":0,"wanted":[],"wantsAll":false}'])
     assert.throws(() => a.sharing.answer(request), { code: "AUTH_TOKEN_INVALID" });
 });

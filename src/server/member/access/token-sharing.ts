@@ -3,7 +3,7 @@
  * a member that has connected for all tokens, and all members for a token that it does not know.
  *
  * Invariants:
- * - Only digests are sent. A report may be old, so it can only prolong a token that is valid here. Only the response of a member adds or confirms one.
+ * - Only digests are sent. A report can only prolong a token that is valid here, and only if the report is recent. Only the response of a member adds or confirms one.
  * - Whatever ends a token raises the auth revision. So a response counts only if its revision is still the cluster's after it has arrived.
  * - Each member is sent at most one new request in a tick, and none while no token is used.
  */
@@ -17,6 +17,8 @@ import type { FailureHandler } from "../lifecycle.js";
 
 interface Question {
   readonly used: string[];
+  /** The wall time of the sender's previous tick, because the sender may have been frozen since the uses. */
+  readonly usedAfter: number;
   readonly wanted: string[];
   readonly wantsAll: boolean;
 }
@@ -26,7 +28,7 @@ interface Answer {
   readonly tokens: SharedToken[];
 }
 
-const QUESTION = object<Question>({ used: list(text), wanted: list(text), wantsAll: flag });
+const QUESTION = object<Question>({ used: list(text), usedAfter: count, wanted: list(text), wantsAll: flag });
 const ANSWER = object<Answer>({
   authRevision: count,
   tokens: list(object<SharedToken>({ digest: text, username: text, remainingMs: count })),
@@ -34,6 +36,8 @@ const ANSWER = object<Answer>({
 
 /** Digests in each list of a request, so that it fits into `PEER_BODY_BYTES_MAX`. */
 const DIGESTS_MAX = 500;
+/** An older report only makes a member ask for its tokens. A wrong wall clock therefore costs requests, but no token. */
+const REPORT_AGE_MS_MAX = 2_000;
 /** A member is asked again if users, roles or the leader have changed while it responded. */
 const ATTEMPTS_MAX = 3;
 /** Limit of calls that wait for a look-up. Clients can invent tokens. */
@@ -52,7 +56,7 @@ export interface TokenSharingDependencies {
   readonly membership: { members(): readonly { readonly id: bigint }[] };
   readonly leadership: { readonly leader: bigint };
   readonly links: { readonly peers: Pick<Peers, "activeSince" | "askTokens"> };
-  readonly clock: Pick<Clock, "now">;
+  readonly clock: Pick<Clock, "now" | "wallNow">;
   readonly member: FailureHandler;
 }
 
@@ -89,10 +93,12 @@ export class TokenSharing {
   #links: Link[] = [];
   #next = new Round();
   #ticks = 0;
+  #usedAfter: number;
   #isClosed = false;
 
   constructor(d: TokenSharingDependencies) {
     this.#d = d;
+    this.#usedAfter = d.clock.wallNow();
   }
 
   /** Asks the other members for a token that is unknown here. Rejects if one has it, but no leader confirms that it is still valid. */
@@ -120,9 +126,11 @@ export class TokenSharing {
 
   /** Responds to another member. @throws AuthError `AUTH_TOKEN_INVALID` for a malformed request */
   answer(json: string): string {
-    const { tokens, current } = this.#d;
-    const { used, wanted, wantsAll } = readJson(json, QUESTION, "the request", malformed);
-    for (const digest of used) if (tokens.shared?.prolong(digest) === false) this.#want(digest);
+    const { tokens, current, clock } = this.#d;
+    const { used, usedAfter, wanted, wantsAll } = readJson(json, QUESTION, "the request", malformed);
+    const isRecent = Math.abs(clock.wallNow() - usedAfter) <= REPORT_AGE_MS_MAX;
+    if (tokens.shared !== undefined)
+      for (const digest of used) if (!isRecent || !tokens.shared.prolong(digest)) this.#want(digest);
     const known = tokens.shared?.describe(wanted, wantsAll) ?? [];
     return JSON.stringify({ authRevision: current.tables.auth.revision, tokens: known } satisfies Answer);
   }
@@ -163,6 +171,8 @@ export class TokenSharing {
 
   async #exchange(shared: SharedTokens): Promise<void> {
     const used = shared.takeUsed(DIGESTS_MAX);
+    const usedAfter = Math.floor(this.#usedAfter);
+    if (used.length < DIGESTS_MAX) this.#usedAfter = this.#d.clock.wallNow();
     const links = this.#sharingLinks();
     const round = this.#next;
     this.#next = new Round();
@@ -175,7 +185,7 @@ export class TokenSharing {
       if (!wantsAll && used.length + wanted.length === 0) return;
       if (wantsAll) link.wantsAll = false;
       try {
-        await this.#ask(shared, link, round, { used, wanted, wantsAll });
+        await this.#ask(shared, link, round, { used, usedAfter, wanted, wantsAll });
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         if (error instanceof AuthError) return; // a malformed response counts as none

@@ -50,7 +50,7 @@ test("an optional list that cannot be reached is not taken for a missing one", (
   const authority = TestAuthority.for(t);
   const [link, target] = [join(authority.folder, "link.crl"), join(authority.folder, "target.crl")];
   symlinkSync(target, link);
-  const lists = new Revocations({ optionalRevocationList: link }, { warn: assert.fail });
+  const lists = new Revocations({ optionalRevocationList: link }, { warn: (message) => assert.fail(message) });
   assert.match(lists.rejectionReason([]) ?? "", /link\.crl cannot be read/);
   authority.revoke(target, [authority.issue()], "der");
   assert.equal(lists.rejectionReason([]), undefined);
@@ -60,7 +60,7 @@ test("a list is read again after a failed read, although it has not changed", (t
   const authority = TestAuthority.for(t);
   const path = join(authority.folder, "given.crl");
   authority.revoke(path, [authority.issue()]);
-  const lists = new Revocations({ revocationList: { path } }, { warn: assert.fail });
+  const lists = new Revocations({ revocationList: { path } }, { warn: (message) => assert.fail(message) });
   t.after(() => {
     t.mock.restoreAll();
     syncBuiltinESMExports();

@@ -16,13 +16,14 @@ import { isUser } from "./journal-page.js";
 export class HostedEvents implements Recording {
   readonly events: EventLog;
   readonly counters = new NodeThreadCounters();
+  readonly ownsProcess: boolean;
   /** That of the member that serves. */
   usage: ClientUsage | undefined;
   readonly #platform: Platform;
 
-  /** @param ownsProcess false in another program */
   constructor(platform: Platform, ownsProcess: boolean) {
     this.#platform = platform;
+    this.ownsProcess = ownsProcess;
     this.events = new EventLog(platform);
     if (ownsProcess) this.counters.countContinues();
   }

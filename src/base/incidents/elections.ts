@@ -12,6 +12,8 @@ import { overlapMs, type Records, type Span } from "./records.js";
 export interface Election extends Required<MemberEvent<"leader">> {
   /** The time around the end of the former leadership. */
   readonly span: Span;
+  /** The ID of the member that saw it. */
+  readonly witness: string;
 }
 
 /** Followers wait a whole election timeout, of which this share must be explained. */
@@ -21,7 +23,11 @@ const RESTART_MS = 10_000;
 
 /** One for each term whose leader followed another one. */
 export function electionsOf(records: Records): Election[] {
-  const seen = records.all.flatMap((record) => eventsOf(record, "leader")).filter(hasFormer);
+  const seen = records.all.flatMap((record) =>
+    eventsOf(record, "leader")
+      .filter(hasFormer)
+      .map((event) => ({ ...event, witness: record.memberId })),
+  );
   return groupsOf(seen, ({ term }) => term).map((sightings) => {
     // A member that was cut off learns of an election late, and may have missed others.
     const best = sightings.toSorted((a, b) => b.formerTerm - a.formerTerm || a.at - b.at)[0]!;
@@ -44,7 +50,7 @@ export function reasonOfElection(records: Records, election: Election): Reason {
   return (
     maybeTransfer(records, election) ??
     maybeCutOff(records, election) ??
-    maybeStall(records, election, election.former, EXPLAINED_SHARE) ??
+    maybeStall(records, election, election.former, EXPLAINED_SHARE, silenceOf(records, election)) ??
     maybeEnd(records, election) ??
     unknown(records, election)
   );
@@ -91,9 +97,22 @@ function maybeCutOff(records: Records, election: Election): Reason | undefined {
   return lost && { ...lost, text: `${records.nameOf(former)} had lost its quorum. ${lost.text}` };
 }
 
-function maybeStall(records: Records, { span, formerTerm }: Election, id: string, share: number): Reason | undefined {
+/** The beginning of the former leader's silence. A stall that had ended before it, or began later, has not caused it. Only a follower knows that time. */
+function silenceOf({ electionMs }: Records, { witness, former, lostAt, span }: Election): Span {
+  return witness === former ? span : { at: lostAt, ms: EXPLAINED_SHARE * electionMs };
+}
+
+/** @param during a period that the stall must reach into */
+function maybeStall(
+  records: Records,
+  { span, formerTerm }: Election,
+  id: string,
+  share: number,
+  during = span,
+): Reason | undefined {
   const [longest] = eventsOf(records.of(id), "stall")
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
+    .filter((stall) => overlapMs(stall, during) > 0)
     .toSorted((a, b) => b.ms - a.ms);
   return longest && reasonOfStall(records.nameOf(id), longest);
 }

@@ -50,7 +50,7 @@ export type MemberEvent<Kind extends EventKind = EventKind> = {
   };
 }[Kind];
 
-/** The events of one member, the oldest first. */
+/** The events of one member, in the order in which it recorded them. */
 export interface EventRecord {
   readonly clusterId: string;
   readonly memberId: string;
@@ -111,11 +111,11 @@ export function eventsOf<Kind extends EventKind>(record: EventRecord | undefined
 
 /** The same record by another clock, which showed `now` when the record was made. */
 export function byClock(record: EventRecord, now: number): EventRecord {
-  const shift = now - record.now;
-  const events = record.events.map((event) => ({
-    ...event,
-    at: event.at + shift,
-    ...(event.kind === "leader" && event.lostAt !== undefined && { lostAt: event.lostAt + shift }),
-  }));
-  return { ...record, now, events };
+  return { ...record, now, events: record.events.map((event) => shifted(event, now - record.now)) };
+}
+
+/** The same event, so many milliseconds later. */
+export function shifted(event: MemberEvent, ms: number): MemberEvent {
+  const lost = event.kind === "leader" && event.lostAt !== undefined && { lostAt: event.lostAt + ms };
+  return { ...event, at: event.at + ms, ...lost };
 }

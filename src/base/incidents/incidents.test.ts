@@ -113,3 +113,19 @@ test("a damaged record is ignored, and so are events of unknown kinds or with wr
   assert.deepEqual(parseEventRecord(JSON.stringify({ ...sound, events: [...wrong, ...sound.events] })), sound);
   for (const text of ["", "[]", JSON.stringify(sound).slice(0, -9)]) assert.equal(parseEventRecord(text), undefined);
 });
+
+test("a leader that was cut off too briefly for an election is named once, and its followers are not", () => {
+  const others = [record(1, silence(3)), record(2, silence(3))];
+  for (const ms of [600, 3_000])
+    assert.deepEqual(told(record(3, silence(1), silence(2, { ms })), ...others), ["stall network m3"]);
+  // Of five members, two followers can be cut off together.
+  assert.deepEqual(told(record(3, silence(1), silence(2)), ...others, record(4), record(5)), [
+    "stall network m1",
+    "stall network m2",
+  ]);
+});
+
+test("a stall from which the leader had recovered does not explain its crash", () => {
+  const crashed = record(3, stall("pause", { at: 48_500, ms: 800 }), { kind: "start", at: 53_000, isUnclean: true });
+  assert.deepEqual(told(...followers(), crashed), ["stall pause m3", "election crash m3", "start crash m3"]);
+});

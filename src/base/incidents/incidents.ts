@@ -123,8 +123,8 @@ function maybeLostPeer(
   const [name, peerName] = [records.nameOf(id), records.nameOf(peer)];
   if (records.isMutual(id, silence)) {
     if (!silence.wasLeader) return undefined;
-    // The leader has kept its quorum, so the follower is the one that was cut off.
-    return stallAt(at, reasonOfPartition(peerName, [name], ms, records.hasDnsFailure(id, [silence])));
+    const reason = maybePartition(records, id, silence);
+    return reason && stallAt(at, reason);
   }
   const during = { at: at - records.electionMs, ms: ms + 2 * records.electionMs };
   const hasRestarted = ({ kind, at }: MemberEvent): boolean => kind === "start" && overlapMs({ at, ms: 1 }, during) > 0;
@@ -137,4 +137,19 @@ function maybeLostPeer(
         : "";
   const sentence = `${name} heard nothing from ${peerName} for ${secondsText(ms)}.${why}`;
   return { time: at, kind: "lost-peer", member: peerName, cause: null, sentence };
+}
+
+/** A leader that lost all its followers at once was cut off itself; otherwise the follower was. Undefined if a longer silence tells of it. */
+function maybePartition(records: Records, leader: string, silence: MemberEvent<"silence">): Reason | undefined {
+  const { peer, at, ms } = silence;
+  const name = records.nameOf(leader);
+  const all = records.silencesOf(leader, { at, ms: records.electionMs / 2 });
+  const together = all.filter((each) => each.at > at - records.electionMs / 2);
+  const isLost = ({ memberId }: EventRecord): boolean =>
+    memberId === leader || all.some((each) => each.peer === memberId);
+  if (together.length < 2 || !records.all.every(isLost))
+    return reasonOfPartition(records.nameOf(peer), [name], ms, records.hasDnsFailure(leader, [silence]));
+  const [longest] = together.filter((each) => records.isMutual(leader, each)).sort((a, b) => b.ms - a.ms);
+  const others = together.map((each) => records.nameOf(each.peer));
+  return longest === silence ? reasonOfPartition(name, others, ms, records.hasDnsFailure(leader, together)) : undefined;
 }

@@ -30,3 +30,18 @@ test("connections come from the local address that is set", async (t) => {
   t.after(() => socket.destroy());
   assert.equal(socket.remoteAddress, "127.0.0.2");
 });
+
+test("a name that had an address is not unresolved while it is looked up again", async (t) => {
+  const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  const tls = loadClientTls({}, silentLog);
+  const dialer = new Dialer({ clock: new NodeClock(), timeouts: peerTimeouts(), tls, hasCertificate: false });
+  t.after(() => dialer.close());
+  const url = `http://localhost:${(server.address() as AddressInfo).port}`;
+  for (const isFirst of [true, false]) {
+    const request = dialer.request(url, { method: "GET", path: "/version" }).end();
+    assert.equal(dialer.isUnresolved(url), isFirst);
+    await once(request, "error");
+  }
+});

@@ -87,7 +87,8 @@ export class Dialer {
   readonly #sockets = new Set<Socket>();
   readonly #single = ConnectionPool.single();
   readonly #refused: RefusedHosts;
-  readonly #unresolved = new Set<string>();
+  /** By host name. */
+  readonly #hasAddress = new Map<string, boolean>();
   #closed = false;
   #onEmpty: (() => void) | undefined;
 
@@ -114,10 +115,13 @@ export class Dialer {
     const opening = new AbortController();
     // Members check the cluster ID, so an outdated address does no harm.
     const resolve = async (name: string): Promise<readonly string[]> => {
-      this.#unresolved.add(name);
-      const addresses = await resolveHost(name, true);
-      this.#unresolved.delete(name);
-      return addresses;
+      if (!this.#hasAddress.has(name)) this.#hasAddress.set(name, false);
+      let addresses: readonly string[] | undefined;
+      try {
+        return (addresses = await resolveHost(name, true));
+      } finally {
+        this.#hasAddress.set(name, addresses !== undefined);
+      }
     };
     const openSocket = async (): Promise<Socket> =>
       socketPath === undefined
@@ -140,9 +144,9 @@ export class Dialer {
     return request;
   }
 
-  /** Whether the last lookup of the URL's host has failed, or is still waiting. */
+  /** Whether the last lookup of the URL's host has failed, or the first one is still waiting. A later one that waits will use the last address. */
   isUnresolved(url: string): boolean {
-    return this.#unresolved.has(peerAddress(url).host);
+    return this.#hasAddress.get(peerAddress(url).host) === false;
   }
 
   /** See `RefusedHosts.maybeReason`. */

@@ -20,13 +20,19 @@ const waiting = (count: number, more: Tick = {}): Tick[] =>
   Array.from({ length: count }, (_, i) => ({ idleMs: 99, diskWaitMs: 100 * (i + 1), ...more }));
 
 /** The stalls that have ended, between calm ticks. */
-function stallsOf(...ticks: Tick[]): Delay[] {
+const stallsOf = (...ticks: Tick[]): Delay[] => stallsWith({}, ticks);
+
+function stallsWith({ ownsProcess = true, hasSchedule = true }, ticks: Tick[]): Delay[] {
   const totals = { ...ZERO };
   const times = () => {
     const { throttledMs: _, ioMs: __, majorFaults: ___, ...rest } = totals;
-    return rest;
+    return hasSchedule ? rest : { ...rest, ranMs: 0, waitedMs: 0 };
   };
-  const delays = new Delays({ times, pressure: () => ({ ...totals }) }, { heartbeatMs: 100, electionMs: 1_000 }, 0);
+  const delays = new Delays(
+    { times, pressure: () => ({ ...totals, ...times() }) },
+    { heartbeatMs: 100, electionMs: 1_000, ownsProcess },
+    0,
+  );
   let now = 0;
   return [...calm(13), ...ticks, ...calm(5)].flatMap(({ gapMs = 100, diskWaitMs = 0, ...grown }) => {
     for (const [name, by] of Object.entries(grown)) totals[name as keyof typeof ZERO] += by;
@@ -48,6 +54,7 @@ const CASES: readonly (readonly [string, string, Tick[]])[] = [
       { continues: 1, idleMs: 99 },
     ],
   ],
+  ["a pause beside throttled programs", "pause", [{ gapMs: 1_500, idleMs: 1_499, throttledMs: 2_000 }]],
   ["a collection, which is reported late", "collection", [{ gapMs: 1_500, ranMs: 1_450 }, { collectedMs: 1_300 }]],
   ["other work of the thread", "client", [{ gapMs: 1_500, ranMs: 1_450 }, { collectedMs: 100 }]],
   ["page faults", "swap", [{ gapMs: 1_500, majorFaults: 900, ioMs: 1_400 }]],
@@ -81,4 +88,14 @@ test("a stall has its beginning and length, and one without an end is reported e
     stallsOf(...waiting(1_300)).map(({ ms }) => ms),
     [60_000, 60_000, 10_000],
   );
+});
+
+test("where the system does not count waits for a processor, they are not taken for a pause", () => {
+  const starved = { gapMs: 1_500, waitedMs: 1_400, idleMs: 1_490 };
+  assert.equal(stallsWith({ hasSchedule: false }, [starved])[0]?.cause, "unknown");
+});
+
+test("in another program, a write that waits is held against the disk only if the disk is busy", () => {
+  assert.equal(stallsWith({ ownsProcess: false }, waiting(8))[0]?.cause, "unknown");
+  assert.equal(stallsWith({ ownsProcess: false }, waiting(8, { ioMs: 90 }))[0]?.cause, "disk");
 });

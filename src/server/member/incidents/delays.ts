@@ -47,6 +47,7 @@ export class Delays {
   readonly #counters: ThreadCounters;
   readonly #tickMs: number;
   readonly #stallMs: number;
+  readonly #ownsProcess: boolean;
   #tickedAt: number;
   #sample: Sample;
   #ticksToSample = 0;
@@ -59,12 +60,13 @@ export class Delays {
 
   constructor(
     counters: ThreadCounters,
-    { heartbeatMs, electionMs }: { heartbeatMs: number; electionMs: number },
+    { heartbeatMs, electionMs, ownsProcess }: { heartbeatMs: number; electionMs: number; ownsProcess: boolean },
     now: number,
   ) {
     this.#counters = counters;
     this.#tickMs = heartbeatMs;
     this.#stallMs = electionMs / 2;
+    this.#ownsProcess = ownsProcess;
     this.#tickedAt = now;
     this.#sample = { ...counters.times(), ...counters.pressure(), at: now };
   }
@@ -86,7 +88,7 @@ export class Delays {
     if (isDelayed) {
       const lostMs = lateMs > 0 ? lateMs : gapMs;
       const open = (this.#open ??= openedAt(now - lostMs, before));
-      addShares(open.shares, lostMs, lateMs > 0, before, this.#sample);
+      addShares(open.shares, lostMs, { isLate: lateMs > 0, ownsProcess: this.#ownsProcess }, before, this.#sample);
       open.until = now;
       open.calmTicks = 0;
       open.lateMs += lateMs;
@@ -131,7 +133,13 @@ function openedAt(since: number, before: Sample): Open {
 }
 
 /** Divides the time that was lost at one tick. Each cause takes what its counter shows, the most certain one first. */
-function addShares(shares: Shares, lostMs: number, isLate: boolean, before: Sample, after: Sample): void {
+function addShares(
+  shares: Shares,
+  lostMs: number,
+  { isLate, ownsProcess }: { isLate: boolean; ownsProcess: boolean },
+  before: Sample,
+  after: Sample,
+): void {
   const grown = (counter: keyof Sample): number => Math.max(0, after[counter] - before[counter]);
   let leftMs = lostMs;
   const take = (cause: StallCause, ms: number): void => {
@@ -140,16 +148,18 @@ function addShares(shares: Shares, lostMs: number, isLate: boolean, before: Samp
     leftMs -= takenMs;
   };
   // Throttling also holds back the threads that write, and counts as waiting for a processor.
-  take("cpu-limit", grown("throttledMs"));
+  // It has not made a thread late that never asked for a processor: other programs of the group were throttled.
+  const knowsWaits = after.ranMs > 0;
+  take("cpu-limit", Math.min(grown("throttledMs"), isLate && knowsWaits ? grown("waitedMs") : Infinity));
   take("cpu-busy", grown("waitedMs") - grown("throttledMs"));
-  if (isLate) {
+  if (isLate && knowsWaits) {
     const activeMs = grown("at") - grown("idleMs");
     // The event loop has slept past its timer, although it could have had a processor.
     take("pause", leftMs - activeMs);
   }
   take("swap", grown("majorFaults") * FAULT_MS_MAX);
   if (isLate) take("client", grown("ranMs"));
-  // A thread that is blocked may as well be frozen, or wait for the reader of its log.
-  if (!isLate || grown("ioMs") >= CAUSE_SHARE * leftMs) take("disk", leftMs);
+  // A thread that is blocked may as well be frozen, or wait for the reader of its log. In another program, a write may wait for Node's thread pool.
+  if ((!isLate && ownsProcess) || grown("ioMs") >= CAUSE_SHARE * leftMs) take("disk", leftMs);
   take("unknown", leftMs);
 }

@@ -16,8 +16,8 @@ async function newDisk(): Promise<Disk> {
   return disk;
 }
 
-async function opened(disk: Disk, clusterId = "c") {
-  const events = new EventLog({ disk, clock: new NodeClock(), log: silentLog });
+async function opened(disk: Disk, clusterId = "c", clock = new NodeClock()) {
+  const events = new EventLog({ disk, clock, log: silentLog });
   const owner = { clusterId, memberId: "1", electionMs: 1_000, layout: layoutOf("/data"), names: () => ({ 1: "m1" }) };
   return { events, isUnclean: await events.open(owner) };
 }
@@ -55,7 +55,42 @@ for (const [what, open] of [
     const { mock } = t.mock.method(disk, "open", open);
     for (let count = 0; count < 50; count++) events.add(START);
     await events.close(true);
-    assert.ok(mock.callCount() <= 2);
+    assert.ok(mock.callCount() <= 3);
     assert.equal(events.record()!.events.length, 50);
   });
 }
+
+test("a stop on a full disk is not taken for a crash", async (t) => {
+  const disk = await newDisk();
+  const { events } = await opened(disk);
+  const open = disk.open.bind(disk);
+  events.add(START);
+  t.mock.method(disk, "open", (...[path, mode]: Parameters<Disk["open"]>) =>
+    path.endsWith(".tmp") ? Promise.reject(diskErrorOf("ENOSPC", "open", path)) : open(path, mode),
+  );
+  events.add(STOP);
+  await events.close(true);
+  assert.deepEqual((await opened(disk)).events.record()!.events, [START, STOP]);
+});
+
+test("when the clock is set, this process's events keep their age, and a stop stays after its start", async (t) => {
+  const disk = await newDisk();
+  const clock = new NodeClock();
+  let wallNow = 900_000;
+  t.mock.method(clock, "now", () => 0);
+  t.mock.method(clock, "wallNow", () => wallNow);
+  const earlier = (await opened(disk, "c", clock)).events;
+  earlier.add({ ...START, at: wallNow });
+  await earlier.close(true);
+  const { events } = await opened(disk, "c", clock);
+  events.add({ ...START, at: wallNow - 5 });
+  wallNow = 100_000;
+  events.add({ ...STOP, at: wallNow });
+  await events.close(true);
+  const next = await opened(disk);
+  assert.equal(next.isUnclean, false);
+  assert.deepEqual(
+    next.events.record()!.events.map(({ at }) => at),
+    [900_000, 99_995, 100_000],
+  );
+});

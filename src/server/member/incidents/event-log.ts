@@ -6,7 +6,7 @@
  * - Nothing waits for a write, except a stop for a short time. At most one write is in flight, none is synced, and one that fails is dropped.
  */
 import { describeError } from "../../../base/errors.js";
-import type { EventRecord, MemberEvent } from "../../../base/incidents/events.js";
+import { type EventRecord, type MemberEvent, shifted } from "../../../base/incidents/events.js";
 import type { Clock, Disk, Log, Timer } from "../../../base/platform/index.js";
 import { utf8FromText } from "../../../base/text.js";
 import { eventsPath, maybeReadEvents } from "../../../storage/data-directory/events-file.js";
@@ -16,6 +16,7 @@ const EVENTS_PER_KIND = 100;
 const TEXT_LENGTH_MAX = 300;
 /** The least time between two writes, and the longest for which a stop waits. */
 const WRITE_PAUSE_MS = 1_000;
+const CLOCK_STEP_MS_MIN = 500;
 
 export interface EventLogDependencies {
   readonly disk: Disk;
@@ -36,7 +37,12 @@ export const limited = (text: string): string =>
 
 export class EventLog {
   readonly #d: EventLogDependencies;
+  /** In the order in which they were added, which a step of the clock does not change. */
   #events: MemberEvent[] = [];
+  /** Those of earlier processes. */
+  #stored = new WeakSet<MemberEvent>();
+  /** By how much the wall clock is ahead of the monotonic one. */
+  #clockOffsetMs: number;
   #names: EventRecord["names"] = {};
   #owner: EventOwner | undefined;
   /** The folder may be moved while no member runs. */
@@ -48,6 +54,7 @@ export class EventLog {
 
   constructor(d: EventLogDependencies) {
     this.#d = d;
+    this.#clockOffsetMs = d.clock.wallNow() - d.clock.now();
   }
 
   /** Reads the events of earlier processes, unless they are of another cluster. @returns whether the last run has ended without a stop */
@@ -55,6 +62,8 @@ export class EventLog {
     if (this.#owner === undefined) {
       const stored = await maybeReadEvents(this.#d.disk, owner.layout);
       if (stored?.clusterId === owner.clusterId) {
+        this.#followClock();
+        this.#stored = new WeakSet(stored.events);
         const own = this.#events.splice(0);
         for (const event of [...stored.events, ...own]) this.add(event);
         this.#names = stored.names;
@@ -66,6 +75,7 @@ export class EventLog {
   }
 
   add(event: MemberEvent): void {
+    this.#followClock();
     const alike = this.#events.filter(({ kind }) => kind === event.kind);
     if (alike.length >= EVENTS_PER_KIND) this.#events.splice(this.#events.indexOf(alike[0]!), 1);
     this.#events.push(event);
@@ -79,7 +89,8 @@ export class EventLog {
     const ids = new Set(this.#events.flatMap((event) => Object.values(event)));
     const former = Object.entries(this.#names).filter(([id]) => ids.has(id));
     this.#names = { ...Object.fromEntries(former), ...this.#owner.names() };
-    const events = this.#events.toSorted((a, b) => a.at - b.at);
+    this.#followClock();
+    const events = [...this.#events];
     return { clusterId, memberId, electionMs, now: this.#d.clock.wallNow(), names: this.#names, events };
   }
 
@@ -107,29 +118,44 @@ export class EventLog {
     await new Promise<void>((resolve) => {
       const limit = this.#d.clock.after(WRITE_PAUSE_MS, () => resolve(void (isLate = true)), "process");
       void Promise.resolve(this.#writing)
-        .then(() => (writes && !isLate ? this.#write() : undefined))
+        .then(() => (writes && !isLate ? this.#write(() => !isLate) : undefined))
         .then(() => resolve(limit.cancel()));
     });
   }
 
-  /** Never rejects. */
-  async #write(): Promise<void> {
+  /** When the wall clock is set, the events of this process keep their age, or they would not match those of the other members. */
+  #followClock(): void {
+    const { clock } = this.#d;
+    const stepMs = Math.round(clock.wallNow() - clock.now() - this.#clockOffsetMs);
+    if (Math.abs(stepMs) < CLOCK_STEP_MS_MIN) return;
+    this.#clockOffsetMs += stepMs;
+    for (const event of this.#events) if (!this.#stored.has(event)) Object.assign(event, shifted(event, stepMs));
+  }
+
+  /** Never rejects. @param isAwaited whether a stop is waiting for this write */
+  async #write(isAwaited = (): boolean => false): Promise<void> {
     const { disk, log } = this.#d;
     const path = eventsPath(this.#owner!.layout);
     const temporary = `${path}.tmp`;
     this.#isChanged = false;
     try {
-      const file = await disk.open(temporary, "replace");
-      try {
-        await file.write([utf8FromText(JSON.stringify(this.record()))], 0);
-      } finally {
-        await file.close();
-      }
+      await this.#writeTo(temporary);
       await disk.rename(temporary, path);
     } catch (error) {
       await disk.removeFile(temporary).catch(() => undefined);
       if (!this.#hasFailed) log.info("recent events are kept only in memory", { error: describeError(error) });
       this.#hasFailed = true;
+      // A full disk has no room for a second file. Without its stop, this run would be taken for a crash.
+      if (isAwaited()) await this.#writeTo(path).catch(() => undefined);
+    }
+  }
+
+  async #writeTo(path: string): Promise<void> {
+    const file = await this.#d.disk.open(path, "replace");
+    try {
+      await file.write([utf8FromText(JSON.stringify(this.record()))], 0);
+    } finally {
+      await file.close();
     }
   }
 }

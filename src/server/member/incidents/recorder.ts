@@ -21,6 +21,8 @@ import { Silences, type SilencesDependencies } from "./silences.js";
 export interface Recording {
   readonly events: EventLog;
   readonly counters: ThreadCounters;
+  /** False in another program. */
+  readonly ownsProcess: boolean;
   /** Which call of whom has kept the thread busy in the last milliseconds; undefined unless one client stands out. */
   maybeBusiestClient(ms: number): string | undefined;
 }
@@ -80,7 +82,8 @@ export class Recorder {
     }
     this.#term = this.#calmTerm = node.basicStatus().term;
     this.#alarms = ALARMS.map((alarm) => current.tables.alarms.has(alarm));
-    this.#delays = new Delays(this.#recording.counters, options, clock.now());
+    const { counters, ownsProcess } = this.#recording;
+    this.#delays = new Delays(counters, { ...options, ownsProcess }, clock.now());
     leadership.onChange(() => this.#onLeader());
     const start = { kind: "start", ...this.#now(), isUnclean } as const;
     this.#recording.events.add(start);

@@ -94,7 +94,7 @@ export const CAMPAIGNS = {
   applications: program(
     "dist/test/campaigns/applications/main.js",
     "fails each member under Patroni, Vault and others; needs scripts/install-applications.sh",
-    "6 min",
+    "7 min",
   ),
   "blocked-host": program(
     "dist/test/campaigns/blocked-host.js",

@@ -8,9 +8,8 @@ import { EVENTS_PATH } from "../base/incidents/events.js";
 import type { Platform } from "../base/platform/index.js";
 import { NodeThreadCounters } from "../base/platform/node/thread-counters.js";
 import { plainAnswer } from "../net/grpc/index.js";
-import { type ClientUsage, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
+import { type ClientUsage, isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import { EventLog, limitedEventText, type MemberServices, type Recording } from "../server/member/index.js";
-import { isUser } from "./journal-page.js";
 
 /** Close it after the last member has stopped. */
 export class HostedEvents implements Recording {
@@ -41,7 +40,7 @@ export class HostedEvents implements Recording {
 
   endpoint({ access }: Pick<MemberServices, "access">): [string, PageHandler] {
     const page = onlyGet(async (request, isStranger: boolean) => {
-      if (!(await isUser({ access }, request, isStranger))) return plainAnswer(401, "this page needs a user");
+      if (!(await isUser(access, request, isStranger))) return plainAnswer(401, "this page needs a user");
       const isRoot = (await refusalUnlessRoot(access, request, isStranger)) === undefined;
       const body = JSON.stringify(this.events.record(), (name, value: unknown) =>
         !isRoot && (name === "client" || name === "reason") ? undefined : value,

@@ -4,12 +4,10 @@
  * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
  * `/metrics` has, too, and the times. The backup's URL goes only to root.
  */
-import { CodedError } from "../base/errors.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
-import type { HttpRequest } from "../net/grpc/index.js";
-import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
+import { isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
-import type { Member, MemberServices } from "../server/member/index.js";
+import type { Member } from "../server/member/index.js";
 
 const JOURNAL_PATH = "/walnut/autopilot";
 
@@ -44,7 +42,7 @@ export class JournalPage {
           const mayRead =
             member === undefined
               ? this.#mayReadNow(request.security, isStranger)
-              : await isUser(member, request, isStranger);
+              : await isUser(member.access, request, isStranger);
           const isRoot =
             member === undefined
               ? this.#isRootNow(request.security)
@@ -108,21 +106,3 @@ export class JournalPage {
 
 /** Only root may learn where the backup is. */
 const withoutBackupUrl = (text: string): string => text.replace(/\b(s3|file):\/\/\S*[^\s.,']/g, "$1://…");
-
-/** The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for, passes only with a token. */
-export async function isUser(
-  { access }: Pick<MemberServices, "access">,
-  request: HttpRequest,
-  isStranger: boolean,
-): Promise<boolean> {
-  if (isStranger && !access.isEnabled) return false;
-  const token = request.header("authorization");
-  const { signal, security } = request;
-  try {
-    await access.requireUser({ signal, commonName: security?.commonName, ...(token === undefined ? {} : { token }) });
-    return true;
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    return false;
-  }
-}

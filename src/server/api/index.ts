@@ -21,4 +21,4 @@ export type { RequestLog } from "./usage/call-account.js";
 export { ClientUsage } from "./usage/client-usage.js";
 export { createHandlers } from "./services.js";
 export type { PageHandler } from "./strangers.js";
-export { refusalUnlessRoot } from "./root-only.js";
+export { isUser, refusalUnlessRoot } from "./root-only.js";

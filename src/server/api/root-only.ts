@@ -1,4 +1,4 @@
-/** The check of pages that only root may read while authentication is enabled. */
+/** The checks of pages that only root, or only users, may read while authentication is enabled. */
 import { CodedError } from "../../base/errors.js";
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../net/grpc/index.js";
 import { GrpcStatus } from "../../net/grpc/status.js";
@@ -22,5 +22,19 @@ export async function refusalUnlessRoot(
     if (!(error instanceof CodedError)) throw error;
     const { status, text } = toClientError(error);
     return plainAnswer(status === GrpcStatus.permissionDenied ? 403 : 401, text);
+  }
+}
+
+/** The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for, passes only with a token. */
+export async function isUser(access: AccessChecks, request: HttpRequest, isStranger: boolean): Promise<boolean> {
+  if (isStranger && !access.isEnabled) return false;
+  const token = request.header("authorization");
+  const { signal, security } = request;
+  try {
+    await access.requireUser({ signal, commonName: security?.commonName, ...(token === undefined ? {} : { token }) });
+    return true;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return false;
   }
 }

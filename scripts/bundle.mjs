@@ -12,7 +12,7 @@ import { rejectMissingTraces } from "./code-edits.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./module-patterns.mjs";
-import { threadCode, threadFiles } from "./thread-code.mjs";
+import { threadCode, threadFiles, withoutSpaces } from "./thread-code.mjs";
 
 const root = join(import.meta.dirname, "..");
 const compiled = join(root, "dist/src");
@@ -282,7 +282,13 @@ const inMemberThread = ([name, code]) => [
 const BACKUP_FILES = "backup-thread-files.cjs";
 const backupFiles = threadFiles(new Map(codes), "backup-thread.cjs");
 const memberFiles = Object.entries(threadFiles(new Map(codes.map(inMemberThread)), "member-thread.cjs"));
-const otherFiles = JSON.stringify(Object.fromEntries(memberFiles.filter(([name]) => !(name in backupFiles))));
+const asText = (copies) =>
+  JSON.stringify(
+    Object.fromEntries(
+      copies.map(([name, code]) => [name, toMinify.has(name.slice("./".length)) ? code : withoutSpaces(code)]),
+    ),
+  );
+const otherFiles = asText(memberFiles.filter(([name]) => !(name in backupFiles)));
 /** What the code of the bundle cannot contain while it is made. */
 const PLACEHOLDERS = {
   WALNUT_BUILD: JSON.stringify(build),
@@ -297,7 +303,7 @@ const PLACEHOLDERS = {
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
 const files = new Map([
   ...codes.filter(([name]) => name !== "member-thread.cjs").map(([name, code]) => [name, filledIn(code)]),
-  [BACKUP_FILES, `module.exports = ${JSON.stringify(backupFiles)};\n`],
+  [BACKUP_FILES, `module.exports = ${asText(Object.entries(backupFiles))};\n`],
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],
@@ -317,7 +323,7 @@ const TRACES = {
   "modules of Node without require": /process\.getBuiltinModule\?\.\("node:/,
   "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
   "own path": /createRequire\)\(typeof __filename/,
-  "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
+  "backup's thread in a member's thread": /THREAD_CODE=codeOfThread\(/,
   "threads without indentation": /\{\\nreturn /,
   "declarations with tabs": /\{\n\treadonly \w+: /,
   "positions of log lines": /"\d+":"[\w/-]+\.ts:\d+"/,

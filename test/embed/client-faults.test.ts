@@ -64,7 +64,10 @@ test("the client's faults", async (t) => {
       const refused = `http://127.0.0.1:${await freePort()}`;
       const reasons = [
         [refused, /^http:\/\/127\.0\.0\.1:\d+: .*refused/i],
-        [secureUrl, /^https:\/\/127\.0\.0\.1:\d+: .*certificate signed by unknown authority$/],
+        [
+          secureUrl,
+          /^https:\/\/127\.0\.0\.1:\d+: .*certificate signed by unknown authority\. Give the authority that has signed the server's certificate$/,
+        ],
         ["http://name.invalid:1", /^http:\/\/name\.invalid:1: .*(name\.invalid|unknown host)/],
       ] as const;
       const calls = reasons.map(([endpoint, reason]) => {

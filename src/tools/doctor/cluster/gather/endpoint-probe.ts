@@ -33,8 +33,6 @@ export interface Visit {
   readonly events: MemberState["events"];
 }
 
-const CLOCKS_AGREE_MS = 500;
-
 /** Any key would do: the read counts it, and returns no value. */
 const READ = RangeRequest.create({ key: new TextEncoder().encode("health"), countOnly: true });
 
@@ -154,13 +152,14 @@ export class EndpointProbe {
   }
 
   async #events(): Promise<MemberState["events"]> {
+    const askedAt = wallNow();
     const page = await this.#pageAsUser(EVENTS_PATH);
     if (!isKnown(page)) return page;
     if (page.status === 401) return { unknown: "authentication is enabled, and no user is logged in" };
     const record = page.status === 200 ? parseEventRecord(page.text) : undefined;
     if (record === undefined) return null;
-    // The time of the response's way is in the difference, too.
-    return Math.abs(wallNow() - record.now) < CLOCKS_AGREE_MS ? record : byClock(record, wallNow());
+    // The member made the record while this process waited for it. Only what that does not explain is a difference of the clocks.
+    return byClock(record, Math.min(Math.max(record.now, askedAt), wallNow()));
   }
 
   async #security(): Promise<MemberState["security"]> {

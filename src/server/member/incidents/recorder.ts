@@ -141,7 +141,9 @@ export class Recorder {
   }
 
   #onDelay({ since, ms, cause, isOver }: Delay, now: number): void {
-    const at = Math.round(this.#d.clock.wallNow() - (now - since));
+    const { clock } = this.#d;
+    // A throttled member may have lost seconds since the tick began.
+    const at = Math.round(clock.wallNow() - (clock.now() - since));
     const isNew = this.#stall === undefined;
     const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });
     const client = cause === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;

@@ -100,7 +100,7 @@ export class Silences {
       const { term, wasLeader } = peer;
       peer.silence = {
         kind: "silence",
-        at: clock.wallNow() - ms,
+        at: Math.round(clock.wallNow() - (clock.now() - peer.heardAt)),
         term,
         peer: memberIdText(peer.id),
         wasLeader,

@@ -82,6 +82,15 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     assert.deepEqual(fingerprint(site.path("earlier")), before);
   });
 
+  await t.test("log and the Timeline mark a denied request as rejected", async () => {
+    await site.fails("walnut del /bank --cluster-dir prod --cert shop/cert.pem --key shop/key.pem", /denied/i);
+    await untilCurrent(site);
+    const lines = await site.must("walnut log --key /bank --cluster-dir prod");
+    assert.match(lines, /shop +delete "\/bank" {2}\[rejected: permission denied\]/);
+    const [change] = (await timelineOf(site, "prod")).range.changes;
+    assert.deepEqual([change!.outcome, change!.error, change!.deletes], ["rejected", "AUTH_PERMISSION_DENIED", 0]);
+  });
+
   await t.test("a backup that cannot be read is one error with the way out", async () => {
     await withBackupIn(site, "elsewhere", "missing");
     await site.fails("walnut log --cluster-dir elsewhere", /this machine has no backup at .*mount its share here/);

@@ -5,15 +5,17 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import test from "node:test";
-import { historyLines, readKeyHistory, type KeyVersion } from "../../src/tools/history/index.js";
+import { historyLines, readKeyHistory, readOutcomes, type KeyVersion } from "../../src/tools/history/index.js";
+import { sourceOf } from "../../src/tools/history/log-source.js";
+import type { Outcome } from "../../src/tools/history/outcomes/marks.js";
 import { readLog, UTC } from "../../src/tools/history/testing/read-log.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { fileTimes } from "../../src/base/platform/node/file-times.js";
 import { runPages } from "../docs/page.js";
-import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
+import { AuthAdmin, authPath, authRequest, CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { asBytes, revisionOf, type EtcdClient } from "../support/client.js";
-import type { Message } from "../support/messages.js";
+import { decode, encode, type Message } from "../support/messages.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
@@ -146,6 +148,76 @@ for (const [name, binary] of [
     }
   });
 }
+
+test("the marks on a log of etcd are its answers", { skip: skipReason() }, async (t) => {
+  const testServers = TestServers.for(t);
+  const server = await testServers.start(reference(), await testServers.memberConfig(), { flags: CHEAP_PASSWORDS });
+  const { client } = server;
+  const admin = new AuthAdmin(client);
+  await admin.addRole("shop", "readwrite", "shop/", "shop0");
+  await admin.addUser("shop", "s", ["shop"]);
+  await admin.enable("r");
+  const [root, shop] = [admin.token!, await admin.login("shop", "s")];
+  const answers: string[] = [];
+  const ask = async (token: string, path: string, request: Uint8Array): Promise<void> => {
+    const answer = await client.send(path, request, undefined, token);
+    const isTxn = answer.kind !== "error" && path.endsWith("Txn");
+    answers.push(
+      answer.kind === "error"
+        ? answer.text
+        : isTxn
+          ? String(decode("TxnResponse", answer.bytes)["succeeded"] === true)
+          : "applied",
+    );
+  };
+  const call = (token: string, name: string, message: Message): Promise<void> =>
+    ask(
+      token,
+      `/etcdserverpb.${name.startsWith("Lease") ? "Lease" : "KV"}/${name}`,
+      encode(`${name}Request` as "PutRequest", message),
+    );
+  const [own, other] = [asBytes("shop/a"), asBytes("bank/a")];
+  const create = {
+    compare: [{ result: 0, target: 0, key: own, version: 0 }],
+    success: [{ request_put: { key: own } }],
+  };
+  await call(shop, "Txn", create);
+  await call(shop, "Txn", create);
+  await call(shop, "Put", { key: other });
+  await call(shop, "DeleteRange", { key: other });
+  await call(shop, "Put", { key: own, lease: 7 });
+  await call(root, "Put", { key: other, ignore_value: true });
+  for (const name of ["LeaseGrant", "LeaseGrant"]) await call(root, name, { ID: 7, TTL: 600 });
+  await call(root, "Put", { key: other, lease: 7 });
+  for (const token of [shop, root, root]) await call(token, "LeaseRevoke", { ID: 7 });
+  await ask(shop, authPath("UserGrantRole"), authRequest("UserGrantRole", { user: "shop", role: "root" }));
+  await ask(root, authPath("RoleAdd"), authRequest("RoleAdd", { name: "shop" }));
+  await ask(root, authPath("UserDelete"), authRequest("UserDelete", { name: "nobody" }));
+  await server.stop();
+
+  const source = sourceOf(join(server.memberConfig.dataDir, "member", "wal"));
+  const options = { scratch: join(testServers.folder, "scratch"), onProgress: () => undefined };
+  const { admission } = await readOutcomes(d, source, options);
+  const { lines } = await readLog(d, source, { admission, json: true });
+  const shown = lines.slice(-answers.length).map((line) => {
+    const { outcome, error, succeeded } = JSON.parse(line) as Outcome;
+    return error === undefined ? String(succeeded ?? outcome) : ETCD_ERRORS[error];
+  });
+  assert.deepEqual(
+    shown,
+    answers.map((text) => text.replace("etcdserver: ", "")),
+  );
+  assert.equal(new Set(shown).size, Object.keys(ETCD_ERRORS).length + 3);
+});
+
+const ETCD_ERRORS: Readonly<Record<string, string>> = {
+  AUTH_PERMISSION_DENIED: "permission denied",
+  AUTH_ROLE_EXISTS: "role name already exists",
+  AUTH_USER_NOT_FOUND: "user name not found",
+  KEY_NOT_FOUND: "key not found",
+  LEASE_EXISTS: "lease already exists",
+  LEASE_NOT_FOUND: "requested lease not found",
+};
 
 const PASSWORD = "correct horse";
 const SECRET = Buffer.from("k8s\0\n\x0c\n\x02v1\x12\x06Secret\x12\x0a\n\x08battery!", "latin1");

@@ -10,6 +10,7 @@ import {
   type LogSource,
   indexOfRevision,
   logSourceOf,
+  readOutcomes,
   readRevisions,
   spanOfKey,
   spanOfPrefix,
@@ -41,6 +42,7 @@ interface LogFlags extends BackupFlags {
   readonly from?: Point;
   readonly to?: Point;
   readonly revisions: boolean;
+  readonly allOutcomes: boolean;
   readonly follow: boolean;
   readonly json: boolean;
   readonly showSecrets: boolean;
@@ -51,9 +53,8 @@ export async function log({ platform }: OwnContext, [dir]: [string], flags: LogF
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
   const source = await sourceAt(platform.disk, dir);
   checkBackupFlags([source], flags, { "--base": flags.base, "--follow": flags.follow || undefined });
-  // The names of the members are in a snapshot, too.
-  const isReplayed = flags.revisions || flags.member !== undefined || [from?.kind, to?.kind].includes("revision");
-  const need = { kind: "log", from: backupPointOf(from), to: backupPointOf(to, "last"), isReplayed } as const;
+  // The outcomes of the requests depend on the state before them, which a snapshot has.
+  const need = { kind: "log", from: backupPointOf(from), to: backupPointOf(to, "last"), isReplayed: true } as const;
   return withCurrentLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
 }
 
@@ -95,22 +96,34 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
   const [fromIndex, toIndex] = [await indexOf(from), await indexOf(to)];
   const hasTime = flags.from?.kind === "time" || flags.to?.kind === "time"; // a span of time may have no entries
   if (!hasTime && (fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
+  const selection = {
+    ...(keys === undefined ? {} : { keys }),
+    ...(flags.user === undefined ? {} : { user: utf8FromText(flags.user) }),
+    ...(flags.lease === undefined ? {} : { lease: flags.lease }),
+    ...(fromIndex === undefined ? {} : { fromIndex }),
+    ...(toIndex === undefined ? {} : { toIndex }),
+    committedTo,
+  };
+  const isThorough = flags.allOutcomes || flags.revisions;
+  const { admission, isCutShort, problems } = await withScratch(
+    "Checking",
+    ({ scratch }, onProgress) => readOutcomes(d, source, { ...selection, isThorough, scratch, onProgress }),
+    true,
+  );
+  for (const problem of problems) note(problem);
+  if (isCutShort) note("this log is long, so outcomes that depend on keys are shown as unknown: add --all-outcomes");
   const bar = process.stdout.isTTY ? undefined : openBar("Reading");
   try {
     const { damaged, isMemberUnknown } = await writeLog(
       { ...d, timeText: LOCAL_TIME },
       source,
       {
-        ...(keys === undefined ? {} : { keys }),
-        ...(flags.user === undefined ? {} : { user: utf8FromText(flags.user) }),
-        ...(flags.lease === undefined ? {} : { lease: flags.lease }),
+        ...selection,
         ...(flags.member === undefined ? {} : { member: flags.member }),
-        ...(fromIndex === undefined ? {} : { fromIndex }),
-        ...(toIndex === undefined ? {} : { toIndex }),
         ...(from?.kind === "time" ? { fromMs: from.first } : {}),
         ...(to?.kind === "time" ? { toMs: to.last } : {}),
         ...(revisions === undefined ? {} : { revisionOf: (index) => revisions.of(index) }),
-        committedTo,
+        admission,
         follow: flags.follow,
         json: flags.json,
         heading: true,

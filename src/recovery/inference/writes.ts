@@ -68,6 +68,11 @@ export function effectsOn(key: Uint8Array, request: KeyRequest, facts: KeyFacts)
   return effects.length === 1 ? effects : [...new Set(effects)];
 }
 
+/** An ID that the server has chosen is new. It begins with the same 16 bits of the member as that of the request, without the sign. */
+export function isGeneratedLease(lease: bigint, requestId: bigint): boolean {
+  return lease >> 48n !== 0n && lease >> 48n === BigInt.asUintN(63, requestId) >> 48n;
+}
+
 function walk(path: Path, txn: TxnRequest, succeeds: Truth, decide?: Decide, key?: Uint8Array): void {
   const before = path.lastWrites;
   for (const { request } of succeeds === false ? txn.failure : txn.success) {

@@ -61,7 +61,8 @@ async function readBase({ disk, clock }: ReplayDependencies, path: string, name 
   return { ...(await readDatabasePoint({ disk, clock }, path)), path, name };
 }
 
-async function readOrCopy(d: ReplayDependencies, path: string, liveCopy: string): Promise<BaseFile> {
+/** Reads the point of a database; that of a running server is copied to `liveCopy` first. */
+export async function readOrCopy(d: ReplayDependencies, path: string, liveCopy: string): Promise<BaseFile> {
   try {
     return await readBase(d, path);
   } catch (error) {

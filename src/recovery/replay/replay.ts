@@ -57,6 +57,8 @@ export interface AppliedEntry {
   readonly hasChanges: boolean;
   /** Why the request was rejected; undefined if it was carried out. */
   readonly refusal: CodedError<string> | undefined;
+  /** The response to a request that was carried out. */
+  readonly response: unknown;
   /** The keys that it changed, with their pairs before and after. Costs nothing until it is called. */
   readonly changes: () => Iterable<KeyChange>;
   /** The state after the entry, for reads and hashes. */
@@ -186,6 +188,7 @@ function describeApplied(machine: StateMachine, entry: Entry, revisionBefore: nu
     revision,
     hasChanges,
     refusal: outcome?.kind === "refused" ? outcome.error : undefined,
+    response: outcome?.kind === "answer" ? outcome.response : undefined,
     changes: () => (hasChanges ? changesAt(tables.store, revision) : []),
     store: tables.store,
   };

@@ -40,7 +40,7 @@ const UNSORTED_KEYS_MAX = 500_000;
 export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES });
 
 /** Tokens are not replayed: nobody logs in. */
-const NO_TOKENS: Tokens = {
+export const NO_TOKENS: Tokens = {
   newPrefix: () => "",
   assign: () => "",
   issue: () => Promise.resolve(""),

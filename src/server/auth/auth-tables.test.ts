@@ -7,7 +7,7 @@ import { AUTH_USERS_BUCKET, AuthTables } from "./auth-tables.js";
 import { type Caller, ANONYMOUS } from "./caller.js";
 import { AuthError } from "./errors.js";
 import { SimpleTokens } from "./simple-tokens.js";
-import { MemoryTable } from "./testing/memory-table.js";
+import { MemoryTable } from "../../base/memory-table.js";
 
 interface Fixture {
   readonly tables: AuthTables;

@@ -6,7 +6,7 @@ import { bytesFromLatin1 as bytes } from "../../base/text.js";
 import { AuthTables } from "./auth-tables.js";
 import { DeniedCalls } from "./denied-calls.js";
 import { DeniedError, type Need } from "./errors.js";
-import { MemoryTable } from "./testing/memory-table.js";
+import { MemoryTable } from "../../base/memory-table.js";
 
 /** `app` has a role of its own, which may read `a`. `one` and `two` share the role `one`. */
 function setUp() {

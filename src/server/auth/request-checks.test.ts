@@ -16,7 +16,7 @@ import {
 import { AuthTables } from "./auth-tables.js";
 import { AuthError, DeniedError } from "./errors.js";
 import { RequestChecks } from "./request-checks.js";
-import { MemoryTable } from "./testing/memory-table.js";
+import { MemoryTable } from "../../base/memory-table.js";
 
 const bytes = bytesFromLatin1;
 

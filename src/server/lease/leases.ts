@@ -26,7 +26,7 @@ import { SkippedTime } from "./skipped-time.js";
 export const LEASE_BUCKET = "lease";
 
 /** The maximum TTL in seconds, as in etcd. */
-const LEASE_SECONDS_MAX = 9_000_000_000;
+export const LEASE_SECONDS_MAX = 9_000_000_000;
 
 /** Keys deleted in one step of a revocation, at some 5 us each. */
 const KEYS_PER_STEP = 64;

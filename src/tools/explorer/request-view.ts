@@ -1,12 +1,13 @@
 /** Requests of the log without their values, which can be long and secret. */
 import { equalBytes } from "../../base/bytes.js";
 import { RequestSummaries, spanOfPrefix } from "../history/index.js";
+import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.js";
 import { describeTime } from "../history/time-text.js";
 import type { TouchingEntry } from "../history/touching-entries.js";
 import { SECRET_MASK } from "../inspect/kubernetes-secrets.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import type { Wording } from "./dependencies.js";
-import type { RequestView } from "./views.js";
+import type { OutcomeView, RequestView } from "./views.js";
 
 /** A request as protobuf's JSON, as in the lines of `walnut log --json`. Bytes are base64. */
 export interface RequestJson {
@@ -98,6 +99,10 @@ function requestOfOperation(operation: OperationJson): RequestJson {
     ...(deletion === undefined ? {} : { delete_range: deletion }),
     ...(txn === undefined ? {} : { txn }),
   };
+}
+
+export function outcomeView(mark: Mark, isBranchShown = false): OutcomeView {
+  return { ...outcomeOf(mark), outcomeText: markText(mark, isBranchShown) };
 }
 
 export function requestView(wording: Wording, { index, time, member, user, request }: TouchingEntry): RequestView {

@@ -42,6 +42,15 @@ export interface RequestView {
   readonly text: string;
 }
 
+/** What became of a request, as in `walnut log --json`. */
+export interface OutcomeView {
+  readonly outcome: "applied" | "rejected" | "unknown";
+  readonly error?: string;
+  readonly succeeded?: boolean;
+  /** The same in words; empty for a request that did what it says. */
+  readonly outcomeText: string;
+}
+
 /** What a set of keys takes in the file. */
 export interface AmountView {
   readonly keys: number;

@@ -14,6 +14,7 @@ export {
 export { RequestSummaries } from "./kubernetes/request-summaries.js";
 export { HistoryError, type HistoryErrorCode } from "./errors.js";
 export { indexOfRevision, readRevisions, Revisions } from "./revisions.js";
+export { readOutcomes, type Outcomes } from "./outcomes/read-outcomes.js";
 export { revisionUpTo } from "./revision-up-to.js";
 export { indexAtTime, type IndexAtTime } from "./index-at-time.js";
 export { logSourceOf, type DbSource, type DbView, type LogSource } from "./log-source.js";

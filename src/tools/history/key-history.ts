@@ -13,8 +13,11 @@ import { BoltError } from "../../storage/bolt/index.js";
 import { MvccError } from "../../storage/mvcc/index.js";
 import { listSegments } from "../../storage/wal/index.js";
 import { readDbVersions, type DbVersions } from "./db-versions.js";
+import { spanOfKey } from "./key-span.js";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.js";
 import { factsAfter, matchVersions, type KeyRow, type Match } from "./match-versions.js";
+import { isRejected, type Mark } from "./outcomes/marks.js";
+import { readOutcomes } from "./outcomes/read-outcomes.js";
 import {
   readTouching,
   type TouchingDependencies,
@@ -62,15 +65,21 @@ export async function readKeyHistory(
   const { walFolder } = source;
   const db = await readDbVersions(d, source, key);
   const applied = db.kind === "known" ? db.consistentIndex : 0;
-  const log = await readTouching(d, source, key, applied, (done, total) => options.onProgress("log", done, total));
+  let log = await readTouching(d, source, key, applied, (done, total) => options.onProgress("log", done, total));
   const notes = notesOn(log);
-  const matched = db.kind === "known" ? combine(key, db, log) : undefined;
+  let matched = db.kind === "known" ? combine(key, db, log) : undefined;
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
   const { scratch } = options;
   const start = scratch === undefined || log.isCut ? undefined : await maybeStart(d, source, key, log);
   const replayed =
     start && (await replayKey(d, walFolder, key, log, applied, { ...options, scratch: scratch!, start }));
   if (replayed !== undefined) return { versions: replayed, notes };
+  if (scratch !== undefined && log.entries.length > 0) {
+    const onProgress = (done: number, total: number): void => options.onProgress("log", done, total);
+    const { marks } = (await readOutcomes(d, source, { keys: spanOfKey(key), scratch, onProgress })).admission;
+    log = { ...log, entries: log.entries.flatMap((entry) => withOutcome(entry, marks.of(entry.index))) };
+    if (db.kind === "known") matched = combine(key, db, log);
+  }
   if (db.kind === "unknown") notes.push(`The versions in db were not read: ${db.why}.`);
   else if (db.isCut) notes.push("Older versions in db were left out.");
   if (matched === undefined) return { versions: versionsInLog(key, log.entries, UNKNOWN_KEY), notes };
@@ -95,6 +104,12 @@ export async function readStoredHistory(
   const notes = ["A database has no requests: give a data directory or an archive to see who made the versions."];
   if (db.isCut) notes.push("Older versions in db were left out.");
   return { versions: db.rows.map((row) => versionOf(row, undefined)), notes };
+}
+
+/** A rejected request made no version. */
+function withOutcome(entry: TouchingEntry, mark: Mark): TouchingEntry[] {
+  if (isRejected(mark)) return [];
+  return [mark === "unknown" ? entry : { ...entry, mayBeRejected: false }];
 }
 
 function notesOn(log: TouchingEntries): string[] {

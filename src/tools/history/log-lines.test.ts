@@ -163,6 +163,21 @@ test("an entry that a new leader replaces did not happen; a followed log says so
   fixture.assertClean();
 });
 
+test("a replaced entry is not shown in place of its successor, although db has applied that index", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 600 });
+  await wal.save({ term: 1, vote: 1n, commit: 1 }, [put(1, "a"), put(2, "lost")]);
+  await wal.save({ term: 2, vote: 1n, commit: 1 }, [put(2, "kept", 2), put(3, "c", 2)]);
+  await wal.close();
+  const { lines, notes } = await readLog(fixture, FOLDER, { committedTo: 3 });
+  assert.deepEqual(
+    lines.map((line) => /put "(.*?)"/.exec(line)?.[1]),
+    ["a", "kept", "c"],
+  );
+  assert.deepEqual(notes, []);
+});
+
 test("an older segment under the name of a later one is damage, and its requests are printed once", async (t) => {
   const fixture = new WalFixture();
   runClock(t, fixture);

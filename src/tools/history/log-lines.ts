@@ -31,6 +31,8 @@ import { LineBuffer } from "./line-buffer.js";
 import { sourceOf, type LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
 import { MemberSearch } from "./member-search.js";
+import type { Admission } from "./outcomes/admission.js";
+import { markText, outcomeOf } from "./outcomes/marks.js";
 import { confChangeText, plainV2Request, requestText } from "./plain-request.js";
 import { describeTime, timeJson, type TimeText } from "./time-text.js";
 
@@ -62,6 +64,8 @@ export interface LogOptions extends FilterOptions {
   readonly committedTo?: number;
   /** The revision after an entry; undefined if it is not known, or the entry did not change keys. */
   readonly revisionOf?: (index: number) => number | undefined;
+  /** From `readOutcomes`. Without it, the lines say nothing about outcomes. */
+  readonly admission?: Admission;
 }
 
 export interface LogOutput {
@@ -133,7 +137,8 @@ class LogLines extends IgnoringReceiver {
   readonly #toIndex: number;
   readonly #timeWidth: number;
   #last = 0;
-  #commit: number;
+  /** As far as the log has shown it: an entry that `db` has applied may still be replaced by a later record. */
+  #commit = 0;
   /** The lines up to this index were written before their entries were known to be committed. */
   #shownTo = 0;
   #isReaderGone = false;
@@ -158,7 +163,6 @@ class LogLines extends IgnoringReceiver {
     this.#fromIndex = options.fromIndex ?? 0;
     this.#toIndex = options.toIndex ?? Infinity;
     this.#timeWidth = times.areExact ? TIME_WIDTH : BOUNDS_WIDTH;
-    this.#commit = options.committedTo ?? 0;
     this.#isHeadingDue = options.heading === true && options.json !== true;
     this.#search = options.member === undefined ? undefined : new MemberSearch(names, options.member);
   }
@@ -194,6 +198,7 @@ class LogLines extends IgnoringReceiver {
 
   override onCommit(index: number): void {
     if (index > this.#commit) this.#commit = index;
+    this.#options.admission?.onCommit(Math.min(index, this.#last));
   }
 
   override onDamage({ segment, offset, size, why }: ScannedDamage): void {
@@ -221,6 +226,7 @@ class LogLines extends IgnoringReceiver {
     }
     this.#gap = undefined;
     this.#last = index;
+    if (index <= this.#toIndex) this.#options.admission?.onEntry(entry, bytes); // it ignores those that it has seen
     const isNormal = entry.type === EntryType.normal;
     const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
     if (!isNormal) this.#parts.kind = RequestField.none;
@@ -303,7 +309,9 @@ class LogLines extends IgnoringReceiver {
     const summary = this.#summaries.describe(request, this.#times.bounds());
     // Finding credentials takes long, and a summary has none.
     const shown = (): InternalRaftRequest => (showSecrets ? request : masked(request, data));
-    this.#addLine(index, user, summary ?? (() => requestText(shown(), showSecrets)), () => jsonOf(shown()), summary);
+    const text = summary ?? (() => requestText(shown(), showSecrets));
+    const isBranchShown = summary === undefined && (request.txn?.compare.length ?? 0) > 0;
+    this.#addLine(index, user, text, () => jsonOf(shown()), summary, isBranchShown);
   }
 
   /** Writes a put that has only a key and a value, without decoding it. Returns false for any other. */
@@ -322,19 +330,29 @@ class LogLines extends IgnoringReceiver {
     lines.quoted(bytes, keyStart, keyEnd);
     lines.text(" ");
     lines.quoted(bytes, valueStart, end);
-    lines.text("\n");
+    lines.text(this.#endOfLine(index, false));
     return true;
   }
 
   // ---- lines -------------------------------------------------------------------------------------------------------
 
-  #addLine(index: number, user: string, text: string | (() => string), json: () => unknown, summary?: string): void {
+  #addLine(
+    index: number,
+    user: string,
+    text: string | (() => string),
+    json: () => unknown,
+    summary?: string,
+    isBranchShown = false,
+  ): void {
     if (this.#options.json !== true) {
       this.#beginLine(index, user);
-      this.#lines.text(`${escapeLine(typeof text === "string" ? text : text())}\n`);
+      this.#lines.text(
+        `${escapeLine(typeof text === "string" ? text : text())}${this.#endOfLine(index, isBranchShown)}`,
+      );
       return;
     }
     const { member } = this.#times;
+    const mark = this.#options.admission?.marks.of(index);
     const line = {
       index,
       revision: this.#options.revisionOf?.(index),
@@ -344,9 +362,15 @@ class LogLines extends IgnoringReceiver {
       user: user === "" ? undefined : user,
       summary,
       request: json(),
+      ...(mark === undefined ? {} : outcomeOf(mark)),
     };
     this.#lines.begin(index);
     this.#lines.text(`${escapeLine(JSON.stringify(line))}\n`);
+  }
+
+  #endOfLine(index: number, isBranchShown: boolean): string {
+    const text = markText(this.#options.admission?.marks.of(index) ?? "applied", isBranchShown);
+    return text === "" ? "\n" : `  [${text}]\n`;
   }
 
   #beginLine(index: number, user: string): void {
@@ -420,7 +444,7 @@ class LogLines extends IgnoringReceiver {
   async finish(): Promise<void> {
     this.isMemberUnknown = !this.#endSearch();
     if (this.isMemberUnknown) return;
-    await this.#write(this.#names.isSingle ? Infinity : this.#commit);
+    await this.#write(this.#names.isSingle ? Infinity : Math.max(this.#commit, this.#options.committedTo ?? 0));
     const count = this.#lines.lineCount;
     if (count === 0 || this.#isReaderGone) return;
     await this.#write(Infinity);

@@ -2,6 +2,7 @@
 import { shellPath } from "../../../base/shell-word.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../../history/index.js";
+import { isRejected, type Marks } from "../../history/outcomes/marks.js";
 import { describeTime } from "../../history/time-text.js";
 import { fileTimes } from "../../../base/platform/node/file-times.js";
 import { historyOf } from "../../../recovery/verdict/judge.js";
@@ -9,7 +10,7 @@ import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js
 import { reachFrom } from "../../../storage/wal/history.js";
 import type { SourceFiles } from "../data-source.js";
 import type { ExplorerDependencies, OnProgress } from "../dependencies.js";
-import { changedKey, mayChangeKeys, type RequestJson, requestText } from "../request-view.js";
+import { changedKey, mayChangeKeys, outcomeView, type RequestJson, requestText } from "../request-view.js";
 import type { CommandsView, RequestView } from "../views.js";
 import type { MomentView } from "./views.js";
 
@@ -22,6 +23,7 @@ export interface MomentSource extends SourceFiles {
   readonly path: string;
   readonly walDir: string | undefined;
   readonly facts: DirectoryFacts;
+  readonly marks: Marks;
 }
 
 /** A line of `walnut log --json`. */
@@ -58,10 +60,13 @@ export async function readMoment(
   const request = lines.find((line) => line.index === index)?.request ?? {};
   return {
     index,
-    requests: lines.map((line) => requestOf(d, line)),
+    requests: lines.map((line) => {
+      const isBranchShown = line.summary === undefined && (line.request?.txn?.failure?.length ?? 0) > 0;
+      return { ...requestOf(d, line), ...outcomeView(source.marks.of(line.index), isBranchShown) };
+    }),
     ways: [
       recoverWay(source, index, target === undefined ? `${index} --base backup.db` : target),
-      ...(mayChangeKeys(request) ? [undoWay(source, index)] : []),
+      ...(mayChangeKeys(request) && !isRejected(source.marks.of(index)) ? [undoWay(source, index)] : []),
     ],
     notes,
   };

@@ -2,9 +2,11 @@
 import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { escapeLine } from "../../../base/control-characters.js";
 import { hasPrefix } from "../../database-view/index.js";
+import { isOpen } from "../../history/outcomes/marks.js";
 import { describeTime } from "../../history/time-text.js";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";
+import { outcomeView } from "../request-view.js";
 import { type Change, type Counts, deletedPrefix, TEXT_BYTES_MAX, totalOf } from "./read/change.js";
 import { objectOf } from "./read/mass-deletions.js";
 import type { Reading } from "./read/reading.js";
@@ -138,9 +140,12 @@ function isOfSeveral(change: Change): boolean {
 function changeView(wording: Wording, { log }: Reading, change: Change): ChangeView {
   const { index, revision, creates, updates, deletes, key } = change;
   const user = escapeLine(textFromUtf8(change.user));
+  const mark = log?.admission.marks.of(index) ?? "applied";
+  const isStored = revision > 0 && totalOf(change) > 0;
   return {
+    ...outcomeView(isStored && isOpen(mark) ? "applied" : mark),
     index,
-    revision: revision > 0 && totalOf(change) > 0 ? revision : null,
+    revision: isStored ? revision : null,
     creates,
     updates,
     deletes,

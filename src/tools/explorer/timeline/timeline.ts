@@ -95,7 +95,8 @@ export class Timeline {
     const { facts } = await this.#shared.examine(onProgress);
     const { log, db } = await this.#source.files(onProgress);
     if (log === undefined) throw new NoLogError(facts.layout.walDir);
-    return readMoment(this.#d, { ...this.#shared.directory(), log, db, facts }, at, onProgress);
+    const { marks } = (await this.#readAll(true, onProgress)).log!.admission;
+    return readMoment(this.#d, { ...this.#shared.directory(), log, db, facts, marks }, at, onProgress);
   }
 
   /** Reads one more slice. After a failure, the next request begins again. */

@@ -1,5 +1,5 @@
 /** The JSON of the Timeline. The page and the server share these types. */
-import type { CommandsView, Name, RequestView } from "../views.js";
+import type { CommandsView, Name, OutcomeView, RequestView } from "../views.js";
 
 /** From one request to another, both included: indexes of entries, or revisions where there is no log. */
 export interface Range {
@@ -96,7 +96,7 @@ export interface ActivityView {
 }
 
 /** A request and what it did, without values. */
-export interface ChangeView extends CountsView {
+export interface ChangeView extends CountsView, OutcomeView {
   readonly index: number;
   /** The revision that it made; null if there is none, or it is not known. */
   readonly revision: number | null;
@@ -149,7 +149,7 @@ export interface TimelineView {
 export interface MomentView {
   readonly index: number;
   /** The requests around it. */
-  readonly requests: readonly RequestView[];
+  readonly requests: readonly (RequestView & OutcomeView)[];
   readonly ways: readonly CommandsView[];
   /** What is uncertain or impossible, in sentences. */
   readonly notes: readonly string[];

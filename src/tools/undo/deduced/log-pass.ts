@@ -12,7 +12,7 @@ import {
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { latin1FromBytes } from "../../../base/text.js";
 import { spanOf, type KeySpan } from "../../../storage/mvcc/index.js";
-import { isPut, MISSING_KEY, requiredBy, type Bounds } from "../../../recovery/inference/index.js";
+import { isGeneratedLease, isPut, MISSING_KEY, requiredBy, type Bounds } from "../../../recovery/inference/index.js";
 import { likelyPath, writingBranches, type Action, type LikelyFacts, type LikelyPath } from "./conditions.js";
 import { MISSING, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
 import { Evidence, type RevisionBounds } from "./revision-bounds.js";
@@ -131,10 +131,8 @@ export class LogPass {
     return record !== undefined && this.#contested.has(record.step) ? { ...record, isChained: false } : record;
   }
 
-  /** An ID that the server has chosen is new. It begins with the same 16 bits of the member as that of the request, without the sign. */
   #onGrant(lease: bigint, requestId: bigint): void {
-    const isGenerated = lease >> 48n !== 0n && lease >> 48n === BigInt.asUintN(63, requestId) >> 48n;
-    if (!isGenerated && !this.#leases.has(lease)) this.#mayBeOlder.add(lease);
+    if (!isGeneratedLease(lease, requestId) && !this.#leases.has(lease)) this.#mayBeOlder.add(lease);
     this.#leases.set(lease, true);
   }
 

@@ -53,7 +53,11 @@ export async function* requestsOf(
 }
 
 function requestOf({ type, data }: Entry): InternalRaftRequest | undefined {
-  if (type !== EntryType.normal || data.length === 0) return undefined;
+  return type !== EntryType.normal || data.length === 0 ? undefined : maybeRequestIn(data);
+}
+
+/** The request in the data of a normal entry; undefined for one of the v2 API, and for bytes that are none. */
+export function maybeRequestIn(data: Uint8Array): InternalRaftRequest | undefined {
   try {
     const decoded = decodeRaftRequest(data);
     return decoded.kind === "v3" ? decoded.request : undefined;

@@ -2,6 +2,7 @@
 import type { ActivityView, ChangeView, Range, RangeView } from "../../timeline/views.js";
 import { linkTo } from "../address.js";
 import { element, on } from "../dom.js";
+import { outcomeOf } from "./outcome.js";
 import { countsText, KINDS, numberText } from "./summary.js";
 
 export interface ListOptions {
@@ -68,6 +69,7 @@ export class ChangeList {
       ),
       on(button, "click", () => this.#choose({ from: index, to: index })),
       keyOf(change),
+      outcomeOf(change),
     );
   }
 }
@@ -84,6 +86,7 @@ function clockOf(
 
 function verbOf(change: ChangeView): string {
   const { creates, updates, deletes, isLowerBound, isLeaseEnd } = change;
+  if (change.outcome === "rejected") return "no effect";
   if (isLowerBound) return deletes === 0 ? "unknown number deleted" : `at least ${numberText(deletes)} deleted`;
   const text = countsText(change);
   if (isLeaseEnd) return `lease ended, ${text}`;

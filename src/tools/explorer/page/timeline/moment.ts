@@ -1,10 +1,10 @@
 /** A moment of the log, and the commands that recover the database as it was then. */
 import type { ActivityView, MomentView } from "../../timeline/views.js";
-import type { RequestView } from "../../views.js";
 import { linkTo } from "../address.js";
 import { commandsOf } from "../commands.js";
 import { element, on } from "../dom.js";
 import type { Query } from "./choice.js";
+import { outcomeOf } from "./outcome.js";
 
 /** Forms for an entry and for a time. */
 export function momentForms({ first, last, zoneOffset }: ActivityView, choose: (moment: Query) => void): HTMLElement {
@@ -39,13 +39,14 @@ export function momentOf({ index, requests, ways, notes }: MomentView): HTMLElem
   ];
 }
 
-function requestOf({ index, time, member, user, text }: RequestView, chosen: number): HTMLElement {
+function requestOf(request: MomentView["requests"][number], chosen: number): HTMLElement {
+  const { index, time, member, user, text } = request;
   return element(
     "li",
     { "aria-current": index === chosen ? "true" : undefined, class: index > chosen ? "later" : undefined },
     element("a", { href: linkTo("timeline", { index }) }, String(index)),
     element("span", { class: "time" }, time),
     element("span", { class: "member" }, user === "" ? member : `${user}, ${member}`),
-    element("span", { class: "text" }, text),
+    element("span", { class: "text" }, text, " ", outcomeOf(request)),
   );
 }

@@ -1,9 +1,9 @@
 /**
  * Estimates what a request did from the requests before it. A log has no results, so a request is presumed to be accepted, and a condition to be
- * met unless it is ruled out by whether its key exists.
+ * met unless it is ruled out by whether its key exists, where its outcome is not known.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/bytes.js";
-import type { Compare } from "../../../../base/proto/generated/etcdserverpb/kv.js";
+import type { Compare, TxnRequest } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import {
   evaluate,
   MISSING_KEY,
@@ -14,6 +14,7 @@ import {
   type Write,
 } from "../../../../recovery/inference/index.js";
 import { spanOfWrite } from "../../../history/key-span.js";
+import { isRejected, outcomeOf, type Mark } from "../../../history/outcomes/marks.js";
 import { Change, commonPrefix, keyOf } from "./change.js";
 import type { LiveKeys } from "./live-keys.js";
 
@@ -21,20 +22,28 @@ const POSITIVE = [1, Infinity] as const;
 const LIVE_KEY: KeyFacts = { exists: true, version: POSITIVE, createRevision: POSITIVE, modRevision: POSITIVE };
 
 /** Applies the request to `keys`. Undefined for one that cannot change any. */
-export function estimate(keys: LiveKeys, index: number, request: KeyRequest): Change | undefined {
+export function estimate(
+  keys: LiveKeys,
+  index: number,
+  request: KeyRequest,
+  mark: Mark = "unknown",
+): Change | undefined {
   const { put, deleteRange, txn, leaseRevoke } = request;
   const effects = new Effects(keys, index);
+  const isApplied = !isRejected(mark);
   const single = put ?? deleteRange;
   if (single !== undefined) {
     effects.limitTo([single]);
-    effects.write(single);
+    if (isApplied) effects.write(single);
   } else if (txn !== undefined) {
     const possible = pathOf(request).writes;
     if (possible.length === 0) return undefined;
     effects.limitTo(possible);
-    const { writes } = pathOf(request, ({ compare }) => compare.every((each) => mayHold(keys, each)));
-    for (const write of writes) effects.write(write);
-  } else if (leaseRevoke !== undefined) effects.revoke(leaseRevoke.ID);
+    const { succeeded } = outcomeOf(mark);
+    const decide = (each: TxnRequest): boolean =>
+      (each === txn ? succeeded : undefined) ?? each.compare.every((compare) => mayHold(keys, compare));
+    for (const write of isApplied ? pathOf(request, decide).writes : []) effects.write(write);
+  } else if (leaseRevoke !== undefined) effects.revoke(isApplied ? leaseRevoke.ID : 0n);
   else return undefined;
   return effects.end();
 }

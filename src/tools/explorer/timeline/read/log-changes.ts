@@ -19,6 +19,7 @@ import { EntryTimes } from "../../../history/entry-times.js";
 import { FileDates } from "../../../history/file-dates.js";
 import type { LogSource } from "../../../history/index.js";
 import type { MemberNames } from "../../../history/member-names.js";
+import { Admission } from "../../../history/outcomes/admission.js";
 import type { ExplorerDependencies } from "../../dependencies.js";
 import type { DamageView } from "../views.js";
 import type { ChangeTable } from "./change-table.js";
@@ -44,6 +45,8 @@ export class LogFacts {
   readonly accuracy = new TimeAccuracy();
   readonly written = new WrittenBytes();
   readonly names: MemberNames;
+  /** Has the outcomes of the requests, once they are read. */
+  admission: Admission = new Admission([]);
 
   constructor(names: MemberNames) {
     this.names = names;
@@ -97,6 +100,7 @@ class Receiver extends IgnoringReceiver {
   }
 
   override onCommit(index: number): void {
+    this.#facts.admission.onCommit(Math.min(index, this.#facts.last));
     this.#facts.commit = Math.max(this.#facts.commit, index);
   }
 
@@ -104,8 +108,10 @@ class Receiver extends IgnoringReceiver {
     this.#facts.damage.push({ index: this.#facts.last, place: placeOf(segment, offset), reason: why });
   }
 
-  override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+  override onEntry(entry: EntryFields, bytes: Uint8Array): void {
+    const { type, index, dataStart, dataEnd } = entry;
     if (!this.#moveTo(index)) return;
+    this.#facts.admission.onEntry(entry, bytes); // a running member may have appended it since
     const [parts, facts] = [this.#parts, this.#facts];
     const isRequest = type === EntryType.normal && parts.read(bytes, dataStart, dataEnd);
     if (isRequest) this.#times.onEntry(parts, bytes, index);
@@ -114,7 +120,8 @@ class Receiver extends IgnoringReceiver {
     if (!isRequest) return;
     facts.names.onRequest(parts, bytes, dataStart, dataEnd);
     const request = keyRequestOf(parts, bytes, dataStart, dataEnd);
-    const change = request === undefined ? undefined : estimate(this.#keys, index, request);
+    const change =
+      request === undefined ? undefined : estimate(this.#keys, index, request, facts.admission.marks.of(index));
     if (change === undefined) return;
     const { after, before } = this.#times.bounds();
     this.#at = Math.max(this.#at, after + Math.min(Math.floor((before - after) / 2), PLACED_WITHIN_MS));

@@ -4,6 +4,7 @@
  */
 import { compareBytes, equalBytes } from "../../../../base/bytes.js";
 import { hasPrefix } from "../../../database-view/index.js";
+import { isRejected, type Marks } from "../../../history/outcomes/marks.js";
 import type { ChangeTable } from "./change-table.js";
 import { type Change, keyOf, TEXT_BYTES_MAX, totalOf } from "./change.js";
 import type { StoredRevision } from "./stored-revisions.js";
@@ -16,11 +17,13 @@ export class Matcher {
   /** The changes from this position to the `end` of the constructor have their results. */
   start: number;
   readonly #table: ChangeTable;
+  readonly #marks: Marks;
   readonly #floor: number;
 
   /** The positions `[floor, end)` are entries without a gap, up to the last one that the database has applied. */
-  constructor(table: ChangeTable, floor: number, end: number) {
+  constructor(table: ChangeTable, marks: Marks, floor: number, end: number) {
     this.#table = table;
+    this.#marks = marks;
     this.#floor = floor;
     this.start = end;
   }
@@ -30,6 +33,7 @@ export class Matcher {
     const table = this.#table;
     for (let position = this.start - 1; position >= this.#floor; position--) {
       const change = table.get(position);
+      if (isRejected(this.#marks.of(change.index))) continue;
       if (!canMake(change, stored) || (change.isBlind && this.#hasRival(position, stored))) continue;
       this.#clearDownTo(position + 1, stored.revision);
       change.revision = stored.revision;
@@ -62,7 +66,7 @@ export class Matcher {
     for (let other = position - 1; other >= Math.max(this.#floor, position - RIVALS_MAX); other--) {
       const rival = this.#table.get(other);
       if (rival.creates + rival.updates > 0) return false;
-      if (!canMake(rival, stored)) continue;
+      if (!canMake(rival, stored) || isRejected(this.#marks.of(rival.index))) continue;
       if (rival.kind === "delete" || rival.kind === "range") return true;
       const { first } = stored;
       if (rival.deletes === stored.deletes && hasPrefix(first, 0, first.length, rival.key)) return true;

@@ -2,10 +2,12 @@
  * All changes of a source, as far as they are read. A log is read first, since it has the times; then `db` gives the results of its requests.
  * Without a log, the revisions of the database are the changes.
  */
+import { randomUUID } from "node:crypto";
+import { join } from "node:path";
 import { CodedError, describeError } from "../../../../base/errors.js";
 import { releaseMemory } from "../../../database-view/buffer-collector.js";
 import type { DatabaseFile } from "../../../database-view/index.js";
-import type { LogSource } from "../../../history/index.js";
+import { readOutcomes, type LogSource } from "../../../history/index.js";
 import { MemberNames } from "../../../history/member-names.js";
 import type { DataSource } from "../../data-source.js";
 import type { ExplorerDependencies } from "../../dependencies.js";
@@ -73,14 +75,14 @@ export class Reading {
   async #read(usesLog: boolean): Promise<void> {
     // The database of a running member is copied first, so that the log has all of its entries.
     const { log, db } = await this.source.files(this.pace.report);
-    if (log !== undefined && usesLog) await this.#readLog(log, db !== undefined);
+    if (log !== undefined && usesLog) await this.#readLog(log, db);
     else await this.#readDatabase();
     await this.#findDeletions();
   }
 
-  async #readLog(log: LogSource, hasDatabase: boolean): Promise<void> {
+  async #readLog(log: LogSource, db: string | undefined): Promise<void> {
     // An archive has no `.snap` file with the names of the members. Damage of its database is reported below.
-    const isArchive = hasDatabase && this.source.view.kind === "archive";
+    const isArchive = db !== undefined && this.source.view.kind === "archive";
     const names = await MemberNames.read(this.#d, isArchive ? { ...log, membersDb: log.db } : log).catch(
       (error: unknown) => {
         if (!(error instanceof CodedError)) throw error;
@@ -89,9 +91,20 @@ export class Reading {
     );
     const facts = new LogFacts(names);
     this.log = facts;
+    const step = "Working out the outcomes";
+    const { admission } = await readOutcomes(
+      this.#d,
+      { ...log, db: db ?? log.db },
+      {
+        scratch: join(this.source.folder, `outcomes-${randomUUID()}`),
+        onProgress: (done, total) => this.pace.report(step, done, total),
+        onPause: (done, total) => this.pace.pause(step, done, total),
+      },
+    );
+    facts.admission = admission;
     await readLogChanges(this.#d, log, { table: this.table, facts }, this.pace);
     if (this.table.length > LARGE_LOG) releaseMemory();
-    if (!hasDatabase) this.databaseProblem = "there is none";
+    if (db === undefined) this.databaseProblem = "there is none";
     else {
       await this.#matchResults(facts).catch((error: unknown) => {
         if (!(error instanceof CodedError)) throw error;
@@ -100,7 +113,7 @@ export class Reading {
     }
   }
 
-  async #matchResults({ last, gaps }: LogFacts): Promise<void> {
+  async #matchResults({ last, gaps, admission }: LogFacts): Promise<void> {
     const { table } = this;
     const stored = await this.#readSpan();
     const gap = gaps.findLast(({ first }) => first <= stored.index);
@@ -109,7 +122,7 @@ export class Reading {
       return;
     }
     const end = table.countBelow("index", stored.index + 1);
-    const matcher = new Matcher(table, table.countBelow("index", gap?.last ?? 0), end);
+    const matcher = new Matcher(table, admission.marks, table.countBelow("index", gap?.last ?? 0), end);
     let next = stored.last;
     await this.#inSlices("Reading the results in db", async (database) => {
       const oldest = oldestRevision(database); // its server may have run between two slices

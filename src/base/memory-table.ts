@@ -1,6 +1,6 @@
-/** `db` as a map, for tests. */
-import type { BucketTable } from "../../../base/bucket-table.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+/** Buckets in memory, for tables that are not stored. */
+import type { BucketTable } from "./bucket-table.js";
+import { bytesFromLatin1, latin1FromBytes } from "./text.js";
 
 export class MemoryTable implements BucketTable {
   readonly #rows = new Map<string, Map<string, Uint8Array>>();

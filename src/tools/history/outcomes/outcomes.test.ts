@@ -1,0 +1,351 @@
+/** Random requests of several users: the marks are compared with the responses that the member gave. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { SimDisk } from "../../../../sim/index.js";
+import { CodedError } from "../../../base/errors.js";
+import type { Compare, RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { SeededRandom } from "../../../base/testing/seeded-random.js";
+import { SimpleTokens } from "../../../server/auth/index.js";
+import { plainHasher } from "../../../server/auth/testing/plain-hasher.js";
+import type { CallContext } from "../../../server/member/contract.js";
+import {
+  bytesOf,
+  DATA_DIR,
+  machineOf,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  type RunningMember,
+} from "../../../server/member/testing/fixture.js";
+import { readDatabasePoint } from "../../../storage/data-directory/index.js";
+import { compare, deleteRequest, op, putRequest, txnRequest } from "../../../storage/mvcc/testing/requests.js";
+import { listSegments } from "../../../storage/wal/index.js";
+import { readKeyHistory } from "../key-history.js";
+import { sourceOf, type LogSource } from "../log-source.js";
+import { readLog } from "../testing/read-log.js";
+import { isOpen, type Mark } from "./marks.js";
+import { readOutcomes, type OutcomeOptions, type Outcomes } from "./read-outcomes.js";
+
+const SEEDS = process.env["WALNUT_CASES"] === "all" ? 100 : 8;
+const WAL = `${DATA_DIR}/member/wal`;
+const BASE = "/data/base.db";
+const KEYS = ["a1", "a2", "a3", "b1", "b2"];
+const USERS = ["root", "root", "ann", "bob"];
+const SCRATCH = { scratch: "/data/scratch", onProgress: (): void => undefined };
+
+/** What decides a request besides permissions and alarms; `admin` is a request that may change those. */
+type Need = "keys" | "lease" | "admin";
+
+class Scene {
+  /** By entry, what the member answered. */
+  readonly answers = new Map<number, Mark>();
+  readonly needs = new Map<number, ReadonlySet<Need>>();
+  #needs = new Set<Need>();
+  readonly #running: RunningMember;
+  readonly #random: SeededRandom;
+  readonly #callers = new Map<string, CallContext>();
+
+  private constructor(running: RunningMember, seed: number) {
+    this.#running = running;
+    this.#random = new SeededRandom(seed);
+  }
+
+  static async start(seed: number): Promise<Scene> {
+    const machine = machineOf(new SimDisk());
+    const credentials = { hasher: plainHasher, tokens: new SimpleTokens(machine.clock, machine.platform.random) };
+    const options = { snapshotCount: 100_000, segmentsKept: 0, segmentBytes: 1024 };
+    return new Scene(await startMember(machine, options, credentials), seed);
+  }
+
+  get member(): RunningMember["member"] {
+    return this.#running.member;
+  }
+
+  get index(): number {
+    return this.member.maintenance.status().raftAppliedIndex;
+  }
+
+  /** Makes the calls at once. Their answers are noted if each has an entry. */
+  async ask(...calls: (() => Promise<unknown>)[]): Promise<void> {
+    const before = this.index;
+    this.#running.clock.advance(10); // by its times, a log without its beginning shows that Walnut wrote it
+    const marks = await timePassesUntil(this.#running, Promise.all(calls.map((call) => markOf(call))));
+    for (let index = before + 1; index <= this.index; index++) this.needs.set(index, this.#needs);
+    this.#needs = new Set();
+    if (this.index === before + calls.length)
+      for (const [i, mark] of marks.entries()) this.answers.set(before + i + 1, mark);
+  }
+
+  as(user: string): CallContext | undefined {
+    return this.#callers.get(user);
+  }
+
+  /** `ann` may write the keys that begin with `a`, and `bob` none. */
+  async enableAuth(): Promise<void> {
+    const { auth } = this.member;
+    const perm = { permType: 2, key: bytesOf("a"), rangeEnd: bytesOf("b") } as const;
+    for (const name of new Set(USERS)) await this.ask(() => auth.call("authUserAdd", userAdd(name)));
+    await this.ask(() => auth.call("authEnable", {}));
+    await this.ask(() => auth.call("authRoleAdd", { name: "a" }));
+    await this.ask(() => auth.call("authRoleGrantPermission", { name: "a", perm }));
+    await this.ask(() => auth.call("authUserGrantRole", { user: "ann", role: "a" }));
+    await this.ask(() => auth.call("authUserGrantRole", { user: "root", role: "root" }));
+    await this.ask(() => auth.call("authEnable", {}));
+    for (const name of new Set(USERS)) {
+      await this.ask(async () => {
+        this.#callers.set(name, { token: (await auth.authenticate({ name, password: name })).token });
+      });
+    }
+  }
+
+  /** @param isCalm leaves users, roles and alarms as they are */
+  async play(count: number, isCalm: boolean): Promise<void> {
+    const random = this.#random;
+    const { writes, leases, auth, maintenance } = this.member;
+    for (let i = 0; i < count; i++) {
+      const by = this.as(random.pick(USERS));
+      const admin = isCalm ? this.as("bob") : by;
+      const rare = isCalm && admin === undefined ? 0 : 1;
+      const [key, ID, role] = [random.pick(KEYS), BigInt(random.between(1, 4)), random.pick(["a", "x"])];
+      const put = (): Promise<unknown> => writes.put(putRequest(key, this.#value(), this.#putOptions()), by);
+      const addRole = (): Promise<unknown> => auth.call("authRoleAdd", { name: `r${this.index}` }, this.as("root"));
+      const alarm = { action: random.oneIn(4) ? 1 : 2, memberID: 1n, alarm: random.oneIn(6) ? 2 : 1 } as const;
+      const change = isCalm ? undefined : "admin";
+      const [need, ...calls] = random.weighted<[Need | undefined, ...(() => Promise<unknown>)[]]>([
+        [8, [undefined, put]],
+        [10, [undefined, () => writes.txn(this.#txn(true), by)]],
+        [3, [undefined, () => writes.deleteRange(deleteRequest(key, random.pick(["", "", "b", "c"])), by)]],
+        [2, ["lease", () => leases.leaseGrant({ ID, TTL: 1_000_000 }, by)]],
+        [1, ["lease", () => leases.leaseRevoke({ ID }, by)]],
+        [1, ["keys", () => writes.compact({ revision: this.#revision(), physical: true }, this.as("root"))]],
+        [rare, [change, () => auth.call("authUserGrantRole", { user: random.pick(["bob", "eve"]), role }, admin)]],
+        [rare, [change, () => auth.call("authUserRevokeRole", { name: "bob", role }, admin)]],
+        [rare, [change, () => auth.call("authRoleAdd", { name: role }, admin)]],
+        [isCalm ? 0 : 1, [change, addRole, () => soon().then(put)]],
+        [isCalm ? 0 : 2, [change, () => maintenance.alarm(alarm, this.as("root"))]],
+      ]);
+      if (need !== undefined) this.#needs.add(need);
+      await this.ask(...calls);
+    }
+  }
+
+  #needing<Value>(need: Need, value: Value): Value {
+    this.#needs.add(need);
+    return value;
+  }
+
+  #revision(): number {
+    return Math.max(1, this.member.requests.header().revision + this.#random.between(-6, 2));
+  }
+
+  /** Values repeat, so that comparisons of values are met. */
+  #value(): string {
+    return this.#random.oneIn(3) ? "same" : `value ${this.index}`;
+  }
+
+  #putOptions(): Parameters<typeof putRequest>[2] {
+    const random = this.#random;
+    if (random.oneIn(4)) return this.#needing("lease", { lease: BigInt(random.between(1, 4)) });
+    return random.oneIn(8) ? this.#needing("keys", { ignoreLease: true }) : {};
+  }
+
+  #txn(mayNest: boolean): TxnRequest {
+    const random = this.#random;
+    const key = random.pick(KEYS);
+    const condition = random.pick<Compare>([
+      compare(0, random.pick([0, 1] as const), { $case: "version", value: random.between(0, 2) }, key),
+      compare(2, random.pick([0, 1, 2] as const), { $case: "modRevision", value: this.#revision() }, key),
+      compare(3, 0, { $case: "value", value: bytesOf("same") }, key),
+      compare(0, 1, { $case: "version", value: 0 }, "a", "b"),
+    ]);
+    const branch = (): RequestOp[] =>
+      random.weighted<() => RequestOp[]>([
+        [5, () => [op.put(random.oneIn(2) ? key : random.pick(KEYS), this.#value(), this.#putOptions())]],
+        [2, () => [op.delete(random.pick(KEYS), random.pick(["", "b"]))]],
+        [1, () => this.#needing("keys", [op.range(key, "", { revision: this.#revision() })])],
+        [mayNest ? 1 : 0, () => [op.txn(this.#txn(false))]],
+        [3, () => []],
+      ])();
+    return txnRequest({ compare: [condition], success: branch(), failure: branch() });
+  }
+
+  async backUp(): Promise<void> {
+    const { disk } = this.#running;
+    await timePassesUntil(this.#running, this.member.maintenance.hash()); // commits the open batch
+    const bytes = new Uint8Array(this.member.maintenance.status().dbSize);
+    const file = await disk.open(`${DATA_DIR}/member/snap/db`, "read");
+    await file.read(bytes, 0);
+    await file.close();
+    disk.writeAll(BASE, bytes);
+  }
+
+  stop(): Promise<void> {
+    return stopMember(this.#running);
+  }
+
+  /** Removes the segments before the one that has an entry, and returns the first entry that is left. */
+  async purgeBefore(index: number): Promise<number> {
+    const { disk } = this.#running;
+    const segments = await listSegments(disk, WAL);
+    const kept = segments.findLastIndex((segment) => segment.index <= index);
+    for (const { name } of segments.slice(0, kept)) await disk.removeFile(`${WAL}/${name}`);
+    return segments[kept]!.index;
+  }
+
+  run<Value>(work: (platform: RunningMember["platform"]) => Promise<Value>): Promise<Value> {
+    return timePassesUntil(this.#running, work(this.#running.platform));
+  }
+
+  async outcomes(files: Partial<LogSource> = {}, options: Partial<OutcomeOptions> = {}): Promise<Outcomes> {
+    const outcomes = await this.run((d) => readOutcomes(d, { ...sourceOf(WAL), ...files }, { ...SCRATCH, ...options }));
+    assert.deepEqual(outcomes.problems, []);
+    return outcomes;
+  }
+}
+
+const userAdd = (name: string): { name: string; password: string; options: undefined; hashedPassword: string } => ({
+  name,
+  password: name,
+  options: undefined,
+  hashedPassword: "",
+});
+
+/** Resolves when a call that was just made is proposed, and before it is applied. */
+async function soon(): Promise<void> {
+  for (let turn = 0; turn < 10; turn++) await Promise.resolve();
+}
+
+async function markOf(call: () => Promise<unknown>): Promise<Mark> {
+  try {
+    const succeeded = ((await call()) as { succeeded?: boolean } | undefined)?.succeeded;
+    return succeeded === undefined ? "applied" : succeeded ? "then" : "else";
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return `rejected:${error.code}`;
+  }
+}
+
+const plain = (mark: Mark): Mark => (mark === "unconditional" ? "applied" : mark);
+
+test("each mark is the member's answer, in a whole log and after a snapshot", async () => {
+  const seen = new Set<Mark>();
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const scene = await Scene.start(seed);
+    await scene.play(10, true);
+    await scene.enableAuth();
+    await scene.play(20, true);
+    await scene.backUp();
+    const backedUp = scene.index;
+    await scene.play(80, false);
+    await scene.stop();
+    const whole = (await scene.outcomes()).admission.marks;
+    await scene.purgeBefore(backedUp - 20);
+    const rest = (await scene.outcomes({ base: BASE })).admission.marks;
+    for (const [index, answer] of scene.answers) {
+      seen.add(answer);
+      assert.equal(plain(whole.of(index)), answer, `seed ${seed}, entry ${index}`);
+      if (index > backedUp)
+        assert.equal(plain(rest.of(index)), answer, `seed ${seed}, entry ${index} after the snapshot`);
+    }
+  }
+  const codes = [
+    "AUTH_PERMISSION_DENIED",
+    "AUTH_OLD_REVISION",
+    "AUTH_ROLE_EXISTS",
+    "AUTH_USER_NOT_FOUND",
+    "SERVER_NO_SPACE",
+    "LEASE_NOT_FOUND",
+    "LEASE_EXISTS",
+    "KEY_NOT_FOUND",
+    "MVCC_COMPACTED",
+  ];
+  assert.deepEqual(
+    codes.filter((code) => !seen.has(`rejected:${code}`)),
+    [],
+    "these rejections did not occur",
+  );
+});
+
+/** The mark that an entry must have before that of `db`, if no user, role or alarm has changed in between. */
+function requiredMark(answer: Mark, needs: ReadonlySet<Need>): Mark | undefined {
+  if (answer.startsWith("rejected:SERVER_")) return answer;
+  if (needs.has("lease")) return undefined; // a caller needs the permission for the other keys of the lease, too
+  if (answer.startsWith("rejected:AUTH_")) return answer;
+  if (needs.has("keys")) return "admitted";
+  return answer === "applied" ? answer : "accepted";
+}
+
+for (const isCalm of [true, false]) {
+  test(`a log without its beginning has no wrong mark, and all that db decides, while users and alarms ${isCalm ? "stay" : "change"}`, async () => {
+    const required = new Set<Mark | undefined>();
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const scene = await Scene.start(seed);
+      if (seed % 3 > 0) await scene.enableAuth();
+      await scene.play(40, isCalm);
+      const purged = scene.index;
+      await scene.play(30, isCalm);
+      await scene.play(30, isCalm || seed % 2 === 0);
+      await scene.backUp(); // as the `db` of a running member, it lacks the newest entries
+      await scene.play(15, isCalm);
+      await scene.stop();
+      const first = await scene.purgeBefore(purged);
+      const stored = (await scene.run((d) => readDatabasePoint(d, BASE))).consistentIndex;
+      const { marks } = (await scene.outcomes({ db: BASE })).admission;
+      const changed = [...scene.needs].findLast(([index, needs]) => index <= stored && needs.has("admin"))?.[0] ?? 0;
+      for (const [index, answer] of scene.answers) {
+        if (index < first) continue;
+        const [mark, place] = [plain(marks.of(index)), `seed ${seed}, entry ${index}`];
+        if (index > stored || !isOpen(mark)) assert.equal(mark, answer, place);
+        else if (mark === "accepted") assert.match(answer, /^(then|else)$/, place);
+        else if (mark === "admitted") assert.doesNotMatch(answer, /AUTH_|SERVER_/, place);
+        if (index <= changed || index > stored) continue;
+        const least = requiredMark(answer, scene.needs.get(index)!);
+        required.add(least);
+        if (least === "admitted") assert.notEqual(mark, "unknown", place);
+        else if (least !== undefined) assert.equal(mark, least, place);
+      }
+    }
+    for (const mark of ["applied", "accepted", "rejected:AUTH_PERMISSION_DENIED"] as const)
+      assert.ok(required.has(mark), `${mark} did not occur`);
+  });
+}
+
+test("lines and JSON have the marks, and `history` has no version for a rejected request", async () => {
+  const scene = await Scene.start(1);
+  const { writes } = scene.member;
+  await scene.enableAuth();
+  for (let i = 0; i < 30; i++) await scene.ask(() => writes.put(putRequest("a1", "filler"), scene.as("ann")));
+  const fromIndex = scene.index + 1;
+  const missing = compare(0, 0, { $case: "version", value: 0 }, "b1");
+  await scene.ask(() => writes.put(putRequest("b1", "1"), scene.as("root")));
+  await scene.ask(() => writes.put(putRequest("b1", "2"), scene.as("ann")));
+  await scene.ask(() => writes.txn(txnRequest({ compare: [missing], success: [op.delete("a1")] }), scene.as("root")));
+  await scene.ask(() => writes.put(putRequest("b1", "3"), scene.as("root")));
+  await scene.ask(() =>
+    writes.compact({ revision: scene.member.requests.header().revision, physical: true }, scene.as("root")),
+  );
+  await scene.stop();
+  const read = async (json: boolean): Promise<(string | undefined)[]> => {
+    const { admission } = await scene.outcomes();
+    const { lines } = await scene.run((d) => readLog(d, WAL, { admission, fromIndex, json }));
+    return lines.map((line) => (json ? /("outcome".*)\}$/ : /\[([^[]*)\]$/).exec(line)?.[1]);
+  };
+  const [denied, applied] = ["rejected: permission denied", '"outcome":"applied"'];
+  const rejected = '"outcome":"rejected","error":"AUTH_PERMISSION_DENIED"';
+  assert.deepEqual(await read(false), [undefined, denied, "conditions not met", undefined, undefined]);
+  assert.deepEqual(await read(true), [applied, rejected, `${applied},"succeeded":false`, applied, applied]);
+  assert.ok((await scene.purgeBefore(fromIndex)) > 1);
+  const noBranch = "unknown whether the conditions were met";
+  assert.deepEqual(await read(false), [undefined, denied, noBranch, undefined, "outcome unknown"]);
+  assert.deepEqual(await read(true), [applied, rejected, applied, applied, '"outcome":"unknown"']);
+  const { versions } = await scene.run((d) =>
+    readKeyHistory({ ...d, timesOf: () => Promise.resolve(undefined) }, WAL, bytesOf("b1"), SCRATCH),
+  );
+  assert.deepEqual(
+    versions.map(({ value, isCertain }) => [value, isCertain]),
+    [
+      [bytesOf("1"), true],
+      [bytesOf("3"), true],
+    ],
+  );
+});

@@ -221,6 +221,14 @@ test("each request has what it did to the keys: from db, and estimated after a c
   assert.deepEqual([used[0]!.isEstimate, used.at(-1)!.isEstimate], [true, false]);
 });
 
+test("a transaction whose conditions were not met does not get the revision of the put before it", async (t) => {
+  const scene = await Scene.start(t);
+  await scene.client.put(putOf("a"));
+  await scene.client.txn(conditional(putOf("a"), 0));
+  await scene.stop();
+  assert.deepEqual((await changesOf(await scene.open())).map(countsOf), ["+1 ~0 -0", "+0 ~0 -0"]);
+});
+
 test("bars are at the times of their requests, and a mass deletion belongs to the request that found the keys", async (t) => {
   const scene = await Scene.start(t);
   const { client, clock } = scene;

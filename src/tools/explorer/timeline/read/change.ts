@@ -36,7 +36,7 @@ export class Change implements Counts {
   high = EMPTY_BYTES;
   /** The key that it changed, or the prefix of several. */
   key = EMPTY_BYTES;
-  /** It deletes, but no earlier request in the log has written a key that it could delete. */
+  /** It deletes, but no earlier request in the log has written a key that it could delete; or only a guess says that it wrote nothing. */
   isBlind = false;
   /** It may have deleted more keys than the estimate says. */
   isLowerBound = false;

@@ -42,7 +42,10 @@ export function estimate(
     const { succeeded } = outcomeOf(mark);
     const decide = (each: TxnRequest): boolean =>
       (each === txn ? succeeded : undefined) ?? each.compare.every((compare) => mayHold(keys, compare));
-    for (const write of isApplied ? pathOf(request, decide).writes : []) effects.write(write);
+    const { writes } = pathOf(request, decide);
+    for (const write of isApplied ? writes : []) effects.write(write);
+    const mayWrite = pathOf(request, (each) => (each === txn ? succeeded : undefined)).writes.length > 0;
+    if (succeeded !== undefined && mayWrite && writes.length === 0) effects.doubt();
   } else if (leaseRevoke !== undefined) effects.revoke(isApplied ? leaseRevoke.ID : 0n);
   else return undefined;
   return effects.end();
@@ -105,6 +108,11 @@ class Effects {
     this.#change.kind = "revoke";
     this.#keys.revoke(lease, (key) => this.#onDeleted(key));
     this.#change.isBlind = this.#change.deletes === 0;
+  }
+
+  /** A nested condition was guessed, so the request may have written after all. */
+  doubt(): void {
+    this.#change.isBlind = true;
   }
 
   end(): Change {

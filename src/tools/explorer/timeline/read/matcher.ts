@@ -4,7 +4,7 @@
  */
 import { compareBytes, equalBytes } from "../../../../base/bytes.js";
 import { hasPrefix } from "../../../database-view/index.js";
-import { isRejected, type Marks } from "../../../history/outcomes/marks.js";
+import { isRejected, outcomeOf, type Marks } from "../../../history/outcomes/marks.js";
 import type { ChangeTable } from "./change-table.js";
 import { type Change, keyOf, TEXT_BYTES_MAX, totalOf } from "./change.js";
 import type { StoredRevision } from "./stored-revisions.js";
@@ -33,7 +33,7 @@ export class Matcher {
     const table = this.#table;
     for (let position = this.start - 1; position >= this.#floor; position--) {
       const change = table.get(position);
-      if (isRejected(this.#marks.of(change.index))) continue;
+      if (this.#wroteNothing(change)) continue;
       if (!canMake(change, stored) || (change.isBlind && this.#hasRival(position, stored))) continue;
       this.#clearDownTo(position + 1, stored.revision);
       change.revision = stored.revision;
@@ -54,6 +54,12 @@ export class Matcher {
     this.#clearDownTo(this.#floor, 1);
   }
 
+  /** Whether it was rejected, or is a transaction that took a branch without writes. */
+  #wroteNothing(change: Change): boolean {
+    const mark = this.#marks.of(change.index);
+    return isRejected(mark) || (outcomeOf(mark).succeeded !== undefined && totalOf(change) === 0 && !change.isBlind);
+  }
+
   #clearDownTo(start: number, revision: number): void {
     while (this.start > start) {
       this.start--;
@@ -66,7 +72,7 @@ export class Matcher {
     for (let other = position - 1; other >= Math.max(this.#floor, position - RIVALS_MAX); other--) {
       const rival = this.#table.get(other);
       if (rival.creates + rival.updates > 0) return false;
-      if (!canMake(rival, stored) || isRejected(this.#marks.of(rival.index))) continue;
+      if (!canMake(rival, stored) || this.#wroteNothing(rival)) continue;
       if (rival.kind === "delete" || rival.kind === "range") return true;
       const { first } = stored;
       if (rival.deletes === stored.deletes && hasPrefix(first, 0, first.length, rival.key)) return true;

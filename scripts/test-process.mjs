@@ -13,6 +13,7 @@ const TICKS_PER_SECOND = 100;
 const TOTAL = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) ([\d.]+)$/;
 const FAILURES_BEGIN = "✖ failing tests:";
 
+const CACHE = pathToFileURL(join(import.meta.dirname, "test-cache.mjs")).href;
 const SEED = pathToFileURL(join(import.meta.dirname, "../dist/test/support/property-seed.js")).href;
 const SEVERAL = join(import.meta.dirname, "test-module.mjs");
 
@@ -37,7 +38,8 @@ function endedProcessorSeconds() {
 export async function runBatch({ name, files }, { node, env, print }) {
   const began = performance.now();
   const program = files.length === 1 ? files : [SEVERAL, ...files];
-  const child = spawn(node, ["--enable-source-maps", `--import=${SEED}`, "--test-reporter=spec", ...program], { env });
+  const flags = ["--enable-source-maps", `--import=${CACHE}`, `--import=${SEED}`, "--test-reporter=spec"];
+  const child = spawn(node, [...flags, ...program], { env });
   const totals = {};
   const failures = [];
   let isInFailures = false;

@@ -67,4 +67,17 @@ test("each kind of denied call is logged, and only root learns of them and of th
   await site.must([...steps[0]!.commands, ...calls, "test ! -e hacked"].join("\n"));
   const left = (await doctor()).findings.find(({ code }) => code === "permission-denied")!;
   assert.match(left.summary, /last at 20[\d-]+T[\d:]+Z, to make a call that needs the role root\.$/);
+
+  await site.must(`walnut certificate bank ${DIR} --readwrite /bank/`);
+  await site.fails(`${asApp} del --prefix /bank/`, /denied/);
+  const foreign = (await doctor()).findings.find(({ code }) => code === "permission-denied")!;
+  assert.deepEqual(
+    foreign.steps.flatMap(({ commands }) => commands),
+    [],
+    "no grant is offered for the keys of another user",
+  );
+  await site.fails(
+    "mkdir -p away/prod && cp prod/walnut.yml prod/members away/prod && walnut log away/prod",
+    /give it with --cluster-dir/,
+  );
 });

@@ -72,8 +72,9 @@ async function withClusterDir(
   const [args, forms, environment] = [[...given], Object.keys(command.arguments), cleanEnvironment()];
   const hasClusterDir = maybeClusterDir(flags["clusterDir"], environment) !== undefined;
   if (withoutSource === "backup" && args.length < forms.length) {
+    const hint = args.length > 0 ? `; without --cluster-dir, the first argument is the ${forms[0]!.slice(1, -1)}` : "";
     if (!hasClusterDir || args.length < forms.length - 1)
-      reject(`missing required argument '${forms.at(hasClusterDir ? -1 : args.length)!.slice(1, -1)}'`);
+      reject(`missing required argument '${forms.at(hasClusterDir ? -1 : args.length)!.slice(1, -1)}'${hint}`);
     args.splice(
       forms.findIndex((form) => form.startsWith("[")),
       0,

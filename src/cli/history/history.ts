@@ -66,6 +66,8 @@ async function printHistory(
     await writeSlowly(`${line}\n`);
   const where = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
   if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);
+  if (versions.length === 0 && key.endsWith("/"))
+    note("For the requests to all keys below it, use `walnut log --prefix`.");
   for (const text of notes) note(shown(text));
   return local.hasGap ? EXIT_FAILED : 0;
 }

@@ -59,8 +59,19 @@ export async function sourceAt(disk: Disk, given: string, search: Search = "alwa
   if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
   if (await isFolderOfBackup(disk, given))
     throw new SourceError("INSPECT_NOT_FOUND", `${given} is a backup: give its URL, ${pathToFileURL(given).href}`);
+  if (source.kind === "unknown" && (await isOnlyClusterDir(disk, resolve(given))))
+    throw new SourceError(
+      "INSPECT_NOT_FOUND",
+      `${given} is a cluster directory: give it with --cluster-dir, or name a data directory`,
+    );
   const near = source.kind === "unknown" ? await maybeDataDirNear(disk, given, search) : undefined;
   return near === undefined ? source : findSource(disk, near);
+}
+
+/** False if it has a data directory near it, which may be meant. */
+async function isOnlyClusterDir(disk: Disk, path: string): Promise<boolean> {
+  const isClusterDir = [FILES.configuration, FILES.members].every((name) => existsSync(resolve(path, name)));
+  return isClusterDir && (await dataDirsNear(disk, path)).length === 0;
 }
 
 async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {

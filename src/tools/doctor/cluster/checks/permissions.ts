@@ -19,13 +19,20 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
   const { user, at } = calls.at(-1)!;
   const actions = [...new Set(calls.map(actionOf))].join("; ");
   const begin = (name: readonly string[]): string => cluster.command(name, cluster.contacts());
-  const commands = [...new Set(grantsOf(calls).flatMap((grant) => grantCommands(user, grant, begin)))];
+  // A write to the keys of another application is more likely a mistake or an attack than a missing permission.
+  const plausible = calls.filter(({ holder, grant }) => holder === undefined || grant?.type === "read");
+  const commands = [...new Set(grantsOf(plausible).flatMap((grant) => grantCommands(user, grant, begin)))];
   return {
     code: "permission-denied",
     severity: "note",
     members: idsOf(cluster.facts.members.filter((member) => deniedBy(member).some((call) => call.user === user))),
     summary: `The user ${JSON.stringify(user)} was denied permission, last at ${utcText(Math.floor(at / 1000))}Z, to ${actions}.`,
-    steps: commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)],
+    steps: [
+      ...(commands.length === 0 ? [] : [step("Grant only those permissions that this user should have", ...commands)]),
+      step(
+        "If you did not expect these calls, `walnut log --user` shows each write and each change of users that was tried",
+      ),
+    ],
   };
 }
 

@@ -23,6 +23,8 @@ export interface HostPressure {
 }
 
 export interface ThreadCounters {
+  /** That of `times`, without a system call. */
+  idleMs(): number;
   times(): ThreadTimes;
   pressure(): HostPressure;
 }

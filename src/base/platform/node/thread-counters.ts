@@ -38,12 +38,16 @@ export class NodeThreadCounters implements ThreadCounters {
     if (process.platform !== "win32") process.on("SIGCONT", this.#onContinue);
   }
 
+  idleMs(): number {
+    return IS_NODE ? performance.nodeTiming.idleTime : 0;
+  }
+
   times(): ThreadTimes {
     const [ranNs = 0, waitedNs = 0] = textOf(this.#schedule).split(" ").map(Number);
     return {
       ranMs: ranNs / 1e6,
       waitedMs: waitedNs / 1e6,
-      idleMs: IS_NODE ? performance.nodeTiming.idleTime : 0,
+      idleMs: this.idleMs(),
       collectedMs: this.#collectedMs,
       continues: this.#continues,
     };

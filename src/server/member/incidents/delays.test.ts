@@ -29,7 +29,7 @@ function stallsWith({ ownsProcess = true, hasSchedule = true }, ticks: Tick[]): 
     return hasSchedule ? rest : { ...rest, ranMs: 0, waitedMs: 0 };
   };
   const delays = new Delays(
-    { times, pressure: () => ({ ...totals, ...times() }) },
+    { times, idleMs: () => totals.idleMs, pressure: () => ({ ...totals, ...times() }) },
     { heartbeatMs: 100, electionMs: 1_000, ownsProcess },
     0,
   );

@@ -17,9 +17,10 @@ export interface Delay {
   readonly isOver: boolean;
 }
 
-/** An idle member reads its counters only at each so many ticks. */
+/** A member that is not busy looks at its counters only at each so many ticks, and an idle one reads them only at each so many looks. */
 const TICKS_PER_SAMPLE = 5;
-const SAMPLES_PER_PRESSURE = 20;
+const LOOKS_PER_IDLE_SAMPLE = 5;
+const SAMPLES_PER_PRESSURE = 5;
 /** Ticks on time that end a delay. */
 const CALM_TICKS = 3;
 /** A longer delay is reported in parts. */
@@ -82,7 +83,7 @@ export class Delays {
     const isDelayed = lateMs > 0 || diskWaitMs > 0;
     this.#tickedAt = now;
     this.lateMs += lateMs;
-    if (!isDelayed && this.#open === undefined && --this.#ticksToSample > 0) return undefined;
+    if (!isDelayed && this.#open === undefined && !this.#isSampleDue(now)) return undefined;
     const before = this.#sample;
     this.#takeSample(now, isDelayed);
     if (isDelayed) {
@@ -112,6 +113,15 @@ export class Delays {
     const totalMs = STALL_CAUSES.reduce((sum, cause) => sum + all[cause], 0);
     const cause = STALL_CAUSES.find((each) => all[each] >= CAUSE_SHARE * totalMs) ?? "unknown";
     return { since, ms: until - since, cause, isOver };
+  }
+
+  #isSampleDue(now: number): boolean {
+    if (--this.#ticksToSample > 0) return false;
+    const ageMs = now - this.#sample.at;
+    const activeMs = ageMs - (this.#counters.idleMs() - this.#sample.idleMs);
+    if (activeMs > this.#tickMs / 2 || ageMs >= LOOKS_PER_IDLE_SAMPLE * TICKS_PER_SAMPLE * this.#tickMs) return true;
+    this.#ticksToSample = TICKS_PER_SAMPLE;
+    return false;
   }
 
   /** What happened between a sample and a delay would be held against the delay, so a busy member takes more of them. */

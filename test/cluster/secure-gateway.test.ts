@@ -75,13 +75,13 @@ test("a certificate identifies its user at the gateway, but not for a web page o
   assert.match(await shop.post(0, "kv/put", KEY), /^200/);
 
   // A client without a password cannot log in again, so a change of users must not fail its calls.
-  let isChanging = true;
+  const change = { isOver: false };
   const calling = ["kv/put", "kv/range", "kv/deleterange", "kv/put"].map(async (path) => {
     do assert.match(await shop.post(0, path, KEY), /^200/);
-    while (isChanging);
+    while (!change.isOver);
   });
   const changed = site.must(`walnut certificate other ${DIR} --readwrite /other/ --readwrite /more/`);
-  await Promise.all([changed.finally(() => void (isChanging = false)), ...calling]);
+  await Promise.all([changed.finally(() => void (change.isOver = true)), ...calling]);
   await shop.post(0, "kv/put", KEY);
   assert.match(await shop.post(0, "kv/put", { key: btoa("/other") }), /^403.*permission denied/);
   assert.match(await new Gateway(site, "shop", { authorization: "x" }).get(), INVALID);

@@ -65,7 +65,8 @@ export function serverCertificateError(reason: string): HandshakeError {
  * @param own undefined for a client without a certificate
  */
 export function explainHandshake(cause: Error, stage: HandshakeStage, own: OwnCertificate | undefined): Error {
-  const { code = "", reason } = cause as NodeJS.ErrnoException & { readonly reason?: string };
+  const { code: given, reason } = cause as { readonly code?: unknown; readonly reason?: string };
+  const code = typeof given === "string" ? given : ""; // that of a timeout is a number
   const alert = maybeAlert(cause);
   if (stage === "hello" && NOT_TLS.test(code)) return hasNoTls(cause);
   if (stage === "hello" && /protocol version|handshake failure|insufficient security/.test(alert ?? ""))

@@ -502,10 +502,11 @@ async function runUnary(
         call.fail(error);
       }
     };
+    const repeat = (): void => void clock.yield().then(run);
     let repeats = 0;
     call.repeatsAfter = (error) => {
       if (!isOvertaken(error, call) || ++repeats > REPEATS_MAX) return false;
-      void clock.yield().then(run);
+      repeat();
       return true;
     };
     run();

@@ -55,6 +55,7 @@ export class LeaderReach {
   onTick(): void {
     const { options, leadership, current, metrics, handover } = this.#d;
     this.#nowMs += options.heartbeatMs;
+    if (!leadership.isLeader && this.#position === undefined) return;
     const { voters } = current.confState;
     const quorum = majorityOf(voters.length);
     const heardWithin = (ms: number): bigint[] =>

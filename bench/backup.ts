@@ -20,7 +20,7 @@ import { Site } from "../test/cluster/backup/site.js";
 import { SteadyLoad } from "../test/cluster/backup/steady-load.js";
 import { describeMachine, describeSpread, median, readable, spread } from "./figures.js";
 import { h2load, putBody } from "./h2load.js";
-import { cpuSeconds } from "./process-stats.js";
+import { cpuSeconds } from "../test/support/process-stats.js";
 
 const MONTH_MINUTES = 30 * 24 * 60;
 const LARGE_VALUE_BYTES = 20_000;

@@ -16,7 +16,7 @@ import { describeMachine, readable } from "./figures.js";
 import { Histogram } from "./load/histogram.js";
 import { LEASES, NodeHeartbeats } from "./load/node-heartbeats.js";
 import { WatchReader } from "./load/watch-reader.js";
-import { cpuSeconds, memoryOf } from "./process-stats.js";
+import { cpuSeconds, memoryOf } from "../test/support/process-stats.js";
 
 const WATCHERS = 3;
 const MINUTE_MS = 60_000;

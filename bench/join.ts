@@ -12,7 +12,7 @@ import { eventually } from "../test/support/cluster.js";
 import { peerUrl, TestServers, type Server } from "../test/support/servers.js";
 import { TcpProxy } from "../test/support/tcp-proxy.js";
 import { describeMachine, readable } from "./figures.js";
-import { memoryOf } from "./process-stats.js";
+import { memoryOf } from "../test/support/process-stats.js";
 
 const VALUE_BYTES = 20_000;
 const PUTS_PER_SECOND = 1_000;

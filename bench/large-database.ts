@@ -15,7 +15,7 @@ import { describeMachine, readable } from "./figures.js";
 import { runCalls } from "./load-runner.js";
 import { LoadGenerator } from "./load/generator.js";
 import type { LoadResult } from "./load/run.js";
-import { memoryOf } from "./process-stats.js";
+import { memoryOf } from "../test/support/process-stats.js";
 import { cyclingPut, valuePut } from "./scenarios.js";
 
 const VALUE_BYTES = 20_000;

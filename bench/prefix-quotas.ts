@@ -12,7 +12,7 @@ import { type Server, TestServers } from "../test/support/servers.js";
 import { describeMachine } from "./figures.js";
 import { BENCH_FLAGS, runCalls } from "./load-runner.js";
 import { LoadGenerator } from "./load/generator.js";
-import { exactCpuSeconds } from "./process-stats.js";
+import { exactCpuSeconds } from "../test/support/process-stats.js";
 import { valuePut } from "./scenarios.js";
 
 /** The keys of the benchmark are below the last line, whose `*` is the form that costs most. */

@@ -32,7 +32,7 @@ import { parseArgs } from "node:util";
 import { PROJECT } from "../test/support/binaries.js";
 import { filesBelow } from "../test/support/servers.js";
 import { readIntoPageCache } from "./page-cache.js";
-import { memoryOf } from "./process-stats.js";
+import { memoryOf } from "../test/support/process-stats.js";
 import { toolCommands, type ToolCommand } from "./tools/commands.js";
 import { makeLargeDirectory, type LargeDirectory } from "./tools/directory.js";
 

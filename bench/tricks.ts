@@ -16,7 +16,7 @@ import { type Server, TestServers } from "../test/support/servers.js";
 import { describeMachine, describeSpread, median, readable, spread } from "./figures.js";
 import { BENCH_FLAGS, runCalls } from "./load-runner.js";
 import { LoadGenerator } from "./load/generator.js";
-import { exactCpuSeconds, memoryOf } from "./process-stats.js";
+import { exactCpuSeconds, memoryOf } from "../test/support/process-stats.js";
 import { randomPut } from "./scenarios.js";
 
 type Figures = Readonly<Record<string, number>>;

@@ -15,7 +15,7 @@ import type { Message } from "../test/support/messages.js";
 import { TestServers, type MemberConfig, type Server } from "../test/support/servers.js";
 import { Histogram } from "./load/histogram.js";
 import { WatchReader, type StreamPlan } from "./load/watch-reader.js";
-import { memoryOf } from "./process-stats.js";
+import { memoryOf } from "../test/support/process-stats.js";
 
 interface HoldOptions {
   readonly watchers: number;

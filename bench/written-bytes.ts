@@ -14,7 +14,7 @@ import { TestServers, type Server } from "../test/support/servers.js";
 import { describeMachine, readable } from "./figures.js";
 import { LoadGenerator } from "./load/generator.js";
 import { BENCH_FLAGS, runCalls } from "./load-runner.js";
-import { untilQuiet, type WrittenBytes } from "./process-stats.js";
+import { untilQuiet, type WrittenBytes } from "../test/support/process-stats.js";
 import { randomPut } from "./scenarios.js";
 
 const MB = 1_000_000;

@@ -107,6 +107,11 @@ export const CAMPAIGNS = {
   ),
   "watch-hold": program("dist/bench/watch-hold.js", "checks 10,000 watchers beside a client that hangs", "90 s"),
   leases: program("dist/test/campaigns/leases.js", "lets 100,000 leases expire in time under load", "30 s"),
+  soak: program(
+    "dist/test/campaigns/soak/main.js",
+    "checks that the memory of a secure cluster stays level under short connections",
+    "2 h",
+  ),
   memory: program("dist/test/campaigns/memory.js", "limits the memory for a log of a million entries", "20 s"),
   open: program("dist/test/campaigns/open.js", "limits the times of the page on 600 MB; needs Chromium", "1 min"),
   switch: program(

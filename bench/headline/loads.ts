@@ -10,7 +10,7 @@ import { median } from "../figures.js";
 import { BENCH_FLAGS, runCalls } from "../load-runner.js";
 import type { LoadGenerator } from "../load/generator.js";
 import type { LoadJob } from "../load/run.js";
-import { exactCpuSeconds, memoryOf } from "../process-stats.js";
+import { exactCpuSeconds, memoryOf } from "../../test/support/process-stats.js";
 import { consecutivePut, listPages, PAGE_OBJECTS, randomPut, wholeList } from "../scenarios.js";
 import type { Figures, PutFigures } from "./rows.js";
 

@@ -6,7 +6,7 @@ import { Cluster } from "../../test/support/cluster.js";
 import { ControlPlane } from "../../test/support/control-plane.js";
 import { freePort } from "../../test/support/ports.js";
 import { TestServers } from "../../test/support/servers.js";
-import { cpuSeconds, memoryOf } from "../process-stats.js";
+import { cpuSeconds, memoryOf } from "../../test/support/process-stats.js";
 import { KubeApi } from "../../test/support/kube-api.js";
 import { Kubelets, type Pod } from "./kubelets.js";
 import { rollOut, type Stage } from "./rollout.js";

@@ -8,7 +8,7 @@
  */
 import { LoadConnection, type Load } from "./connection.js";
 import { Histogram } from "./histogram.js";
-import { cpuSeconds } from "../process-stats.js";
+import { cpuSeconds } from "../../test/support/process-stats.js";
 import { RequestMaker, type RequestKind } from "./requests.js";
 
 /** Target, requests and duration of a run. It can be sent to another process. */

@@ -6,7 +6,7 @@ import { keyOf } from "../load/requests.js";
 import { BENCH_FLAGS } from "../load-runner.js";
 import { readIntoPageCache } from "../page-cache.js";
 import { PROBE_MARK, type ProbeLine } from "../probe-line.js";
-import { cpuSeconds } from "../process-stats.js";
+import { cpuSeconds } from "../../test/support/process-stats.js";
 import { startIdleThread } from "./idle-thread.js";
 
 /** Time limit of a start or a call. */

@@ -4,7 +4,7 @@ import { Client, LeaseGrantRequest, PutRequest, RangeRequest } from "../../src/c
 import type { EtcdClient } from "../../test/support/client.js";
 import type { Server } from "../../test/support/servers.js";
 import { keyOf } from "../load/requests.js";
-import { memoryOf } from "../process-stats.js";
+import { memoryOf } from "../../test/support/process-stats.js";
 import { type Cost, costBesideReads, costOf, DEADLINE_MS } from "./cost.js";
 import type { Sizes } from "./sizes.js";
 import { WatcherBursts } from "./watchers.js";

@@ -28,13 +28,24 @@ export class SecureSite {
   /** For all processes. */
   env: Record<string, string> = {};
 
-  constructor(t: TestContext, command = walnut().command) {
+  constructor(t: { after(cleanUp: () => Promise<void>): void }, command = walnut().command) {
     this.#command = command;
     t.after(async () => {
       for (const client of this.#clients) await client.close();
       for (const name of this.#running.keys()) await this.stop(name, "SIGKILL");
       rmSync(this.folder, { recursive: true, force: true });
     });
+  }
+
+  /** A site outside a test. It is removed when `work` ends. */
+  static async with<Result>(command: readonly string[], work: (site: SecureSite) => Promise<Result>): Promise<Result> {
+    let cleanUp!: () => Promise<void>;
+    const site = new SecureSite({ after: (given) => (cleanUp = given) }, command);
+    try {
+      return await work(site);
+    } finally {
+      await cleanUp();
+    }
   }
 
   get urls(): string[] {
@@ -131,6 +142,10 @@ export class SecureSite {
     await this.stop(name, "SIGKILL");
     rmSync(this.path(name), { recursive: true });
     this.copy([name]);
+  }
+
+  process(name: string): Running {
+    return this.#running.get(name)!;
   }
 
   log(name: string): readonly string[] {

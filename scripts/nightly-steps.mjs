@@ -58,6 +58,7 @@ export const STEPS = [
   campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
   campaign("incidents", "--seed SEED", "--seed SEED --trials 2"),
   campaign("client-failover", "", "--only 'leader is killed'"),
+  campaign("moving-clients", "", "--clients 200 --only follower"),
   campaign("applications", "", "coredns --fault killed"),
   campaign("blocked-host", "", "--blocks 1"),
   campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),

@@ -91,6 +91,10 @@ export const CAMPAIGNS = {
     "fails the member that clients use, in ten ways",
     "3 min",
   ),
+  "moving-clients": program(
+    "dist/test/campaigns/moving-clients.js",
+    "kills the member of 5,000 clients with leases, which all move at once",
+  ),
   applications: program(
     "dist/test/campaigns/applications/main.js",
     "fails each member under Patroni, Vault and others; needs scripts/install-applications.sh",

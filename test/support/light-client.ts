@@ -11,8 +11,8 @@ export const contextOf = (files: SecureContextOptions): SecureContext =>
   createSecureContext({ ...files, ecdhCurve: "X25519" });
 
 /** A connection. If it fails, its calls do. */
-export const dial = (url: string, secureContext: SecureContext): ClientHttp2Session =>
-  connect(url, { secureContext }).on("error", () => undefined);
+export const dial = (url: string, secureContext: SecureContext, rejectUnauthorized = true): ClientHttp2Session =>
+  connect(url, { secureContext, rejectUnauthorized }).on("error", () => undefined);
 
 /** @param method such as `KV/Range` */
 export const openCall = (session: ClientHttp2Session, method: string): ClientHttp2Stream =>

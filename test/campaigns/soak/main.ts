@@ -11,7 +11,7 @@
  * 10 % above that in the second quarter.
  */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,10 +20,12 @@ import { PROJECT, walnut } from "../../support/binaries.js";
 import { callOnce, contextOf, dial, inParallel, seriesOf } from "../../support/light-client.js";
 import { decode, encode, type Message } from "../../support/messages.js";
 import { cpuSeconds, memoryOf } from "../../support/process-stats.js";
+import { startRecommended } from "../../support/recommended.js";
 import { NAMES, SecureSite } from "../../support/secure-site.js";
 import { describeExit } from "../../support/servers.js";
 import { counts, keyOf, putOf, type User, visit } from "./visits.js";
 
+/** The first is part of the set-up. */
 const USERS = ["shop", "mail", "jobs", "locks", "config"];
 const GROWTH_MAX = 1.1;
 const MINUTE_MS = 60_000;
@@ -177,12 +179,12 @@ class Soak {
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-soak-"));
 try {
-  await SecureSite.with(copyOf(values.executable, folder), async (site) => {
-    mkdirSync(site.path("backup"));
-    await site.init(`--backup-url file://${site.path("backup")}`);
-    await site.startAll();
+  const command = copyOf(values.executable, folder);
+  await SecureSite.with(command, async (site) => {
+    await startRecommended(site, { ...walnut(), command });
     await site.must("walnut certificate admin --cluster-dir prod --role root");
-    for (const name of USERS) await site.must(`walnut certificate ${name} --cluster-dir prod --readwrite /${name}/`);
+    for (const name of USERS.slice(1))
+      await site.must(`walnut certificate ${name} --cluster-dir prod --readwrite /${name}/`);
     const pids = NAMES.map((name) => site.process(name).child.pid).join(", ");
     console.log(`${values.executable} runs in ${site.folder} as the processes ${pids}, at ${site.urls.join(", ")}`);
     const soak = new Soak(site);

@@ -20,6 +20,7 @@ import type { Address } from "../../base/platform/network.js";
 import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
 import type { ClientSecurity } from "./handler.js";
+import { HandshakePacer } from "./handshake-pacer.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import type { GrpcServer } from "./server.js";
 
@@ -179,6 +180,12 @@ export class BoundPort {
   }
 }
 
+/**
+ * The kernel lowers this to `net.core.somaxconn`, which etcd uses. With Node's 511, the rest of a crowd of clients would repeat their
+ * attempts after one, three and seven seconds.
+ */
+const BACKLOG = 65_535;
+
 function listen(server: net.Server, address: Address): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once("error", reject);
@@ -186,8 +193,8 @@ function listen(server: net.Server, address: Address): Promise<void> {
       server.off("error", reject);
       resolve();
     });
-    if (address.kind === "unix") server.listen(address.path);
-    else server.listen(address.port, listeningHost(address.host));
+    if (address.kind === "unix") server.listen(address.path, BACKLOG);
+    else server.listen(address.port, listeningHost(address.host), BACKLOG);
   });
 }
 
@@ -199,6 +206,7 @@ export class SharedPort {
   readonly #sockets = new Set<net.Socket>();
   /** Does not listen itself: accepted connections are passed to it. */
   readonly #secure: tls.Server | undefined;
+  readonly #pacer = new HandshakePacer();
   readonly #polling: Timer | undefined;
   /** The bound address, with the actual port. */
   readonly address: Address;
@@ -228,13 +236,18 @@ export class SharedPort {
   #onConnection(socket: net.Socket): void {
     this.#sockets.add(socket);
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#sockets.delete(socket));
+    socket.on("close", () => {
+      this.#sockets.delete(socket);
+      this.#pacer.leave(socket);
+    });
+    if (this.#secure !== undefined) this.#pacer.enter(socket);
     const { tlsHandshakeMs, firstBytesMs } = this.#limits;
     this.#detectProtocol(socket, this.#secure === undefined ? firstBytesMs : tlsHandshakeMs, (protocol) => {
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it
       const { tls: secure, plainToo = false, allowPlaintext = plainToo } = this.#dependencies;
-      if (secure !== undefined && (protocol === "tls" || !allowPlaintext)) this.#startHandshake(socket, secure);
-      else if (protocol === "http1" || protocol === "http2") this.#serve(socket, protocol);
+      if (secure !== undefined && (protocol === "tls" || !allowPlaintext)) return this.#startHandshake(socket, secure);
+      this.#pacer.leave(socket);
+      if (protocol === "http1" || protocol === "http2") this.#serve(socket, protocol);
       else socket.destroy();
     });
   }
@@ -255,6 +268,7 @@ export class SharedPort {
     void socket.remoteAddress; // caches the address, so that a rejection can log it after the socket was closed
     secure.refresh?.(this.#secure!);
     this.#secure!.emit("connection", socket);
+    this.#pacer.noteStep();
   }
 
   #createSecure(secure: PortTls): tls.Server {
@@ -262,9 +276,11 @@ export class SharedPort {
     const server = tls.createServer({ handshakeTimeout, ...secure.options(), ALPNProtocols: PROTOCOLS });
     // Failed or slow handshakes. Without a listener, Node would leave the socket open.
     server.on("tlsClientError", (error, socket) => {
+      this.#endHandshake(socket);
       this.#refuse(socket, secure, error);
     });
     server.on("secureConnection", (socket) => {
+      this.#endHandshake(socket);
       socket.on("error", () => socket.destroy());
       // An error while checking a certificate must only end this connection.
       void (async () => {
@@ -274,6 +290,12 @@ export class SharedPort {
       })().catch((error: Error) => this.#refuse(socket, secure, error));
     });
     return server;
+  }
+
+  #endHandshake(socket: tls.TLSSocket): void {
+    const { _parent: accepted } = socket as { readonly _parent?: net.Socket | null };
+    if (accepted) this.#pacer.leave(accepted);
+    this.#pacer.noteStep();
   }
 
   #refuse(socket: tls.TLSSocket, secure: PortTls, why: Error | string): void {

@@ -1,0 +1,91 @@
+/**
+ * Spreads the TLS handshakes of a port over turns of the event loop, so that heartbeats and calls run between them.
+ *
+ * A handshake has two expensive steps, the client's hello and its last message. Node runs each as soon as it is read. So after a few steps in one
+ * turn, the sockets of all handshakes stop reading, and they resume in order. A handshake holds no place while it waits for its client.
+ *
+ * Invariants:
+ * - No handshake is delayed before its turn has had `STEPS_PER_TURN` steps.
+ * - A socket keeps its place in the queue until it has been able to read for a whole turn.
+ * - A socket that has left reads as if it had never been here.
+ */
+import type { Socket } from "node:net";
+import { setImmediate } from "../../base/platform/node/real-time.js";
+
+/** A step takes about a millisecond, and several with P-384 or RSA. Node accepts one connection per turn, which brings two steps. */
+export const STEPS_PER_TURN = 4;
+
+/** Many more than can take a step, so that the queue quickly passes over silent clients. */
+const RESUMED_PER_TURN = 64;
+
+export class HandshakePacer {
+  readonly #reading = new Set<Socket>();
+  /** The sockets that were stopped, in the order in which they resume. */
+  readonly #queue = new Set<Socket>();
+  /** The head of the queue, while it reads. */
+  #resumed: Socket[] = [];
+  #steps = 0;
+  #isTurnOpen = false;
+
+  /** Adds a connection that has just been accepted. */
+  enter(socket: Socket): void {
+    this.#reading.add(socket);
+  }
+
+  /** Removes a connection that is closed, has finished its handshake, or needs none. */
+  leave(socket: Socket): void {
+    this.#reading.delete(socket);
+    if (this.#queue.delete(socket)) resume(socket);
+  }
+
+  /** Counts a step of any handshake. */
+  noteStep(): void {
+    this.#openTurn();
+    if (++this.#steps < STEPS_PER_TURN) return;
+    for (const socket of this.#resumed) if (this.#queue.has(socket)) stop(socket);
+    this.#resumed = [];
+    for (const socket of this.#reading) {
+      stop(socket);
+      this.#queue.add(socket);
+    }
+    this.#reading.clear();
+  }
+
+  #openTurn(): void {
+    if (this.#isTurnOpen) return;
+    this.#isTurnOpen = true;
+    setImmediate(() => this.#endTurn());
+  }
+
+  #endTurn(): void {
+    this.#isTurnOpen = false;
+    this.#steps = 0;
+    for (const socket of this.#resumed) if (this.#queue.delete(socket)) this.#reading.add(socket);
+    this.#resumed = [];
+    for (const socket of this.#queue) {
+      resume(socket);
+      if (this.#resumed.push(socket) === RESUMED_PER_TURN) break;
+    }
+    if (this.#resumed.length > 0) this.#openTurn();
+  }
+}
+
+/** `pause` has no effect on a handshake, which reads from this private field of the socket. Without the field, nothing is paced. */
+interface WithHandle {
+  readonly _handle?: {
+    /** Whether Node wants to read. */
+    readonly reading?: boolean;
+    readStart?(): number;
+    readStop?(): number;
+  } | null;
+}
+
+function stop(socket: Socket): void {
+  const { _handle: handle } = socket as WithHandle;
+  if (handle?.reading === true) handle.readStop?.();
+}
+
+function resume(socket: Socket): void {
+  const { _handle: handle } = socket as WithHandle;
+  if (handle?.reading === true) handle.readStart?.();
+}

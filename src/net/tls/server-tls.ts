@@ -18,14 +18,16 @@ import type { SecureContextOptions, Server, TlsOptions, TLSSocket } from "node:t
 import { remoteHost, remoteText } from "../../base/addresses.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
+import { wallNow } from "../../base/platform/node/real-time.js";
 import type { CertificateFiles } from "./certificate-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import type { LoadedCertificates } from "./loaded-certificates.js";
 import type { TlsSettings } from "./settings.js";
+import { type VerifiedChain, VerifiedChains } from "./verified-chains.js";
 import type { VerifiedConnections } from "./verified-connections.js";
-import { clientCertificateProblem, maybeClockAdvice, sentBy } from "./x509/connection.js";
+import { maybeClockAdvice, sentBy } from "./x509/connection.js";
 import { hostsOf } from "./x509/hosts.js";
 
 /** TLS for incoming connections. */
@@ -73,6 +75,8 @@ export class RenewedServerTls implements ServerTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
   readonly #connections: VerifiedConnections;
+  readonly #chains = new VerifiedChains();
+  readonly #chainOf = new WeakMap<TLSSocket, VerifiedChain>();
   /** The files that each server currently uses. */
   readonly #used = new WeakMap<Server, LoadedCertificates>();
 
@@ -130,7 +134,9 @@ export class RenewedServerTls implements ServerTls {
     const [certificate] = sent;
     if (certificate === undefined) return "tls: client didn't provide a certificate";
     const { trusted } = this.#files.current().authorities;
-    const why = clientCertificateProblem(sent, trusted) ?? allowedNamesProblem(certificate, this.#settings);
+    const chain = this.#chains.verify(sent, trusted, wallNow());
+    if (typeof chain !== "string") this.#chainOf.set(socket, chain);
+    const why = typeof chain === "string" ? chain : allowedNamesProblem(certificate, this.#settings);
     if (why !== undefined) {
       this.#connections.addRejected(socket, sent, trusted);
       return why;
@@ -145,8 +151,13 @@ export class RenewedServerTls implements ServerTls {
   }
 
   commonName(socket: TLSSocket): string | undefined {
+    const chain = this.#chainOf.get(socket);
+    if (chain?.commonName !== undefined) return chain.commonName;
     const certificate = this.#requiresCertificates ? socket.getPeerX509Certificate() : undefined;
-    return certificate === undefined ? undefined : commonNameOf(certificate);
+    if (certificate === undefined) return undefined;
+    const name = commonNameOf(certificate);
+    if (chain !== undefined) chain.commonName = name;
+    return name;
   }
 }
 

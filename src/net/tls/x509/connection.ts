@@ -19,8 +19,9 @@ const SENT_MAX = 100;
 export function clientCertificateProblem(
   sent: readonly X509Certificate[],
   trusted: TrustedCertificates,
+  now = wallNow(),
 ): string | undefined {
-  return failed(() => sentChainProblem(sent, trusted, "client"));
+  return failed(() => sentChainProblem(sent, trusted, "client", now));
 }
 
 /** Why a server's certificate is not trusted or not valid for this host; undefined if it is accepted. */

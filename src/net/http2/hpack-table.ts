@@ -84,6 +84,7 @@ export class DynamicTable {
   /** A ring buffer; the newest entry is before `#next`. */
   #names: string[] = [];
   #values: string[] = [];
+  #slots = 1;
   #next = 0;
   #count = 0;
   #bytes = 0;
@@ -97,10 +98,10 @@ export class DynamicTable {
 
   /** Creates a ring for the maximum number of entries, rounded up to a power of two. The table must be empty. */
   #makeRing(bytesMax: number): void {
-    let slots = 1;
-    while (slots * ENTRY_OVERHEAD_BYTES < bytesMax) slots *= 2;
-    this.#names = Array.from({ length: slots }, () => "");
-    this.#values = Array.from({ length: slots }, () => "");
+    while (this.#slots * ENTRY_OVERHEAD_BYTES < bytesMax) this.#slots *= 2;
+    // They grow as they are filled: a short connection has only a few entries.
+    this.#names = [];
+    this.#values = [];
     this.#next = 0;
   }
 
@@ -119,10 +120,10 @@ export class DynamicTable {
 
   /** `position` 0 is the newest entry; it must be less than `count`. */
   nameAt(position: number): string {
-    return this.#names[(this.#next - 1 - position) & (this.#names.length - 1)]!;
+    return this.#names[(this.#next - 1 - position) & (this.#slots - 1)]!;
   }
   valueAt(position: number): string {
-    return this.#values[(this.#next - 1 - position) & (this.#names.length - 1)]!;
+    return this.#values[(this.#next - 1 - position) & (this.#slots - 1)]!;
   }
 
   /** Adds an entry. One that is larger than the table empties it and is not added. */
@@ -133,7 +134,7 @@ export class DynamicTable {
     if (bytes > this.#bytesMax) return;
     this.#names[this.#next] = name;
     this.#values[this.#next] = value;
-    this.#next = (this.#next + 1) & (this.#names.length - 1);
+    this.#next = (this.#next + 1) & (this.#slots - 1);
     this.#count++;
     this.#bytes += bytes;
   }
@@ -143,7 +144,7 @@ export class DynamicTable {
     this.#epoch++;
     this.#evict(bytesMax);
     this.#bytesMax = bytesMax;
-    if (this.#names.length * ENTRY_OVERHEAD_BYTES >= bytesMax) return;
+    if (this.#slots * ENTRY_OVERHEAD_BYTES >= bytesMax) return;
     const entries = Array.from({ length: this.#count }, (_, i) => [this.nameAt(i), this.valueAt(i)] as const).reverse();
     this.#makeRing(bytesMax);
     for (const [name, value] of entries) {
@@ -155,7 +156,7 @@ export class DynamicTable {
   /** Removes entries until at most `bytes` are left. */
   #evict(bytes: number): void {
     while (this.#count > 0 && this.#bytes > bytes) {
-      const oldest = (this.#next - this.#count) & (this.#names.length - 1);
+      const oldest = (this.#next - this.#count) & (this.#slots - 1);
       this.#bytes -= entryBytes(this.#names[oldest]!, this.#values[oldest]!);
       this.#names[oldest] = "";
       this.#values[oldest] = "";

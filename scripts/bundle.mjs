@@ -269,8 +269,11 @@ const toMinify = new Set(chunks.filter(isMinified).map(({ fileName }) => fileNam
 const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !== "chunk-messages.cjs" } });
 const minified = (name, code) =>
   toMinify.has(name) && without !== "minify" ? minifySync(name, code, minifyOptions(name)).code : code;
+// One character beyond Latin-1 would make V8 keep the whole text of a file with two bytes for each.
+const inAscii = (code) =>
+  code.replace(/[\u0080-\uffff]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, "0")}`);
 // The bundler's indentation is a twentieth of the text. The lines keep their numbers.
-const codes = lazy.map(([name, code]) => [name, minified(name, code).replace(/^\t+/gm, "")]);
+const codes = lazy.map(([name, code]) => [name, inAscii(minified(name, code)).replace(/^\t+/gm, "")]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);

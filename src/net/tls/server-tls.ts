@@ -130,11 +130,12 @@ export class RenewedServerTls implements ServerTls {
   }
 
   #verify(socket: TLSSocket): string | undefined | Promise<string | undefined> {
-    const sent = sentBy(socket);
-    const [certificate] = sent;
-    if (certificate === undefined) return "tls: client didn't provide a certificate";
+    const received = sentBy(socket);
+    if (received.length === 0) return "tls: client didn't provide a certificate";
     const { trusted } = this.#files.current().authorities;
-    const chain = this.#chains.verify(sent, trusted, wallNow());
+    const chain = this.#chains.verify(received, trusted, wallNow());
+    const sent = typeof chain === "string" ? received : chain.sent;
+    const certificate = sent[0]!;
     if (typeof chain !== "string") this.#chainOf.set(socket, chain);
     const why = typeof chain === "string" ? chain : allowedNamesProblem(certificate, this.#settings);
     if (why !== undefined) {
@@ -152,12 +153,9 @@ export class RenewedServerTls implements ServerTls {
 
   commonName(socket: TLSSocket): string | undefined {
     const chain = this.#chainOf.get(socket);
-    if (chain?.commonName !== undefined) return chain.commonName;
+    if (chain !== undefined) return (chain.commonName ??= commonNameOf(chain.sent[0]!));
     const certificate = this.#requiresCertificates ? socket.getPeerX509Certificate() : undefined;
-    if (certificate === undefined) return undefined;
-    const name = commonNameOf(certificate);
-    if (chain !== undefined) chain.commonName = name;
-    return name;
+    return certificate && commonNameOf(certificate);
   }
 }
 

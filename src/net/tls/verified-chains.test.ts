@@ -39,7 +39,7 @@ for (const odd of ["leaf", "between", "root"]) {
     const { sent, trusted } = chainWith(odd, { notAfter: EARLY_END });
     const chains = new VerifiedChains();
     const first = chains.verify(sent, trusted, NOW);
-    assert.deepEqual(first, { verifiedAt: NOW, endsAt: EARLY_END });
+    assert.deepEqual(first, { sent, verifiedAt: NOW, endsAt: EARLY_END });
     const again = sent.map(({ raw }) => new X509Certificate(raw));
     assert.equal(chains.verify(again, trusted, EARLY_END - 1), first);
     assert.match(chains.verify(again, trusted, EARLY_END + 1) as string, /has expired.* is after/);

@@ -13,6 +13,8 @@ import type { TrustedCertificates } from "./x509/trusted.js";
 export const CHAINS_MAX = 1_000;
 
 export interface VerifiedChain {
+  /** Equal to the certificates of each connection with this chain, which can thus be freed at once. */
+  readonly sent: readonly X509Certificate[];
   /** The result holds from the first time until before the second, in milliseconds since 1970. */
   readonly verifiedAt: number;
   readonly endsAt: number;
@@ -38,7 +40,7 @@ export class VerifiedChains {
     if (chain === undefined || now < chain.verifiedAt || now >= chain.endsAt) {
       const why = clientCertificateProblem(sent, trusted, now);
       if (why !== undefined) return why;
-      chain = { verifiedAt: now, endsAt: nextDate(sent, trusted, now) };
+      chain = { sent, verifiedAt: now, endsAt: nextDate(sent, trusted, now) };
     }
     this.#chains.set(id, chain);
     if (this.#chains.size > CHAINS_MAX) this.#chains.delete(this.#chains.keys().next().value!);

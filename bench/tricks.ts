@@ -103,7 +103,11 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
     title: "2,000 puts of 100 KB",
     work: puts(2_000, 100_000),
     tricks: {
-      "heap-growth": replacing("walnut.cjs", "setFlagsFromString)(HEAP_GROWTH)", "setFlagsFromString)"),
+      "heap-growth": replacing(
+        "chunk-role.cjs",
+        "function setHeapGrowth(percent) {",
+        "function setHeapGrowth() { return;",
+      ),
     },
   },
   {

@@ -52,6 +52,10 @@ test(
     const { series } = await metricsOf(server.address);
     const anonymous = series.get("process_anonymous_memory_bytes")!;
     assert.ok(anonymous > 0 && anonymous < series.get("process_resident_memory_bytes")!, String(anonymous));
+    const owned = (owner: string): number => series.get(`walnut_memory_bytes{owner="${owner}"}`)!;
+    assert.ok(owned("heap") > 0 && owned("buffers") > 0 && owned("native") > 0);
+    assert.equal(owned("backup"), 0);
+    assert.equal(owned("heap") + owned("buffers") + owned("native") + owned("other"), anonymous);
 
     const program = readlinkSync(`/proc/${server.pid}/exe`);
     const mappings = readFileSync(`/proc/${server.pid}/maps`, "utf8")

@@ -14,11 +14,13 @@ export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
   commands: ["--max-semi-space-size=8"],
 };
 
-/**
- * Buffers count towards the limit of the heap, so this also bounds the dead buffers between two full collections.
- * It is not on the command line, where a flag that a later Node lacks would prevent the start.
- */
-const HEAP_GROWTH = "--heap-growing-percent=200";
+/** By how much the heap grows between two full collections, at the start and under load (`server/memory/heap-growth.ts`). Buffers count towards it. */
+export const BUSY_GROWTH_PERCENT = 200;
+
+/** The flag is not on the command line, where one that a later Node lacks would prevent the start. */
+export function setHeapGrowth(percent: number): void {
+  setFlagsFromString(`--heap-growing-percent=${percent}`);
+}
 
 /**
  * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,
@@ -51,6 +53,6 @@ export function setFlagsOf(role: Role): void {
   const load = createRequire(process.execPath);
   const hasTls = process.argv.some((argument) => argument.includes("https://"));
   for (const name of [...SERVER_BUILTINS, ...(hasTls ? TLS_BUILTINS : [])]) load(`node:${name}`);
-  setFlagsFromString(HEAP_GROWTH);
+  setHeapGrowth(BUSY_GROWTH_PERCENT);
   process.env["UV_THREADPOOL_SIZE"] ??= String(POOL_THREADS);
 }

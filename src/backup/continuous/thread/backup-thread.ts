@@ -2,6 +2,7 @@
 import { Worker } from "node:worker_threads";
 import { describeFailure } from "../../../base/errors.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
+import { backupHeaps } from "../../../base/platform/node/memory-owners.js";
 import { isSingleExecutable, withOwnFiles } from "../../../base/platform/node/own-files.js";
 import { BackupError } from "../../service/errors.js";
 import type { BackupSource, BackupState } from "../../service/index.js";
@@ -48,6 +49,7 @@ export class BackupThread {
     });
     this.exited = new Promise((resolve) => {
       this.#worker.on("exit", (exitCode) => {
+        backupHeaps.delete(this);
         this.fail(`has ended with exit code ${exitCode}`);
         resolve();
       });
@@ -96,7 +98,10 @@ export class BackupThread {
   #memberCalls(): MemberCalls {
     return {
       log: ({ level, message, fields }) => this.#owner.log[level](message, fields),
-      report: (state, keyIds) => this.#owner.onReport(state, keyIds),
+      report: (state, keyIds, heapBytes = 0) => {
+        backupHeaps.set(this, heapBytes);
+        this.#owner.onReport(state, keyIds);
+      },
       status: (source) => this.#lent(source).status(),
       hash: (source) => this.#lent(source).source.hash(),
       nextPart: (source, snapshot) => this.#lent(source).nextPart(snapshot),

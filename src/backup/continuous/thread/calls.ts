@@ -38,7 +38,7 @@ export interface BackupCalls extends Pick<
 export interface MemberCalls {
   log(line: LogLine): void;
   /** @param state undefined until the backup is first used */
-  report(state: BackupState | undefined, keyIds?: readonly string[]): void;
+  report(state: BackupState | undefined, keyIds?: readonly string[], heapBytes?: number): void;
   status(source: number): Promise<SourceStatus>;
   hash(source: number): Promise<KeysHash>;
   /** The first call with a number begins that snapshot. Undefined at its end. */

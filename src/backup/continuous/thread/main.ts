@@ -4,6 +4,7 @@ import { joinPath } from "../../../base/platform/disk.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
+import { heapBytes } from "../../../base/platform/node/memory-owners.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
 import type {
   Addressee,
@@ -32,7 +33,9 @@ class Service implements BackupCalls {
   #snapshots = 0;
 
   start(): void {
-    this.#clock.every(REPORT_MS, () => this.#member.tell("report", this.#created?.state, this.#created?.keyIds));
+    this.#clock.every(REPORT_MS, () =>
+      this.#member.tell("report", this.#created?.state, this.#created?.keyIds, heapBytes()),
+    );
     // By default, warnings are plain text on standard error, where they would mix with the log.
     process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
   }

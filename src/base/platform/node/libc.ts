@@ -16,6 +16,7 @@ interface Koffi {
   readonly version: string;
   load(path: null): { func(signature: string): NativeFunction };
   struct(fields: Readonly<Record<string, string>>): unknown;
+  struct(name: string, fields: Readonly<Record<string, string>>): unknown;
   pointer(type: unknown): unknown;
   errno(): number;
   /** The memory at an address, without a copy. */

@@ -2,36 +2,50 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { SimClock } from "../../../../sim/index.js";
 import { type ConfState, EMPTY_CONF_STATE } from "../../../base/proto/raft.js";
-import { returnMemoryAtRest } from "./rest.js";
+import { mebibytes } from "../../../base/units.js";
+import { keepReturningMemory } from "./freed.js";
 
-/** Returns a function that lets a minute pass, with these requests in each second, and counts how often memory is returned in it. */
-function member(members: Partial<ConfState>): (writes: number, reads: number) => number {
+const NEVER_RETURNED = 10;
+
+/** Returns a function that frees memory, lets a minute with these requests in each second pass, and lists the amounts that are returned, in MiB. */
+function member(members: Partial<ConfState>): (freed: number, writes?: number, reads?: number) => number[] {
   const clock = new SimClock();
   const state = { commitIndex: 0, ranges: 0, confState: { ...EMPTY_CONF_STATE, ...members } };
-  let returns = 0;
-  returnMemoryAtRest({ clock, observe: () => state, returnFreedMemory: () => returns++ });
-  return (writes, reads) => {
-    returns = 0;
+  let free = 0;
+  let returned: number[] = [];
+  keepReturningMemory({
+    clock,
+    observe: () => state,
+    unownedBytes: () => mebibytes(NEVER_RETURNED + free),
+    returnFreedMemory() {
+      returned.push(free);
+      free = 0;
+    },
+  });
+  clock.advance(5000);
+  return (freed, writes = 0, reads = 0) => {
+    returned = [];
+    free += freed;
     for (let second = 0; second < 60; second++) {
       state.commitIndex += writes;
       state.ranges += reads;
       clock.advance(1000);
     }
-    return returns;
+    return returned;
   };
 }
 
-test("a sole member returns memory at growing intervals after each load, also while it is probed", () => {
-  const minute = member({ voters: [1n] });
-  assert.deepEqual([minute(0, 0), minute(0, 1), minute(100, 0), minute(0, 1)], [4, 1, 0, 4]);
+test("a busy member returns small amounts, and does nothing while nothing is freed", () => {
+  const minute = member({ voters: [1n, 2n, 3n] });
+  assert.deepEqual([minute(0, 100), minute(1, 100), minute(20, 100), minute(0, 100)], [[], [], [21], []]);
 });
 
-test("a member that gets only a few writes or reads done is not at rest", () => {
+test("a sole member returns a large amount only at rest, also while it is probed", () => {
   const minute = member({ voters: [1n] });
-  assert.deepEqual([minute(2, 0), minute(0, 2)], [0, 0]);
+  assert.deepEqual([minute(500, 2, 0), minute(0, 0, 2), minute(0, 0, 1)], [[], [], [500]]);
 });
 
-test("an idle member is never stopped if there are others", () => {
-  assert.equal(member({ voters: [1n, 2n, 3n] })(0, 0), 0);
-  assert.equal(member({ voters: [1n], learners: [2n] })(0, 0), 0);
+test("a member is never stopped for a large amount if there are others", () => {
+  assert.deepEqual(member({ voters: [1n, 2n, 3n] })(129), []);
+  assert.deepEqual(member({ voters: [1n], learners: [2n] })(129), []);
 });

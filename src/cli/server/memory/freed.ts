@@ -1,33 +1,43 @@
 /**
- * Returns freed memory to the system when a server has come to rest. V8 then collects garbage by itself, but the C library keeps what V8 frees.
+ * Returns freed memory to the system, which the C library would keep for good.
  *
- * Returning it stops the process, and nobody knows beforehand for how long: an idle process does not notice that its host is starved or throttled.
- * So only the sole member of a cluster does it, whose heartbeats nobody waits for.
+ * That stops the process for about 1 ms of CPU time for each 4 MB, and nobody knows beforehand how long a starved host needs for them. So a member returns
+ * memory often, in amounts that cost no more than a garbage collection. Only a sole member at rest, which nobody waits for, returns any amount.
  */
 import type { Clock } from "../../../base/platform/index.js";
+import { mebibytes } from "../../../base/units.js";
 import type { MemberObservation } from "../../../server/member/index.js";
 
 const CHECK_MS = 5_000;
 /** Between two checks. Health probes stay below it. */
 const REST_REQUESTS_MAX = 5;
+const RETURNED_BYTES_MIN = mebibytes(2);
+const RETURNED_BYTES_MAX = mebibytes(128);
 
-export interface RestDependencies {
+export interface FreedMemoryDependencies {
   readonly clock: Pick<Clock, "every">;
   observe(): Pick<MemberObservation, "commitIndex" | "ranges" | "confState">;
+  /** Resident memory that has no owner. */
+  unownedBytes(): number;
   returnFreedMemory(): void;
 }
 
 /** Watches until the process ends. */
-export function returnMemoryAtRest(d: RestDependencies): void {
+export function keepReturningMemory(d: FreedMemoryDependencies): void {
   let requestsBefore = 0;
-  let checksAtRest = 0;
+  /** What cannot be returned, such as stacks and gaps of less than a page. */
+  let keptBytes = 0;
   d.clock.every(CHECK_MS, () => {
     const { commitIndex, ranges, confState } = d.observe();
     const requests = commitIndex + ranges;
     const isAlone = confState.voters.length + confState.learners.length === 1;
-    checksAtRest = isAlone && requests - requestsBefore <= REST_REQUESTS_MAX ? checksAtRest + 1 : 0;
+    const mayStop = isAlone && requests - requestsBefore <= REST_REQUESTS_MAX;
     requestsBefore = requests;
-    // V8 takes seconds or minutes to collect, so this repeats at growing intervals.
-    if (Number.isInteger(Math.log2(checksAtRest))) d.returnFreedMemory();
+    const unowned = d.unownedBytes();
+    keptBytes = Math.min(keptBytes, unowned);
+    const freed = unowned - keptBytes;
+    if (freed < RETURNED_BYTES_MIN || (freed > RETURNED_BYTES_MAX && !mayStop)) return;
+    d.returnFreedMemory();
+    keptBytes = d.unownedBytes();
   });
 }

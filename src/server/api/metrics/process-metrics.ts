@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
-import { anonymousBytes } from "../../../base/platform/node/process-tuning.js";
+import { memoryOwners } from "../../../base/platform/node/memory-owners.js";
 import { setInterval, setTimeout } from "../../../base/platform/node/real-time.js";
 import type { RecentMetrics } from "./recent-metrics.js";
 import { type MetricKind, Registry } from "./registry.js";
@@ -29,12 +29,6 @@ const PROCESS_METRICS: readonly ProcessMetric[] = [
     kind: "gauge",
     help: "File descriptors that may be open.",
     read: () => limitOf("Max open files"),
-  },
-  {
-    name: "process_anonymous_memory_bytes",
-    kind: "gauge",
-    help: "Resident memory without the pages of mapped files, which the kernel can reclaim, in bytes.",
-    read: anonymousBytes,
   },
   {
     name: "process_virtual_memory_max_bytes",
@@ -132,11 +126,30 @@ export class ProcessMetrics {
       const value = orNaN(read);
       if (!Number.isNaN(value)) registry.samples({ name, kind, help }).with({}).value = value;
     }
+    addMemory(registry);
     for (const metric of await this.#nodeMetrics().getMetricsAsJSON()) addNodeMetric(registry, metric);
     this.#wasReadThisMinute = true;
     await this.#rememberLag();
     this.recent?.addTo(registry);
     return registry;
+  }
+}
+
+function addMemory(registry: Registry): void {
+  const whole = registry.samples({
+    name: "process_anonymous_memory_bytes",
+    kind: "gauge",
+    help: "Resident memory without the pages of mapped files, which the kernel can reclaim, in bytes.",
+  });
+  const parts = registry.samples({
+    name: "walnut_memory_bytes",
+    kind: "gauge",
+    help: "The anonymous memory by its owner, in bytes.",
+    labels: ["owner"],
+  });
+  for (const [owner, bytes] of Object.entries({ ...memoryOwners() })) {
+    parts.with({ owner }).value = bytes;
+    whole.with({}).value += bytes;
   }
 }
 

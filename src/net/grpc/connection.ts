@@ -431,6 +431,11 @@ export class GrpcConnection
     else this.resume();
   }
 
+  /** Whether the client has had an answer, and is still there. */
+  get isEstablished(): boolean {
+    return this.#http2.answerFramesSent > 0 && !this.#socketHasEnded;
+  }
+
   /** Continues after a pause. */
   resume(): void {
     if (this.#closed) return;

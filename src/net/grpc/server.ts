@@ -22,6 +22,7 @@ import { DeadlineWheel } from "./deadline-wheel.js";
 import type { CallObserver, ClientSecurity, ErrorMapper, HandlerTable, Meters, Traffic } from "./handler.js";
 import { LimitLog } from "./limit-log.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
+import { PausedConnections } from "./paused-connections.js";
 import { Router } from "./route.js";
 import type { WorkMemory } from "../../base/platform/work-memory.js";
 import { RepeatableMemory } from "./repeatable-messages.js";
@@ -85,7 +86,7 @@ export class GrpcServer {
   /** When the first input of this turn was received. */
   #turnBegan: number | undefined;
   /** Connections that are paused until the next turn. */
-  #toResume: GrpcConnection[] = [];
+  readonly #paused = new PausedConnections();
   #sweeper: Timer | undefined;
   #stopping = false;
   #onAllClosed: (() => void) | undefined;
@@ -119,7 +120,7 @@ export class GrpcServer {
       traffic: this.traffic,
       flushLater: (connection) => this.#flushLater(connection),
       isTurnOver: (now) => this.#isTurnOver(now),
-      resumeLater: (connection) => void this.#toResume.push(connection),
+      resumeLater: (connection) => this.#paused.add(connection),
       onClosed: (connection) => this.#onClosed(connection),
     };
   }
@@ -190,14 +191,9 @@ export class GrpcServer {
     return now - this.#turnBegan >= this.#host.limits.turnMs;
   }
 
-  /** Resumes connections until the turn is over; the others wait for the next one, before those that are paused again. */
   #beginTurn(): void {
     this.#turnBegan = undefined;
-    const waiting = this.#toResume;
-    this.#toResume = [];
-    let resumed = 0;
-    while (resumed < waiting.length && !this.#isTurnOver(this.#clock.now())) waiting[resumed++]!.resume();
-    if (resumed < waiting.length) this.#toResume = [...waiting.slice(resumed), ...this.#toResume];
+    this.#paused.resumeUntil(() => this.#isTurnOver(this.#clock.now()));
   }
 
   #sweep(): void {

@@ -1,5 +1,5 @@
 /**
- * What a full list costs other clients while `db` is on a slow disk: `npm run bench -- cold`. strace adds 2 ms to each read of that file, cached or not.
+ * What a full list costs other clients while `db` is on a slow disk: `npm run bench -- cold`. strace reports each page of that file as not cached, and adds 2 ms to each read.
  * One put and one get of the same key are in flight, first alone and then beside lists of 50,000 objects of 2 KB.
  */
 import { join } from "node:path";
@@ -25,7 +25,14 @@ try {
     const all = { kind: "count", requests: OBJECTS } as const;
     await runCalls(generator, first, [consecutivePut(OBJECT_BYTES)], { inFlight: 100, seed: 1, until: all });
     await first.stop();
-    const reads = ["-P", join(config.dataDir, "member/snap/db"), "-e", "trace=pread64"];
+    const reads = [
+      "-P",
+      join(config.dataDir, "member/snap/db"),
+      "-e",
+      "trace=pread64,preadv2",
+      "-e",
+      "inject=preadv2:error=EAGAIN",
+    ];
     const delay = `inject=pread64:delay_enter=${DELAY_MICROSECONDS}`;
     const wrap = ["strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null", ...reads, "-e", delay];
     const server = await testServers.start(walnut(), config, { flags: BENCH_FLAGS, wrap });

@@ -48,6 +48,10 @@ export interface SimDiskOptions {
   readonly seed?: number;
   /** Awaited before each operation, to simulate a slow disk. Operations finish immediately when omitted. */
   readonly pace?: (kind: FaultKind, bytes: number, path: string) => Promise<void> | undefined;
+  /** Whether the system has cached the bytes of a read that must not wait; it cannot tell when omitted. */
+  readonly isCached?: (path: string, offset: number) => boolean | undefined;
+  /** Called before each synchronous read that would wait for the disk if the bytes were not cached. */
+  readonly onBlockingRead?: (path: string) => void;
   /** Called before each synchronous write: whether it may block the event loop now; by default when `pace` needs no wait. */
   readonly mayHoldLoop?: (bytes: number, path: string) => boolean;
   /** Called after each operation that changed something or made it durable. */
@@ -363,6 +367,8 @@ export class SimDisk implements Disk {
   /** The functions of the disk that an open file uses. */
   readonly #backend: FileBackend = {
     pace: (kind, bytes, path) => this.#options.pace?.(kind, bytes, path),
+    isCached: (path, offset) => this.#options.isCached?.(path, offset),
+    onBlockingRead: (path) => this.#options.onBlockingRead?.(path),
     nextFault: (kind, path) => this.#nextFault(kind, path),
     record: (operation) => this.#record(operation),
     settled: (position) => this.#settled(position),

@@ -10,6 +10,9 @@ import type { DiskOperation, Inode } from "./disk-state.js";
 export interface FileBackend {
   /** Waits like a slow disk. */
   pace(kind: FaultKind, bytes: number, path: string): Promise<void> | undefined;
+  /** Whether the system has cached these bytes; undefined if it cannot tell. */
+  isCached(path: string, offset: number): boolean | undefined;
+  onBlockingRead(path: string): void;
   /** Counts the operation; returns the fault that affects it. Throws when the process was killed. */
   nextFault(kind: FaultKind, path: string): Fault | undefined;
   /** Executes an operation and adds it to the journal; returns its position. */
@@ -60,8 +63,19 @@ export class SimFile implements DiskFile {
   }
 
   readNow(into: Uint8Array, offset: number): number {
+    this.#backend.onBlockingRead(this.path);
+    return this.#readAtOnce(into, offset);
+  }
+
+  #readAtOnce(into: Uint8Array, offset: number): number {
     this.#throwNextFault("read");
     return this.#backend.content(this.inode).read(into, offset);
+  }
+
+  readCached(into: Uint8Array, offset: number): number | undefined {
+    const isCached = this.#backend.isCached(this.path, offset);
+    if (isCached !== true) return isCached === undefined ? undefined : 0;
+    return this.#readAtOnce(into, offset);
   }
 
   async write(chunks: readonly Uint8Array[], offset: number): Promise<void> {

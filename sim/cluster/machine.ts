@@ -33,6 +33,8 @@ export interface DiskHabits {
   readonly stallMsMax: number;
   /** One of so many other operations takes as long as a sync; 0 for none. */
   readonly waitOneIn: number;
+  /** One of so many reads of `db` does not find its page in the system's cache; 0 or omitted for none. */
+  readonly uncachedOneIn?: number;
 }
 
 export const CALM_DISK: DiskHabits = { syncMsMin: 0.1, syncMsMax: 1, stallOneIn: 0, stallMsMax: 0, waitOneIn: 16 };
@@ -150,6 +152,10 @@ export class Machine implements NetworkMachine {
   tokenSeconds = 300;
   /** Until this time all files except the log are slow: the log then receives many writes while `db` and snapshots are processed. */
   slowBesideLogUntil = 0;
+  /** Until this time no read from the disk is completed. */
+  readsHangUntil = 0;
+  /** Synchronous reads of `db` by serving members, which stop the process for as long as the disk takes. */
+  blockingReads = 0;
   readonly clock: MachineClock;
   readonly durableLog: DurableLog;
   readonly log = new LogRing(LOG_LINES_KEPT, (message, fields) => {
@@ -405,6 +411,8 @@ export class Machine implements NetworkMachine {
       keepsJournal: false,
       seed: this.#random.next(),
       pace: (kind, bytes, path) => this.#pace(kind, bytes, path),
+      isCached: () => this.#isCached(),
+      onBlockingRead: (path) => this.#onBlockingRead(path),
       mayHoldLoop: (bytes, path) => this.#mayHoldLoop(bytes, path),
       onOperation: (operation) => this.#onOperation(operation),
     };
@@ -421,9 +429,28 @@ export class Machine implements NetworkMachine {
     this.#countOperations(1, syncs ? 1 : 0, path);
     this.#environment.trace.text(kind);
     this.#environment.trace.number(bytes);
+    if (kind === "read" && this.#readsHangMs > 0) return this.#environment.scheduler.sleep(this.#readsHangMs, process);
     const isSlow = syncs || this.#isSlowBesideLog(path) || this.#hangMs(path) > 0;
     if (!isSlow && !this.#chance(this.diskHabits.waitOneIn)) return undefined;
     return this.#environment.scheduler.sleep(this.#latency(syncs, path), process);
+  }
+
+  #isCached(): boolean {
+    const { uncachedOneIn = 0 } = this.diskHabits;
+    const isCached = !this.#chance(uncachedOneIn);
+    if (!isCached) this.#environment.counts.add("reads of pages in no cache");
+    return isCached;
+  }
+
+  #onBlockingRead(path: string): void {
+    if (this.process?.member === undefined || this.#partOf(path) !== "db") return;
+    this.blockingReads++;
+    this.#environment.counts.add("synchronous reads of db");
+    if (this.#readsHangMs > 0) this.freeze(this.#readsHangMs);
+  }
+
+  get #readsHangMs(): number {
+    return this.readsHangUntil - this.#environment.scheduler.now;
   }
 
   /** Whether a synchronous write is allowed: the whole process is blocked for its duration. */

@@ -103,6 +103,8 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
   const electionMs = random.pick([300, 500, 1000]);
   const keys = random.pick([2, 4, 8, 20]);
   const leaseCheckpoint = random.oneIn(3);
+  const reads = random.stream("reads");
+  const uncachedOneIn = reads.pick([0, 0, 0, 1, 2, 10]);
   return {
     members: size,
     options: {
@@ -116,6 +118,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       keptEntryBytes: keys === 8 ? 1_000 : undefined,
       snapshotBytes: keys === 8 ? 5_000 : undefined,
       workBytes: keys === 8 ? 5_000 : undefined,
+      cacheBytes: uncachedOneIn === 0 ? undefined : reads.pick([0, 0, 16_384]),
       snapshotsKept: random.pick([1, 2, 5]),
       segmentsKept: random.pick([1, 2, 5]),
       batchIntervalMs: random.pick([5, 20, 100, 100]),
@@ -131,7 +134,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       leaseCheckpointMs: random.pick([500, 1_000, 2_000]),
     },
     links: drawLinks(random),
-    disks: drawDisks(random),
+    disks: { ...drawDisks(random), uncachedOneIn },
     clients: Array.from({ length: clients }, () => drawClient(random, (2 * clients * chaosMs) / operations)),
     crowd: drawCrowd(random),
     workload: {

@@ -31,7 +31,7 @@ export const KINDS = {
   writeio: { calls: ["write", "pwrite64", "writev", "pwritev", "pwritev2"], error: "EIO", mustStop: false },
   open: { calls: ["open", "openat"], error: "EMFILE", mustStop: false },
   rename: { calls: ["rename", "renameat", "renameat2"], error: "EIO", mustStop: false },
-  read: { calls: ["read", "pread64", "readv", "preadv"], error: "EIO", mustStop: false },
+  read: { calls: ["read", "pread64", "readv", "preadv", "preadv2"], error: "EIO", mustStop: false },
   mkdir: { calls: ["mkdir", "mkdirat"], error: "ENOSPC", mustStop: false },
 } as const satisfies Record<string, FaultKind>;
 export type Kind = keyof typeof KINDS;

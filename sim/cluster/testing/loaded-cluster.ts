@@ -1,7 +1,8 @@
 /** A simulated cluster under a steady load, for tests of one situation. */
 import assert from "node:assert/strict";
 import { putRequest } from "../../../src/server/member/testing/fixture.js";
-import type { Member } from "../../../src/server/member/index.js";
+import type { Member, MemberOptions } from "../../../src/server/member/index.js";
+import type { Message, MessageType } from "../../../src/base/proto/raft.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { Cluster, type ClusterObserver } from "../cluster.js";
 import { Counts } from "../counts.js";
@@ -17,12 +18,14 @@ export const memberOf = (machine: Machine): Member => machine.process!.member!;
 export const codeOf = (error: unknown): string => (error as { code: string }).code;
 
 /** A cluster with etcd's default timeouts, in which every member receives a put ten times a second. */
-export async function loadedCluster(members: number) {
+export async function loadedCluster(members: number, options: Partial<MemberOptions> = {}) {
   const random = new SeededRandom(1);
   const scheduler = new Scheduler();
   const trace = new Trace();
   const counts = new Counts();
-  const taps = { onSend: ignore, onSnapshotStream: ignore, onOpen: ignore };
+  const sent = new Map<MessageType, number>();
+  const onSend = (_: unknown, { type }: Message): void => void sent.set(type, (sent.get(type) ?? 0) + 1);
+  const taps = { onSend, onSnapshotStream: ignore, onOpen: ignore };
   const network = new SimPeerNetwork(scheduler, random.stream("network"), trace, counts, taps);
   const environment = { scheduler, network, trace, counts };
   const lines: { machine: Machine; message: string }[] = [];
@@ -37,7 +40,13 @@ export async function loadedCluster(members: number) {
     onDamageReported: ignore,
     onLogLine: (machine, message) => void lines.push({ machine, message }),
   };
-  const plan = { ...drawPlan(random), members, options: { segmentBytes: 1 << 20 }, disks: CALM_DISK, driftMax: 0 };
+  const plan = {
+    ...drawPlan(random),
+    members,
+    options: { segmentBytes: 1 << 20, ...options },
+    disks: CALM_DISK,
+    driftMax: 0,
+  };
   const cluster = new Cluster(environment, plan, random, observer, (violation) => assert.fail(violation));
   const pass = (ms: number): Promise<void> => {
     const end = scheduler.now + ms;
@@ -63,6 +72,8 @@ export async function loadedCluster(members: number) {
     network,
     pass,
     until: (holds: () => boolean) => scheduler.run(holds),
+    now: () => scheduler.now,
+    sent: (type: MessageType) => sent.get(type) ?? 0,
     leader,
     followers: cluster.machines.filter((machine) => machine !== leader),
     term: () => Math.max(...cluster.serving.map((machine) => memberOf(machine).observe().term)),

@@ -161,6 +161,11 @@ export interface DiskFile {
   read(into: Uint8Array, offset: number): Promise<number>;
   /** Like `read`, but synchronous: for pages that are probably in the system's cache. */
   readNow(into: Uint8Array, offset: number): number;
+  /**
+   * Like `readNow`, but never waits for the disk: it ends at the first byte that the system has not cached, or cannot read. Undefined, without
+   * effect, if the system cannot tell. Optional for a disk.
+   */
+  readCached?(into: Uint8Array, offset: number): number | undefined;
   /** Writes all chunks consecutively from `offset` on, or fails. The chunks must not change until it resolves. */
   write(chunks: readonly Uint8Array[], offset: number): Promise<void>;
   /**

@@ -10,6 +10,7 @@
 import { compareBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import type { KeyPositionCache } from "./key-position-cache.js";
+import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
 import { branchIndex, Cursor, type CursorTarget } from "./cursor.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";
@@ -28,6 +29,7 @@ import {
 } from "./format.js";
 import { encodeNode, Node } from "./node.js";
 import { damage, Page, parsePage, type PageOrigin, type PairVisitor, type TreePage } from "./page.js";
+import { attempt, isInAttempt, PageMiss, untilRead, withoutMisses } from "./page-miss.js";
 import type { PageStore } from "./page-store.js";
 import { ownChild, rootAbove, rebalanceRoot, type RebalanceContext } from "./tree.js";
 
@@ -65,6 +67,12 @@ export type PruneAction = "keep" | "delete" | "stop";
 
 type Judge = (key: Uint8Array, value: Uint8Array) => PruneAction;
 
+/** The leaf of a key, and the first key of the next one. */
+interface LeafToPrune {
+  readonly page: TreePage;
+  readonly next: Uint8Array | undefined;
+}
+
 export class Bucket implements CursorTarget {
   readonly #owner: BucketOwner;
   /** The root page in the file; 0 for an inline or a new bucket, which has none. */
@@ -86,6 +94,10 @@ export class Bucket implements CursorTarget {
   readonly #path: Node[] = [];
   readonly #pathIndexes: number[] = [];
   #fillPercent = FILL_PERCENT_DEFAULT;
+  /** Whether all pages are resident, if any are. */
+  #isSmall = true;
+  /** Branches that the commit may have to merge with one that has shrunk, by their ids. */
+  #neighbours: Map<number, TreePage> | undefined;
 
   /** Use `ReadTransaction.bucket` or `WriteTransaction.createBucket`. */
   constructor(owner: BucketOwner, rootId: number, sequence: Sequence, root?: TreePage) {
@@ -232,6 +244,42 @@ export class Bucket implements CursorTarget {
     return page;
   }
 
+  /** @internal Reads the pages that a put or a deletion of this key needs, and their commit. */
+  prepare(key: Uint8Array): void {
+    let page = this.rootPage();
+    for (let depth = 0; !page.leaf; depth++) {
+      this.pages.checkDepth(depth, page);
+      const index = branchIndex(page.search(key));
+      const child = this.pages.childOf(page, index);
+      if (!child.leaf) this.#keepNeighbours(page, index);
+      page = child;
+    }
+  }
+
+  #keepNeighbours(parent: TreePage, index: number): void {
+    for (let at = index === 0 ? 1 : index - 1; at <= index + 1 && at < parent.count; at += 2) {
+      const id = parent.childAt(at);
+      if (typeof id !== "number" || this.#neighbours?.has(id) === true) continue;
+      (this.#neighbours ??= new Map()).set(id, this.pages.childOf(parent, at));
+    }
+  }
+
+  /** @internal See `BoltDatabase.makeResident`. */
+  *makeResident(): Steps<void> {
+    if (this.#rootId !== 0) this.pages.makeResident(this.#rootId);
+    yield* this.#makeResident(yield* untilRead(() => this.rootPage()), 0);
+  }
+
+  *#makeResident(page: TreePage, depth: number): Steps<void> {
+    this.pages.checkDepth(depth, page);
+    for (let index = this.#isSmall ? 0 : Math.max(page.count - 1, 0); index < page.count; index++) {
+      if (!page.leaf) {
+        this.pages.makeResident(page.childAt(index) as number);
+        yield* this.#makeResident(yield* untilRead(() => this.pages.childOf(page, index)), depth + 1);
+      } else if (page.isBucketAt(index)) yield* this.bucket(page.keyAt(index))?.makeResident() ?? [];
+    }
+  }
+
   has(key: Uint8Array): boolean {
     return this.#leafOf(key).search(key) >= 0;
   }
@@ -299,8 +347,12 @@ export class Bucket implements CursorTarget {
     if (known !== undefined) return known;
     const index = leaf.search(name);
     if (index < 0 || !leaf.isBucketAt(index)) return undefined;
-    const nested = openNested(this.#owner, name, leaf.valueAt(index));
-    this.#nested.set(latin1FromBytes(name), nested);
+    return this.#adopt(latin1FromBytes(name), openNested(this.#owner, name, leaf.valueAt(index)));
+  }
+
+  #adopt(name: string, nested: Bucket): Bucket {
+    nested.#isSmall = this.pages.isSmallBucket?.(name) === true;
+    this.#nested.set(name, nested);
     return nested;
   }
 
@@ -396,14 +448,13 @@ export class Bucket implements CursorTarget {
     this.#assertWritable();
     const deleted: number[] = [];
     for (let low: Uint8Array | undefined = from; low !== undefined;) {
-      let page = this.rootPage();
-      let next: Uint8Array | undefined;
-      for (let depth = 0; !page.leaf; depth++) {
-        this.pages.checkDepth(depth, page);
-        const index = branchIndex(page.search(low));
-        if (index + 1 < page.count) next = page.keyAt(index + 1);
-        page = use === "lent" ? this.pages.lendChildOf(page, index) : this.pages.childOf(page, index, true);
-      }
+      const start: Uint8Array = low;
+      // A miss ends an attempt only while nothing is deleted: after that, the traversal stops before the leaf.
+      const read = (): LeafToPrune => this.#leafToPrune(start, use);
+      const leaf: LeafToPrune | PageMiss = start === from || !isInAttempt() ? read() : attempt(read);
+      if (leaf instanceof PageMiss) return start.slice();
+      const { page } = leaf;
+      let next: Uint8Array | undefined = leaf.next;
       const found = page.search(low);
       let stoppedAt: Uint8Array | undefined;
       deleted.length = 0;
@@ -423,13 +474,27 @@ export class Bucket implements CursorTarget {
       }
       if (deleted.length > 0) {
         const kept = page instanceof Page ? new Page(this.#owner.keep(page.bytes), page.id, page.span) : undefined;
-        this.#path[this.#descend(low, kept)]!.removeAll(deleted);
+        withoutMisses(() => this.#path[this.#descend(start, kept)]!.removeAll(deleted));
         this.#changes++;
       }
       if (stoppedAt !== undefined) return stoppedAt;
       low = next;
     }
     return undefined;
+  }
+
+  #leafToPrune(key: Uint8Array, use: "passed" | "lent"): LeafToPrune {
+    let page = this.rootPage();
+    let next: Uint8Array | undefined;
+    for (let depth = 0; !page.leaf; depth++) {
+      this.pages.checkDepth(depth, page);
+      const index = branchIndex(page.search(key));
+      if (index + 1 < page.count) next = page.keyAt(index + 1);
+      const child = use === "lent" ? this.pages.lendChildOf(page, index) : this.pages.childOf(page, index, true);
+      if (!child.leaf && isInAttempt()) this.#keepNeighbours(page, index);
+      page = child;
+    }
+    return { page, next };
   }
 
   /** Creates a nested bucket. */
@@ -447,9 +512,7 @@ export class Bucket implements CursorTarget {
     }
     const root = Node.emptyLeaf();
     this.#set(name, inlineValue(root, SEQUENCE_ZERO), BUCKET_FLAG);
-    const nested = new Bucket(this.#owner, 0, SEQUENCE_ZERO, root);
-    this.#nested.set(latin1FromBytes(name), nested);
-    return nested;
+    return this.#adopt(latin1FromBytes(name), new Bucket(this.#owner, 0, SEQUENCE_ZERO, root));
   }
 
   createBucketIfNotExists(name: Uint8Array): Bucket {
@@ -614,7 +677,9 @@ export class Bucket implements CursorTarget {
       pageSize: pages.pageSize,
       fill: this.#fillPercent,
       free: (id, span) => allocator.free(id, span),
-      childOf: (parent, index) => pages.childOf(parent, index),
+      childOf: (parent, index) =>
+        this.#neighbours?.get(parent.childAt(index) as number) ?? pages.childOf(parent, index),
+      waitsForLeaves: pages.isSmallBucket === undefined,
     };
     const root = rebalanceRoot(tree, context);
     this.#root = typeof root === "number" ? undefined : root;
@@ -639,8 +704,22 @@ export class Bucket implements CursorTarget {
   #placeRoot(allocator: PageAllocator): void {
     const tree = this.#ownTree;
     if (tree === undefined) return;
-    placeTree(tree, allocator);
+    this.#place(tree, allocator, this.pages.isSmallBucket !== undefined);
     this.#rootId = tree.id;
+  }
+
+  /** Children first, because a branch contains their page ids. */
+  #place(node: Node, allocator: PageAllocator, isResident: boolean): void {
+    const { children } = node;
+    for (let index = 0; index < children.length; index++) {
+      const child = children[index]!;
+      if (typeof child === "number") continue;
+      this.#place(child, allocator, isResident && (this.#isSmall || index === children.length - 1));
+      children[index] = child.id;
+    }
+    if (node.originId !== 0) allocator.free(node.originId, node.originSpan);
+    allocator.place(node);
+    if (isResident) this.pages.makeResident(node.id);
   }
 
   /** Encodes an inline bucket of which only the sequence changed. */
@@ -652,18 +731,6 @@ export class Bucket implements CursorTarget {
   #isInlineable(root: Node): boolean {
     return root.leaf && root.size <= this.pages.pageSize / 4 && !root.flags.includes(BUCKET_FLAG);
   }
-}
-
-/** Children first, because a branch contains their page ids. */
-function placeTree(node: Node, allocator: PageAllocator): void {
-  for (let index = 0; index < node.children.length; index++) {
-    const child = node.children[index]!;
-    if (typeof child === "number") continue;
-    placeTree(child, allocator);
-    node.children[index] = child.id;
-  }
-  if (node.originId !== 0) allocator.free(node.originId, node.originSpan);
-  allocator.place(node);
 }
 
 function inlineValue(root: Node, sequence: Sequence): Uint8Array {

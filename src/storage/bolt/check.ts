@@ -11,12 +11,14 @@ import { latin1FromBytes } from "../../base/text.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { parseInline } from "./bucket.js";
+import { FetchedPages } from "./fetched-pages.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";
 import { DEPTH_MAX, describeKind, PageKind, readBucketHeader, type Meta } from "./format.js";
 import { PageSet, parseFreeList } from "./free-list.js";
 import { checkSeal, damage, Page, parseHeader, parsePage, type PageOrigin, type TreePage } from "./page.js";
-import { readWhole } from "./page-store.js";
+import { attempt, PageMiss, whenRead } from "./page-miss.js";
 import { ReadAhead } from "./read-ahead.js";
+import { fetchWhole } from "./whole-page.js";
 
 /** An inconsistency in a file. `page` and `offset` are set when it has a single position. */
 export interface BoltProblem {
@@ -77,6 +79,7 @@ class Walk {
   readonly #problems: BoltProblem[] = [];
   readonly #buckets: BucketFigures[] = [];
   readonly #used: PageSet;
+  readonly #fetched: FetchedPages;
   readonly #ahead: ReadAhead;
   /** Buffer for a page that was not read ahead. */
   readonly #room: Uint8Array;
@@ -89,7 +92,8 @@ class Walk {
     this.#source = source;
     this.#onProgress = onProgress;
     this.#used = new PageSet(source.meta.highWater);
-    this.#ahead = new ReadAhead(source.file, source.meta.pageSize, true);
+    this.#fetched = new FetchedPages(source.file, (id) => this.#origin(id), 0, source.clock);
+    this.#ahead = new ReadAhead(this.#fetched, source.meta.pageSize, true);
     this.#room = new Uint8Array(ROOM_PAGES * source.meta.pageSize);
     this.#sliceBegan = source.clock.now();
   }
@@ -106,7 +110,7 @@ class Walk {
   async #bucket(path: readonly string[], root: number): Promise<void> {
     const figures = newFigures(path, false);
     this.#buckets.push(figures);
-    const page = this.#checkedPage(figures, root, undefined, undefined, 0);
+    const page = await whenRead(() => this.#checkedPage(figures, root, undefined, undefined, 0));
     if (page !== undefined) await this.#below(figures, page, undefined, 0);
   }
 
@@ -117,12 +121,14 @@ class Walk {
     low: Uint8Array | undefined,
     high: Uint8Array | undefined,
     depth: number,
+    parent?: TreePage,
+    index?: number,
   ): TreePage | undefined {
     if (this.#problems.length >= PROBLEMS_MAX) return undefined;
     const origin = this.#origin(id);
     const page = this.#attempt(() => {
       if (depth >= DEPTH_MAX) throw damage(origin, "BOLT_PAGE_ORDER", 0, `the tree is deeper than ${DEPTH_MAX} levels`);
-      const found = this.#page(origin);
+      const found = this.#page(origin, parent, index);
       checkRange(origin, found, low, high);
       return found;
     });
@@ -139,7 +145,11 @@ class Walk {
       }
       if (this.#isSliceOver()) await this.#yield();
       const above = index + 1 < page.count ? page.keyAt(index + 1) : high;
-      const child = this.#checkedPage(figures, page.childAt(index) as number, page.keyAt(index), above, depth + 1);
+      const id = page.childAt(index) as number;
+      const read = (): TreePage | undefined =>
+        this.#checkedPage(figures, id, page.keyAt(index), above, depth + 1, page, index);
+      let child = attempt(read);
+      if (child instanceof PageMiss) child = await whenRead(read);
       if (child !== undefined && !isPlainLeaf(child)) await this.#below(figures, child, above, depth + 1);
     }
   }
@@ -164,13 +174,17 @@ class Walk {
   }
 
   /** Reads and checks one page, and marks it as used. A plain leaf is valid only until the next call. */
-  #page(origin: PageOrigin): TreePage {
+  #page(origin: PageOrigin, parent?: TreePage, index?: number): TreePage {
     const { highWater } = this.#source.meta;
     if (origin.id < 2 || origin.id >= highWater) {
       throw damage(origin, "BOLT_PAGE_BOUNDS", 0, `a pointer outside the file's pages [2, ${highWater})`);
     }
     if (this.#used.has(origin.id)) throw damage(origin, "BOLT_PAGE_SHARED", 0, "the page is in use twice");
-    const bytes = this.#ahead.pageAt(origin, highWater) ?? readWhole(this.#source.file, origin, highWater, this.#room);
+    const bytes =
+      this.#fetched.get(origin.id) ??
+      this.#ahead.pageAt(origin, highWater) ??
+      this.#fetched.read(origin, highWater, this.#room) ??
+      this.#fetched.miss(origin.id, highWater, parent, index);
     const page = parsePage(origin, bytes, highWater);
     this.#ahead.noteRead(page);
     for (let i = 0; i < page.span; i++) {
@@ -188,8 +202,10 @@ class Walk {
     if (meta.freeList === undefined) return undefined;
     const origin = this.#origin(meta.freeList);
     if (this.#isSliceOver()) await this.#yield();
+    const read = await fetchWhole(file, origin, meta.highWater).catch((error: unknown) => ({ error }));
     return this.#attempt(() => {
-      const { set, span } = readFreeList(file, origin, meta.highWater);
+      if (!(read instanceof Uint8Array)) throw read.error;
+      const { set, span } = freeListOf(read, origin, meta.highWater);
       for (let i = 0; i < span; i++) {
         if (!this.#used.add(origin.id + i)) {
           throw damage({ ...origin, id: origin.id + i }, "BOLT_PAGE_SHARED", 0, "the free list overlaps a page in use");
@@ -266,13 +282,12 @@ export function checkRange(
   }
 }
 
-/** Reads and checks a free list. */
-export function readFreeList(
-  file: DiskFile,
+/** Checks and decodes the pages of a free list. */
+export function freeListOf(
+  bytes: Uint8Array,
   origin: PageOrigin,
   highWater: number,
 ): { readonly set: PageSet; readonly span: number } {
-  const bytes = readWhole(file, origin, highWater);
   const { kind, count, span } = parseHeader(origin, bytes, highWater);
   if (kind !== PageKind.freeList) {
     throw damage(origin, "BOLT_PAGE_TYPE", 8, `a ${describeKind(kind)} page instead of a free list`);

@@ -19,6 +19,7 @@ import {
 } from "./format.js";
 import { Page, type TreePage } from "./page.js";
 import { PageAppender } from "./page-appender.js";
+import { untilRead } from "./page-miss.js";
 import type { ReadTransaction } from "./transaction.js";
 import { TreeBuilder } from "./tree-builder.js";
 
@@ -31,7 +32,7 @@ const TIMES_COPYING = 2;
 /** Keys that were appended to a top-level bucket after the state that is copied. Building their pages costs a fraction of putting them later. */
 export interface AppendedKeys {
   readonly bucket: Uint8Array;
-  /** Gives `add` the next few, in order and after all keys that the copy has. Returns whether to call it again. */
+  /** Gives `add` the next few, in order and after all keys that the copy has. Returns whether to call it again, as it is after a `PageMiss`. */
   readonly next: (add: (key: Uint8Array, value: Uint8Array) => void) => boolean;
 }
 
@@ -97,13 +98,16 @@ async function copyInSlices(
   const pacer = new BackgroundPacer(clock, { writes: options.writes });
   for (;;) {
     const began = clock.now();
+    let fetched: void | Promise<void>;
     do {
       const step = steps.next();
       if (step.done === true) return step.value;
-    } while (pages.pendingBytes < SLICE_BYTES && clock.now() - began < SLICE_MS);
+      fetched = step.value;
+    } while (fetched === undefined && pages.pendingBytes < SLICE_BYTES && clock.now() - began < SLICE_MS);
     const workedMs = clock.now() - began;
     options.onProgress?.(copy.keys);
     await pages.written();
+    await fetched;
     await clock.yield(); // the writes end in this turn, which the pacer would take for the work of requests
     if (options.beside === true) await pacer.pauseAfter(workedMs * TIMES_COPYING);
   }
@@ -156,6 +160,10 @@ class Copy {
     const tree = new TreeBuilder(this.#pages);
     let lastKey: Uint8Array | undefined;
     for (const leaf of lentLeaves(from, from.rootPage(), 0)) {
+      if (leaf === undefined || leaf instanceof Promise) {
+        yield leaf;
+        continue;
+      }
       if (lastKey !== undefined && compareBytes(leaf.keyAt(0), lastKey) <= 0) {
         throw new BoltError(
           "BOLT_PAGE_ORDER",
@@ -170,7 +178,7 @@ class Copy {
       yield;
       from.rootPage(); // throws when the transaction has ended: its pages may be reused then
     }
-    while (appended?.next((key, value) => this.#add(tree, key, value)) === true) {
+    while ((yield* untilRead(() => appended?.next((key, value) => this.#add(tree, key, value)))) === true) {
       yield;
       from.rootPage();
     }
@@ -192,15 +200,22 @@ class Copy {
   }
 }
 
-/** The leaves with keys below a page, in order. See `PageStore.lendChildOf` for how long their bytes are valid. */
-function* lentLeaves(bucket: Bucket, page: TreePage, depth: number): Generator<TreePage> {
+/** The leaves with keys below a page, in order, and the reads to wait for in between. See `PageStore.lendChildOf` for how long their bytes are valid. */
+function* lentLeaves(
+  bucket: Bucket,
+  page: TreePage,
+  depth: number,
+): Generator<TreePage | Promise<void> | void, void, void> {
   if (page.leaf) {
     if (page.count > 0) yield page;
     return;
   }
   bucket.pages.checkDepth(depth, page);
-  for (let index = 0; index < page.count; index++)
-    yield* lentLeaves(bucket, bucket.pages.lendChildOf(page, index), depth + 1);
+  for (let index = 0; index < page.count; index++) {
+    // The root page is asked for because it throws when the transaction has ended.
+    const child = yield* untilRead(() => (bucket.rootPage(), bucket.pages.lendChildOf(page, index)));
+    yield* lentLeaves(bucket, child, depth + 1);
+  }
 }
 
 function hasBuckets(leaf: TreePage): boolean {

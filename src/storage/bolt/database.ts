@@ -185,7 +185,12 @@ export class BoltDatabase implements TransactionHost {
     return this.#writing === undefined ? undefined : this.#completedWrites;
   }
 
-  /** Whether a read of the file has blocked lately. */
+  /** @internal Undefined if no read runs in the background; otherwise a number that changes when the oldest one is completed. */
+  get pendingRead(): number | undefined {
+    return this.pages.pendingRead;
+  }
+
+  /** Whether a read of the file has had to wait for the disk lately. */
   get isCold(): boolean {
     return this.pages.isCold;
   }
@@ -209,6 +214,22 @@ export class BoltDatabase implements TransactionHost {
       openReaders: this.#readers.size,
       commitsInFlight: this.#queue.length,
     };
+  }
+
+  /**
+   * @internal From now on, keeps in memory what changes need without a warning: all pages of small buckets, and of the others the way to the
+   * last key. A damaged page is left to the read that needs it.
+   */
+  async makeResident(isSmallBucket: (name: string) => boolean): Promise<void> {
+    this.pages.isSmallBucket = isSmallBucket;
+    const read = this.beginRead();
+    try {
+      for (const fetched of read.makeResident()) await fetched;
+    } catch (error) {
+      if (!(error instanceof BoltError)) throw error;
+    } finally {
+      read.end();
+    }
   }
 
   assertOpen(): void {
@@ -412,7 +433,7 @@ export class BoltDatabase implements TransactionHost {
   }
 
   /**
-   * Encodes a node's pages into `bytes`, which is reused. A branch stays in the cache as a separate page. A leaf does not: most new
+   * Encodes a node's pages into `bytes`, which is reused. A branch or a resident leaf stays in the cache as a separate page. Another leaf does not: most new
    * data is not read soon, allocating fresh memory is a considerable part of a put's cost, and a later read finds the leaf in the
    * system's cache.
    */
@@ -420,7 +441,8 @@ export class BoltDatabase implements TransactionHost {
     encodeNode(node, bytes);
     bytes.fill(0, node.size);
     sealPage(bytes, node.id);
-    if (!node.leaf) this.pages.replace(node.id, node, new Page(bytes.slice(), node.id, node.span));
+    if (!node.leaf || this.pages.isResident(node.id))
+      this.pages.replace(node.id, node, new Page(bytes.slice(), node.id, node.span));
   }
 
   async #writeMeta(meta: Meta): Promise<void> {

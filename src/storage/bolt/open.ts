@@ -2,7 +2,7 @@
 import { silentLog, type Log } from "../../base/platform/log.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
-import { checkFile, readFreeList } from "./check.js";
+import { checkFile, freeListOf } from "./check.js";
 import { BoltDatabase, CACHE_BYTES_DEFAULT, type BoltDependencies, type OpenedFile } from "./database.js";
 import { BoltError } from "./errors.js";
 import {
@@ -21,6 +21,7 @@ import {
 } from "./format.js";
 import { FreeList, freePagesBeside, PageSet } from "./free-list.js";
 import type { State } from "./transaction.js";
+import { fetchWhole, readSoon } from "./whole-page.js";
 
 /** Options of `openBolt`. Sizes are in bytes. */
 export interface BoltOptions {
@@ -119,7 +120,7 @@ export async function openFile(
       throw new BoltError("BOLT_LOCKED", { path }, "another process has the database open; stop it first");
     }
     const fileBytes = await file.size();
-    const { meta: newest, older, damagedMeta } = readMetas(file, path, fileBytes);
+    const { meta: newest, older, damagedMeta } = await readMetas(file, path, fileBytes);
     const meta = txid === undefined ? newest : [newest, older].find((each) => each?.txid === txid);
     if (meta === undefined) {
       throw new BoltError("BOLT_INVALID_META", { path }, `no meta page has transaction ${txid}`);
@@ -146,7 +147,7 @@ async function readFreeListOf(
 ): Promise<{ state: State; freeList: FreeList }> {
   if (meta.freeList !== undefined) {
     const origin = { path, pageSize: meta.pageSize, id: meta.freeList, offset: meta.freeList * meta.pageSize };
-    const { set, span } = readFreeList(file, origin, meta.highWater);
+    const { set, span } = freeListOf(await fetchWhole(file, origin, meta.highWater), origin, meta.highWater);
     return { state: { meta, freeListSpan: span }, freeList: new FreeList(set) };
   }
   if (!searches) return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(new PageSet(0)) };
@@ -173,7 +174,7 @@ async function readFreeListOf(
 export async function previousTxid(disk: Disk, path: string): Promise<number | undefined> {
   const file = await disk.open(path, "read");
   try {
-    const { meta, older } = readMetas(file, path, await file.size());
+    const { meta, older } = await readMetas(file, path, await file.size());
     return older !== undefined && older.txid > 0 && older.txid < meta.txid ? older.txid : undefined;
   } finally {
     await file.close();
@@ -181,28 +182,28 @@ export async function previousTxid(disk: Disk, path: string): Promise<number | u
 }
 
 /** Returns the newer of the readable meta pages, and the other one. Each contains the page size, which determines the position of the second one. */
-function readMetas(
+async function readMetas(
   file: DiskFile,
   path: string,
   fileBytes: number,
-): { meta: Meta; older?: Meta; damagedMeta: BoltError | undefined } {
-  const first = readMetaAt(file, path, 0);
+): Promise<{ meta: Meta; older?: Meta; damagedMeta: BoltError | undefined }> {
+  const first = await readMetaAt(file, path, 0);
   if (first instanceof BoltError) {
     for (let at = PAGE_BYTES_MIN; at <= PAGE_BYTES_MAX && at < fileBytes; at *= 2) {
-      const second = readMetaAt(file, path, at);
+      const second = await readMetaAt(file, path, at);
       if (!(second instanceof BoltError) && second.pageSize === at) return { meta: second, damagedMeta: first };
     }
     throw first;
   }
-  const second = readMetaAt(file, path, first.pageSize);
+  const second = await readMetaAt(file, path, first.pageSize);
   if (second instanceof BoltError) return { meta: first, damagedMeta: second };
   const [meta, older] = second.txid > first.txid ? [second, first] : [first, second];
   return { meta, older, damagedMeta: undefined };
 }
 
-function readMetaAt(file: DiskFile, path: string, offset: number): Meta | BoltError {
+async function readMetaAt(file: DiskFile, path: string, offset: number): Promise<Meta | BoltError> {
   const bytes = new Uint8Array(META_END);
-  const count = file.readNow(bytes, offset);
+  const count = await readSoon(file, bytes, offset);
   const decoded = decodeMeta(bytes.subarray(0, count));
   if (decoded.kind === "meta") return decoded.meta;
   return new BoltError(decoded.code, { path, page: offset === 0 ? 0 : 1, offset }, decoded.why);

@@ -11,8 +11,8 @@
  * traversal either keeps views of what it reads, and gets new buffers, or copies what it needs, and then all its leaves are read into
  * the same buffer (`lendChildOf`).
  *
- * A synchronous read is fast only if the system has cached the page. After a slow one the file counts as cold for a while, and large reads
- * `fetch` their pages in the background first.
+ * A page that the system has not cached either is fetched in the background, if the read is part of an attempt (`page-miss.ts`). Changes cannot
+ * be repeated, so the pages that most of them need are resident: they are never evicted.
  */
 import type { DiskFile } from "../../base/platform/disk.js";
 import type { Clock } from "../../base/platform/clock.js";
@@ -21,7 +21,7 @@ import type { KeyPositionCache } from "./key-position-cache.js";
 import { BoltError } from "./errors.js";
 import { FetchedPages } from "./fetched-pages.js";
 import { DEPTH_MAX, PageKind, readUint16LE } from "./format.js";
-import { compareKeysAt, damage, parseHeader, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
+import { compareKeysAt, damage, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
 import { PageTable } from "./page-table.js";
 import { ReadAhead } from "./read-ahead.js";
 
@@ -29,24 +29,19 @@ import { ReadAhead } from "./read-ahead.js";
 const EVICTION_STEPS_MAX = 256;
 /** Largest buffer that is kept for lent pages. */
 const LENT_BYTES_MAX = 256 * 1024;
-/** A read that takes longer has waited for the disk. Then the file counts as cold for this time. */
-const SLOW_READ_MS = 1;
-const COLD_MS = 2_000;
 /** Position of the kind in a page's header. */
 const KIND_AT = 8;
 
 export class PageStore {
   readonly path: string;
   readonly pageSize: number;
-  readonly #file: DiskFile;
   readonly #budgetBytes: number;
   readonly #pages = new PageTable();
   /** Position of the clock's hand. */
   #hand = 0;
   #bytes = 0;
   #misses = 0;
-  readonly #clock: Pick<Clock, "now">;
-  #slowReadAt = -Infinity;
+  readonly #resident = new Set<number>();
   readonly #fetched: FetchedPages;
   readonly #ahead: ReadAhead;
   /** For lent pages. */
@@ -57,6 +52,8 @@ export class PageStore {
   highWater: number;
   /** Returns whether a page is free; a pointer to such a page means corruption. */
   isFree: (id: number) => boolean = () => false;
+  /** @internal Whether all pages of a bucket are resident, or only those on the way to its last key. Undefined if no page is. */
+  isSmallBucket: ((name: string) => boolean) | undefined;
 
   constructor(
     file: DiskFile,
@@ -66,15 +63,13 @@ export class PageStore {
     budgetBytes: number,
     clock: Pick<Clock, "now">,
   ) {
-    this.#clock = clock;
-    this.#fetched = new FetchedPages(file, pageSize);
-    this.#file = file;
+    this.#fetched = new FetchedPages(file, (id) => this.#origin(id), budgetBytes, clock);
     this.path = path;
     this.pageSize = pageSize;
     this.highWater = highWater;
     this.#budgetBytes = budgetBytes;
-    this.#ahead = new ReadAhead(file, pageSize, false);
-    this.#lentAhead = new ReadAhead(file, pageSize, true);
+    this.#ahead = new ReadAhead(this.#fetched, pageSize, false);
+    this.#lentAhead = new ReadAhead(this.#fetched, pageSize, true);
     this.#lentBytes = new Uint8Array(pageSize);
   }
 
@@ -88,17 +83,22 @@ export class PageStore {
     return this.#misses;
   }
 
-  /** Whether a read has blocked lately. */
+  /** Whether a read has had to wait for the disk lately. */
   get isCold(): boolean {
-    return this.#clock.now() - this.#slowReadAt < COLD_MS;
+    return this.#fetched.isCold;
   }
 
-  /** Whether `lendChildOf` can return this page without the file. */
+  /** @internal Undefined if no read runs in the background; otherwise a number that changes when the oldest one is completed. */
+  get pendingRead(): number | undefined {
+    return this.#fetched.pendingRead;
+  }
+
+  /** Whether `lendChildOf` needs no file for this page. */
   has(id: number): boolean {
-    return this.#pages.get(id) !== undefined || this.#fetched.get(id) !== undefined;
+    return this.#pages.get(id) !== undefined || this.#fetched.has(id);
   }
 
-  /** Such a page can be lent only once. */
+  /** Whether this page is a leaf that was read in the background. @throws the error of that read */
   isFetchedLeaf(id: number): boolean {
     const bytes = this.#fetched.get(id);
     return bytes !== undefined && readUint16LE(bytes, KIND_AT) !== PageKind.branch;
@@ -130,7 +130,7 @@ export class PageStore {
   childOf(parent: TreePage, index: number, passing = false): TreePage {
     const child = parent.childAt(index);
     if (typeof child !== "number") return child;
-    return this.#checked(parent, index, passing ? this.#getPassing(child) : this.get(child), child);
+    return this.#checked(parent, index, passing ? this.#getPassing(child, parent, index) : this.get(child), child);
   }
 
   /**
@@ -140,7 +140,7 @@ export class PageStore {
   lendChildOf(parent: TreePage, index: number): TreePage {
     const child = parent.childAt(index);
     if (typeof child !== "number") return child;
-    return this.#checked(parent, index, this.#pages.get(child) ?? this.#lend(child), child);
+    return this.#checked(parent, index, this.#pages.get(child) ?? this.#lend(child, parent, index), child);
   }
 
   /** Like `childOf`, but only a branch is added to the cache. */
@@ -193,8 +193,19 @@ export class PageStore {
   pin(id: number, page: TreePage): void {
     this.#dropAhead();
     this.#fetched.forget(id);
+    this.#fetched.dropUnlessCold();
     page.pinned = true;
     this.#put(id, page);
+  }
+
+  /** @internal Keeps a page from being evicted, for as long as a readable state has it. */
+  makeResident(id: number): void {
+    this.#resident.add(id);
+  }
+
+  /** @internal */
+  isResident(id: number): boolean {
+    return this.#resident.has(id);
   }
 
   /** Called when the page is durable in the file. */
@@ -228,6 +239,8 @@ export class PageStore {
 
   /** Evicts a page that will not be read again. */
   forget(id: number): void {
+    this.#resident.delete(id);
+    this.#fetched.forget(id);
     const page = this.#pages.get(id);
     if (page === undefined) return;
     invariant(!page.pinned, () => `page ${id} is evicted before it is durable`);
@@ -252,7 +265,7 @@ export class PageStore {
       const page = pages.get(id);
       if (page === undefined || page.pinned || id === spared) continue;
       if (page.recent) page.recent = false;
-      else this.#drop(id, page);
+      else if (!this.#resident.has(id)) this.#drop(id, page);
     }
   }
 
@@ -267,32 +280,31 @@ export class PageStore {
 
   #load(id: number, cachesLeaf = true): TreePage {
     const origin = this.#mustBeInUse(id);
+    const bytes = this.#fetched.get(id) ?? this.#fetched.read(origin, this.highWater) ?? this.#miss(id);
     this.#misses++;
-    const began = this.#clock.now();
-    const bytes = readWhole(this.#file, origin, this.highWater);
-    this.#noteRead(began);
     const page = parsePage(origin, bytes, this.highWater);
     if (cachesLeaf || !page.leaf) this.#put(id, page);
     return page;
   }
 
   /** Returns a page for a single traversal: from the cache if possible, without adding it. */
-  #getPassing(id: number): TreePage {
+  #getPassing(id: number, parent: TreePage, index: number): TreePage {
     const page = this.#pages.get(id);
     if (page !== undefined) return page;
     const origin = this.#mustBeInUse(id);
+    const bytes =
+      this.#fetched.get(id) ?? this.#ahead.pageAt(origin, this.highWater) ?? this.#fetched.read(origin, this.highWater);
+    const passed = parsePage(origin, bytes ?? this.#miss(id, parent, index), this.highWater);
     this.#misses++;
-    const bytes = this.#ahead.pageAt(origin, this.highWater) ?? readWhole(this.#file, origin, this.highWater);
-    const passed = parsePage(origin, bytes, this.highWater);
     this.#ahead.noteRead(passed);
     return passed;
   }
 
-  #lend(id: number): TreePage {
+  #lend(id: number, parent: TreePage, index: number): TreePage {
     const origin = this.#mustBeInUse(id);
+    const bytes = this.#fetched.get(id) ?? this.#lentAhead.pageAt(origin, this.highWater) ?? this.#readAlone(origin);
+    const page = parsePage(origin, bytes ?? this.#miss(id, parent, index), this.highWater);
     this.#misses++;
-    const page = parsePage(origin, this.#fetched.get(id) ?? this.#readLent(origin), this.highWater);
-    this.#fetched.forget(id);
     this.#lentAhead.noteRead(page);
     if (page.leaf) return page;
     const branch = page.copy();
@@ -300,23 +312,16 @@ export class PageStore {
     return branch;
   }
 
-  #readLent(origin: PageOrigin): Uint8Array {
-    const began = this.#clock.now();
-    const whole = this.#lentAhead.pageAt(origin, this.highWater) ?? this.#readAlone(origin);
-    this.#noteRead(began);
-    return whole;
-  }
-
-  #noteRead(began: number): void {
-    const now = this.#clock.now();
-    if (now - began >= SLOW_READ_MS) this.#slowReadAt = now;
-  }
-
-  #readAlone(origin: PageOrigin): Uint8Array {
-    const whole = readWhole(this.#file, origin, this.highWater, this.#lentBytes);
+  #readAlone(origin: PageOrigin): Uint8Array | undefined {
+    const whole = this.#fetched.read(origin, this.highWater, this.#lentBytes);
+    if (whole === undefined) return undefined;
     // A page with many overflow pages must not keep its memory allocated.
     if (whole.length > this.#lentBytes.length && whole.length <= LENT_BYTES_MAX) this.#lentBytes = whole;
     return whole;
+  }
+
+  #miss(id: number, parent?: TreePage, index?: number): never {
+    return this.#fetched.miss(id, this.highWater, parent, index, (next) => this.#pages.get(next) !== undefined);
   }
 
   #dropAhead(): void {
@@ -333,32 +338,4 @@ export class PageStore {
     if (this.isFree(id)) throw damage(origin, "BOLT_PAGE_SHARED", 0, "the page is in use and in the free list");
     return origin;
   }
-}
-
-/**
- * Reads a page with its overflow pages, whose number is in its header, which is checked first.
- *
- * @param room buffer to use if it is large enough; at least one page
- */
-export function readWhole(file: DiskFile, origin: PageOrigin, highWater: number, room?: Uint8Array): Uint8Array {
-  const { pageSize } = origin;
-  const first = room === undefined ? new Uint8Array(pageSize) : room.subarray(0, pageSize);
-  readExactly(file, origin, first, 0);
-  const { span } = parseHeader(origin, first, highWater);
-  if (span === 1) return first;
-  const size = span * pageSize;
-  let whole: Uint8Array;
-  if (room !== undefined && room.length >= size) whole = room.subarray(0, size);
-  else {
-    whole = new Uint8Array(size);
-    whole.set(first);
-  }
-  readExactly(file, origin, whole.subarray(pageSize), pageSize);
-  return whole;
-}
-
-function readExactly(file: DiskFile, origin: PageOrigin, into: Uint8Array, at: number): void {
-  const count = file.readNow(into, origin.offset + at);
-  if (count === into.length) return;
-  throw damage(origin, "BOLT_TRUNCATED", at, `${into.length} bytes expected, the file has only ${count}`);
 }

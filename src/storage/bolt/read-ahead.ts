@@ -13,7 +13,7 @@ const AHEAD_PAGES = 64;
 const STEP_MAX = 8;
 
 export class ReadAhead {
-  readonly #file: DiskFile;
+  readonly #file: Pick<DiskFile, "readNow">;
   readonly #pageSize: number;
   readonly #isReused: boolean;
   /** The pages `[first, end)` are in `bytes`; both are 0 when there are none. */
@@ -24,7 +24,7 @@ export class ReadAhead {
   #last = 0;
 
   /** @param isReused for callers that keep no view of a page when they request the next one: one buffer is enough then */
-  constructor(file: DiskFile, pageSize: number, isReused: boolean) {
+  constructor(file: Pick<DiskFile, "readNow">, pageSize: number, isReused: boolean) {
     this.#file = file;
     this.#pageSize = pageSize;
     this.#isReused = isReused;

@@ -1,6 +1,6 @@
 /**
  * Checks the pages of a file that is being written, a few at a time. Each step begins at the root of the durable state, and goes on at the key
- * where the last one ended. So no state stays pinned, and a slow check does not make the file grow.
+ * where the last one ended. So a state is pinned only for one step, and a slow check does not make the file grow.
  *
  * Unlike `check.ts` it does not account for all pages, and does not enter nested buckets.
  */
@@ -10,9 +10,9 @@ import { checkRange } from "./check.js";
 import { BoltError } from "./errors.js";
 import { decodeMeta, DEPTH_MAX, META_END, readBucketHeader, type Meta } from "./format.js";
 import { damage, parsePage, type TreePage } from "./page.js";
-import { readWhole } from "./page-store.js";
+import { fetchWhole } from "./whole-page.js";
 
-/** The file, and its durable state. Neither may change during a step. */
+/** The file, and its durable state. That state must stay readable during a step. */
 export interface ScrubSource {
   readonly file: DiskFile;
   readonly meta: Meta;
@@ -29,15 +29,15 @@ export class Scrub {
   #bytesLeft: number | undefined;
 
   /** @returns the number of bytes read @throws BoltError for damage; DiskError */
-  step(source: ScrubSource): number {
-    checkMeta(source);
+  async step(source: ScrubSource): Promise<number> {
+    await checkMeta(source);
     const walk = new Walk(source);
-    for (const { name, root } of walk.buckets()) {
+    for (const { name, root } of await walk.buckets()) {
       const order = compareBytes(name, this.#bucket);
       if (order < 0) continue;
       if (order > 0) [this.#bucket, this.#key, this.#bytesLeft] = [name, undefined, undefined];
       const bytesLeft = (this.#bytesLeft ?? source.meta.highWater * source.meta.pageSize) + walk.bytes;
-      this.#key = walk.leaves(root, this.#key, () => source.isOver(walk.bytes));
+      this.#key = await walk.leaves(root, this.#key, () => source.isOver(walk.bytes));
       this.#bytesLeft = bytesLeft - walk.bytes;
       if (this.#key !== undefined && this.#bytesLeft > 0) return walk.bytes;
     }
@@ -46,12 +46,14 @@ export class Scrub {
   }
 }
 
-/** The other meta page may be half written at this moment. */
-function checkMeta({ file, meta }: ScrubSource): void {
+/** The other meta page may be half written at this moment, and later commits may have replaced both. */
+async function checkMeta({ file, meta }: ScrubSource): Promise<void> {
+  const bytes = new Uint8Array(meta.pageSize + META_END);
+  const count = await file.read(bytes, 0);
   const isStored = [0, meta.pageSize].some((offset) => {
-    const bytes = new Uint8Array(META_END);
-    const found = decodeMeta(bytes.subarray(0, file.readNow(bytes, offset)));
-    return found.kind === "meta" && found.meta.txid === meta.txid && found.meta.root === meta.root;
+    const found = decodeMeta(bytes.subarray(offset, Math.min(offset + META_END, count)));
+    if (found.kind !== "meta") return false;
+    return found.meta.txid > meta.txid || (found.meta.txid === meta.txid && found.meta.root === meta.root);
   });
   if (!isStored) throw new BoltError("BOLT_INVALID_META", { path: file.path }, "no meta page has the last commit");
 }
@@ -65,9 +67,9 @@ class Walk {
   }
 
   /** The top-level buckets that have pages of their own, in order. */
-  buckets(): { readonly name: Uint8Array; readonly root: number }[] {
+  async buckets(): Promise<{ readonly name: Uint8Array; readonly root: number }[]> {
     const found: { name: Uint8Array; root: number }[] = [];
-    this.leaves(this.#source.meta.root, undefined, (leaf) => {
+    await this.leaves(this.#source.meta.root, undefined, (leaf) => {
       for (let index = 0; index < leaf.count; index++) {
         const root = leaf.isBucketAt(index) ? readBucketHeader(leaf.valueAt(index)).root : 0;
         if (root !== 0) found.push({ name: leaf.keyAt(index), root });
@@ -82,10 +84,19 @@ class Walk {
    *
    * @returns the first key of the next leaf; undefined at the end of the tree
    */
-  leaves(root: number, from: Uint8Array | undefined, isLast: (leaf: TreePage) => boolean): Uint8Array | undefined {
+  leaves(
+    root: number,
+    from: Uint8Array | undefined,
+    isLast: (leaf: TreePage) => boolean,
+  ): Promise<Uint8Array | undefined> {
     let hasEnded = false;
-    const visit = (id: number, depth: number, low?: Uint8Array, high?: Uint8Array): Uint8Array | undefined => {
-      const page = this.#read(id, depth, low, high);
+    const visit = async (
+      id: number,
+      depth: number,
+      low?: Uint8Array,
+      high?: Uint8Array,
+    ): Promise<Uint8Array | undefined> => {
+      const page = await this.#read(id, depth, low, high);
       if (page.leaf) {
         hasEnded = isLast(page);
         return undefined;
@@ -94,7 +105,7 @@ class Walk {
       for (let index = found < 0 ? Math.max(0, ~found - 1) : found; index < page.count; index++) {
         if (hasEnded) return page.keyAt(index);
         const above = index + 1 < page.count ? page.keyAt(index + 1) : high;
-        const next = visit(page.childAt(index) as number, depth + 1, page.keyAt(index), above);
+        const next = await visit(page.childAt(index) as number, depth + 1, page.keyAt(index), above);
         if (next !== undefined) return next;
       }
       return undefined;
@@ -102,12 +113,12 @@ class Walk {
     return visit(root, 0);
   }
 
-  #read(id: number, depth: number, low: Uint8Array | undefined, high: Uint8Array | undefined): TreePage {
+  async #read(id: number, depth: number, low: Uint8Array | undefined, high: Uint8Array | undefined): Promise<TreePage> {
     const { file, meta } = this.#source;
     const { pageSize, highWater } = meta;
     const origin = { path: file.path, pageSize, id, offset: id * pageSize };
     if (depth >= DEPTH_MAX) throw damage(origin, "BOLT_PAGE_ORDER", 0, `the tree is deeper than ${DEPTH_MAX} levels`);
-    const page = parsePage(origin, readWhole(file, origin, highWater), highWater);
+    const page = parsePage(origin, await fetchWhole(file, origin, highWater), highWater);
     checkRange(origin, page, low, high);
     this.bytes += page.span * pageSize;
     return page;

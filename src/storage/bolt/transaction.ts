@@ -1,6 +1,7 @@
 /** Transactions: read transactions see one committed state, and a single write transaction at a time creates the next one. */
 import { Arena } from "../../base/arena.js";
 import { invariant } from "../../base/errors.js";
+import type { Steps } from "../../base/steps.js";
 import { Bucket, type BucketOwner } from "./bucket.js";
 import type { Cursor } from "./cursor.js";
 import { BoltError } from "./errors.js";
@@ -95,6 +96,11 @@ abstract class Transaction implements BucketOwner {
   /** Returns a cursor over the names of the buckets. */
   cursor(): Cursor {
     return this.root.cursor();
+  }
+
+  /** @internal See `BoltDatabase.makeResident`. */
+  makeResident(): Steps<void> {
+    return this.root.makeResident();
   }
 
   protected close(): void {

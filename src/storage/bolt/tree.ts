@@ -6,6 +6,7 @@
  */
 import { Node } from "./node.js";
 import type { TreePage } from "./page.js";
+import { attempt, PageMiss } from "./page-miss.js";
 
 /** The parts of the commit and the bucket that rebalancing uses. */
 export interface RebalanceContext {
@@ -16,6 +17,8 @@ export interface RebalanceContext {
   free(id: number, span: number): void;
   /** Returns a checked child page of a branch. */
   childOf(parent: TreePage, index: number): TreePage;
+  /** Whether a leaf is merged even if the commit has to wait for the disk to read its neighbour. Otherwise it stays small, which is valid. */
+  readonly waitsForLeaves: boolean;
 }
 
 /** Returns the child of a branch as a node of this transaction: it is copied on the first change. */
@@ -89,6 +92,8 @@ function mergeShrunkChildren(node: Node, context: RebalanceContext): void {
     if (child.size > context.pageSize / 4 && child.count >= child.elementsMin) continue;
     if (node.count === 1) return;
     const at = Math.max(index - 1, 0);
+    const own = (): Node => ownChild(context, node, index === 0 ? 1 : at);
+    if (child.leaf && !context.waitsForLeaves && attempt(own) instanceof PageMiss) continue;
     const left = ownChild(context, node, at);
     const right = ownChild(context, node, at + 1);
     left.absorb(right);

@@ -217,6 +217,11 @@ export class Backend implements BucketWriter {
     return this.#held === undefined ? this.#database.pendingWrite : LAST_STEP_OF_DEFRAGMENTATION;
   }
 
+  /** The same for the oldest read that runs in the background. */
+  get diskRead(): number | undefined {
+    return this.#database.pendingRead;
+  }
+
   /** Number of durable commits since the start. */
   get commits(): number {
     return this.#commits;
@@ -273,6 +278,11 @@ export class Backend implements BucketWriter {
     return this.#bucket(bucket)?.fetch?.(keys);
   }
 
+  /** Reads the pages that a put or a deletion of this key needs. Small buckets and appended keys need none. */
+  prepare(bucket: string, key: Uint8Array): void {
+    this.#bucket(bucket)?.prepare?.(key);
+  }
+
   /** Puts into the open transaction; creates a missing bucket. Key and value are copied. */
   put(bucket: string, key: Uint8Array, value: Uint8Array): void {
     this.#assertUsable();
@@ -301,7 +311,7 @@ export class Backend implements BucketWriter {
   /**
    * Visits the keys in `[from, to)` in order, and deletes some of them. The bytes are valid only until `judge` returns.
    *
-   * @returns the key at which the callback stopped the walk; undefined when it reached the end
+   * @returns the key at which the callback or a miss stopped the walk; undefined when it reached the end
    */
   prune(
     bucket: string,
@@ -360,9 +370,9 @@ export class Backend implements BucketWriter {
     this.#bucket(bucket)?.forEachLent(from, visit);
   }
 
-  /** A bucket of the open transaction, for `visitInSlices`: each slice sees what was written until then. */
-  reader(bucket: string): Pick<BoltBucket, "forEach"> {
-    return { forEach: (from, to, visit) => this.forEach(bucket, from, to, visit) };
+  /** A bucket of the open transaction, for `scanBucket`: each step sees what was written until then. */
+  reader(bucket: string): Pick<BoltBucket, "forEachLent"> {
+    return { forEachLent: (from, visit) => this.forEachLent(bucket, from, visit) };
   }
 
   /** Sets the hook that writes what must reach the disk together with the batch (consistent index, term, conf state). */
@@ -450,17 +460,17 @@ export class Backend implements BucketWriter {
   }
 
   /**
-   * Opens `db` by its name, and calls `work` with that file and the durable state, in one turn.
+   * Opens `db` by its name, and calls `work` with that file and the durable state, which stays readable until its end.
    *
    * @returns undefined, without the call, while another file takes the place of this one
    */
-  async withStoredFile<Result>(work: (file: DiskFile, read: BoltRead) => Result): Promise<Result | undefined> {
+  async withStoredFile<Result>(work: (file: DiskFile, read: BoltRead) => Promise<Result>): Promise<Result | undefined> {
     const database = this.#database;
     const file = await this.#d.disk.open(this.path, "read");
     const isReplaced = this.#closed || this.#held !== undefined || database !== this.#database;
     const read = isReplaced || this.#failed !== undefined ? undefined : database.beginRead({ durable: true });
     try {
-      return read && work(file, read);
+      return read && (await work(file, read));
     } finally {
       read?.end();
       await file.close();

@@ -34,7 +34,9 @@ export interface BoltDatabase {
   readonly pendingBytes?: number;
   /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
   readonly pendingWrite?: number | undefined;
-  /** Whether a read of the file has blocked lately. */
+  /** Undefined if no read runs in the background; otherwise a number that changes when the oldest one is completed. */
+  readonly pendingRead?: number | undefined;
+  /** Whether a read of the file has had to wait for the disk lately. */
   readonly isCold?: boolean;
   beginWrite(): BoltWrite;
   /** Sees the last transaction passed to `commit`; with `durable`, the last one whose commit is durable. */
@@ -96,13 +98,15 @@ export interface BoltBucket {
    * failure is met again by the read itself.
    */
   fetch?(keys: Iterable<Uint8Array>): Promise<void> | undefined;
+  /** Reads the pages that a put or a deletion of this key needs. */
+  prepare?(key: Uint8Array): void;
   /** Copies key and value. */
   put(key: Uint8Array, value: Uint8Array): void;
   /** Puts a value of this size, which the caller writes within the same turn. */
   reserve(key: Uint8Array, size: number): Uint8Array;
   delete(key: Uint8Array): boolean;
   /**
-   * Deletes some of the keys in `[from, to)`, in order; returns the key at which the callback stopped the walk. The bytes are valid only until
+   * Deletes some of the keys in `[from, to)`, in order; returns the key at which the callback or a miss stopped the walk. The bytes are valid only until
    * `judge` returns.
    */
   pruneLent(

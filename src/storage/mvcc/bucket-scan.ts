@@ -1,50 +1,28 @@
 /** Reads a large bucket in short steps, between which the event loop runs. */
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { crc32cSpan } from "../../base/crc32c.js";
-import { SLICE_MS_MAX } from "../../base/limits.js";
 import type { Steps } from "../../base/steps.js";
 import { kibibytes } from "../../base/units.js";
-import type { Clock } from "../../base/platform/index.js";
+import { PageMiss, untilRead } from "../bolt/page-miss.js";
 import type { BoltBucket, PairVisitor } from "./bolt-interface.js";
 
 /** Limits of one step, which takes about a millisecond. */
 const STEP_PAIRS = 1_024;
 const STEP_BYTES = kibibytes(512);
-/** Entries visited between two checks of the clock. */
-const ENTRIES_PER_CLOCK_CHECK = 256;
 
 /**
  * Visits the pairs of a pinned bucket in order, until `visit` returns false. The bytes are valid only until it returns: no memory is allocated
  * for the pages, so that the garbage collector has nothing to do.
  */
-export function* scanBucket(bucket: Pick<BoltBucket, "forEachLent">, visit: PairVisitor): Steps<void> {
-  for (let from = scanStep(bucket, EMPTY_BYTES, visit); from !== undefined; from = scanStep(bucket, from, visit)) yield;
-}
-
-/** Visits `[from, to)` of a pinned bucket in slices of a few milliseconds, between which the event loop runs. */
-export async function visitInSlices(
-  clock: Clock,
-  bucket: Pick<BoltBucket, "forEach">,
-  from: Uint8Array | undefined,
-  to: Uint8Array | undefined,
-  visit: (key: Uint8Array, value: Uint8Array) => void,
-): Promise<void> {
-  let low = from;
-  for (;;) {
-    const began = clock.now();
-    let steps = 0;
-    let stoppedAt: Uint8Array | undefined;
-    bucket.forEach(low, to, (key, value) => {
-      if (++steps % ENTRIES_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX / 2) {
-        stoppedAt = key;
-        return false;
-      }
-      visit(key, value);
-      return true;
-    });
-    if (stoppedAt === undefined) return;
-    low = stoppedAt;
-    await clock.yield();
+export function* scanBucket(
+  bucket: Pick<BoltBucket, "forEachLent">,
+  visit: PairVisitor,
+  first: Uint8Array = EMPTY_BYTES,
+): Steps<void> {
+  for (let from = first; ; yield) {
+    const next = yield* untilRead(() => scanStep(bucket, from, visit));
+    if (next === undefined) return;
+    from = next;
   }
 }
 
@@ -71,13 +49,18 @@ function scanStep(
   let pairs = 0;
   let bytes = 0;
   let next: Uint8Array | undefined;
-  bucket.forEachLent(from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-    if (pairs++ === STEP_PAIRS || bytes >= STEP_BYTES) {
-      next = key.slice(keyStart, keyEnd);
-      return false;
-    }
-    bytes += valueEnd - valueStart;
-    return visit(key, keyStart, keyEnd, value, valueStart, valueEnd);
-  });
+  try {
+    bucket.forEachLent(from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+      if (pairs++ === STEP_PAIRS || bytes >= STEP_BYTES) {
+        next = key.slice(keyStart, keyEnd);
+        return false;
+      }
+      bytes += valueEnd - valueStart;
+      return visit(key, keyStart, keyEnd, value, valueStart, valueEnd);
+    });
+  } catch (error) {
+    if (error instanceof PageMiss && pairs > 0) return error.key!;
+    throw error;
+  }
   return next;
 }

@@ -1,12 +1,15 @@
-/** A list on a disk whose reads take 2 ms. */
+/** Reads of pages that are in no cache. `sim/cluster/slow-reads.test.ts` has those of each call. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
 import type { Clock, Disk } from "../../base/platform/index.js";
+import { checkBolt } from "../bolt/index.js";
+import { whenRead } from "../bolt/page-miss.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import type { BoltEngine } from "./bolt-interface.js";
 import { applyRangeInSlices } from "./requests.js";
 import { revisionBytes } from "./revision.js";
-import { ALL, showKeyValue, storeFixture } from "./testing/fixture.js";
+import { ALL, one, showKeyValue, storeFixture } from "./testing/fixture.js";
 import { rangeRequest } from "./testing/requests.js";
 
 const KEYS = 600;
@@ -32,6 +35,76 @@ function slowEngine(reads: { blocking: number; beforeAsync: () => Promise<void> 
     },
   };
 }
+
+test("a deep tree is compacted, committed and restored without a synchronous read", async (t) => {
+  let blocking = 0;
+  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0, pageSize: 1_024 }) });
+  for (let number = 0; number < 6_000; number++)
+    fixture.put(number % 1_500 < 30 ? `key-${number}` : "garbage", "x".repeat(300));
+  const list = async (): Promise<string[]> => {
+    const { kvs } = await fixture.during(applyRangeInSlices(fixture.store, rangeRequest("key", "kez"), fixture.clock));
+    return kvs.map(showKeyValue);
+  };
+  const expected = await list();
+  for (const revision of [1_490, 2_200, 4_499, 6_001]) {
+    await fixture.restart();
+    await fixture.compact(revision);
+    fixture.put("garbage");
+    await fixture.during(fixture.backend.commitNow());
+  }
+  assert.deepEqual([await list(), expected.length], [expected, 120]);
+  await fixture.close();
+  const problems = await fixture.during(checkBolt({ disk, clock: fixture.clock }, fixture.path));
+  assert.deepEqual([problems, blocking], [[], 0]);
+  await fixture.open();
+});
+
+test("a commit has the neighbours of branches that prepared deletions have emptied", async (t) => {
+  let blocking = 0;
+  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0, pageSize: 1_024 }) });
+  const keys = Array.from({ length: 600 }, (_, number) => revisionBytes(number, 0));
+  for (const key of keys) fixture.backend.put("lease", key, new Uint8Array(200));
+  await fixture.restart();
+  const { backend } = fixture;
+  for (const [at, key] of keys.slice(0, 200).entries()) {
+    await fixture.during(whenRead(() => backend.prepare("lease", key)));
+    backend.delete("lease", key);
+    if (at % 5 === 0) await fixture.during(backend.commitNow());
+  }
+  assert.equal(blocking, 0);
+  assert.deepEqual(backend.keys("lease"), keys.slice(200));
+});
+
+test("work that needs more pages than can be kept ends with synchronous reads", async (t) => {
+  let blocking = 0;
+  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0 }) });
+  const keys = Array.from({ length: 16 }, (_, number) => `key-${number}`);
+  for (const key of keys) fixture.put(key, "x".repeat(400_000));
+  await fixture.restart();
+  const sizes = (): number[] => keys.map((key) => fixture.store.range(one(key)).kvs[0]!.value.length);
+  assert.equal(blocking, 0);
+  assert.deepEqual(new Set(await fixture.during(whenRead(sizes))), new Set([400_000]));
+  assert.ok(blocking > 0);
+});
+
+test("where the system cannot tell what it has cached, a get blocks only until a read was slow", async (t) => {
+  const reads = { blocking: 0, beforeAsync: () => Promise.resolve() };
+  const fixture = await storeFixture(t, { engine: slowEngine(reads) });
+  for (let number = 0; number < 100; number++) fixture.put(`key-${number}`, `${number}`.repeat(700));
+  for (const _ of [1, 2]) {
+    fixture.put("garbage");
+    await fixture.during(fixture.backend.commitNow());
+  }
+  const before = (reads.blocking += 1_000); // 2 s after the slow read at the opening
+  for (let number = 0; number < 100; number += 10) {
+    const [shown] = await fixture.during(whenRead(() => fixture.show(one(`key-${number}`))));
+    assert.ok(shown!.startsWith(`key-${number}=${`${number}`.repeat(700)} `));
+  }
+  assert.equal(reads.blocking - before, 1);
+});
 
 for (const isBusy of [false, true]) {
   test(`after one slow read, a list reads its pages in the background${isBusy ? ", while commits move them" : ""}`, async (t) => {

@@ -28,6 +28,7 @@ import {
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
+import { attempt, PageMiss } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import type { PairVisitor } from "./bolt-interface.js";
 import { CompactionPace } from "./compaction-pace.js";
@@ -264,10 +265,15 @@ export class Compactor {
     let from = revisionBytes(0, 0);
     this.#seen = this.#seenBytes = 0;
     const pace = new CompactionPace(this.#pauseMs, backend);
-    for (let turnBegan = clock.now(); ;) {
+    for (let turnBegan = clock.now(), misses = 0; ;) {
       if (this.#closed) throw new MvccError("MVCC_CLOSED", `the store was closed while it compacted up to ${revision}`);
       const batchBegan = clock.now();
-      const next = this.#deleteBatch(from, revision, keep, hasher);
+      const next = attempt(() => this.#deleteBatch(from, revision, keep, hasher), misses++);
+      if (next instanceof PageMiss) {
+        await next.fetched;
+        continue;
+      }
+      misses = 0;
       batchMs.push(clock.now() - batchBegan);
       if (next === undefined) break;
       from = next;

@@ -5,6 +5,7 @@ import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type Compare,
+  type RangeRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { allPairs, spanOf } from "./requests.js";
@@ -16,27 +17,27 @@ import { pairsIn } from "./deferred-pairs.js";
  * false there.
  */
 export function evaluateCompare(store: Store, compare: Compare): boolean {
-  if (compare.rangeEnd.length === 0 && isInIndex(compare.target)) {
-    store.counts.ranges++;
-    const found = store.keyRevisionsOf(compare.key);
-    if (found === undefined) return isTrueFor(compare, NO_PAIR);
-    const { createRevision, modRevision, version } = found;
-    return isTrueFor(compare, {
-      key: EMPTY_BYTES,
-      createRevision,
-      modRevision,
-      version,
-      value: EMPTY_BYTES,
-      lease: 0n,
-    });
-  }
-  return runToCompletion(evaluateCompareInSteps(store, compare));
+  if (!isInIndex(compare)) return runToCompletion(evaluateCompareInSteps(store, compare));
+  store.counts.ranges++;
+  return isTrueInIndex(store, compare);
+}
+
+/** For a compare that `isInIndex`. */
+export function isTrueInIndex(store: Store, compare: Compare): boolean {
+  const found = store.keyRevisionsOf(compare.key);
+  if (found === undefined) return isTrueFor(compare, NO_PAIR);
+  const { createRevision, modRevision, version } = found;
+  return isTrueFor(compare, { key: EMPTY_BYTES, createRevision, modRevision, version, value: EMPTY_BYTES, lease: 0n });
+}
+
+/** What a compare reads. */
+export function rangeOfCompare(compare: Compare): RangeRequest {
+  return allPairs(compare, compare.target !== Compare_CompareTarget.VALUE);
 }
 
 /** The same in steps, on `view`. */
 export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: Compare): Steps<boolean> {
-  const request = allPairs(compare, compare.target !== Compare_CompareTarget.VALUE);
-  const { pairs } = yield* view.read(spanOf(compare.key, compare.rangeEnd), request);
+  const { pairs } = yield* view.read(spanOf(compare.key, compare.rangeEnd), rangeOfCompare(compare));
   for (const part of pairs.parts()) {
     for (const kv of pairsIn(part)) if (!isTrueFor(compare, kv)) return false;
     yield;
@@ -45,8 +46,9 @@ export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: C
   return compare.target !== Compare_CompareTarget.VALUE && isTrueFor(compare, NO_PAIR);
 }
 
-/** Whether the key index alone can evaluate a target. */
-function isInIndex(target: Compare_CompareTarget): boolean {
+/** Whether the key index alone can evaluate a compare at once. */
+export function isInIndex({ target, rangeEnd }: Compare): boolean {
+  if (rangeEnd.length > 0) return false;
   return (
     target === Compare_CompareTarget.CREATE ||
     target === Compare_CompareTarget.MOD ||

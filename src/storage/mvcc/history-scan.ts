@@ -14,6 +14,7 @@ import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { attempt, PageMiss } from "../bolt/page-miss.js";
 import type { KeySpan } from "./key-index.js";
 import { PackedEvents, type WatchEvents } from "./packed-events.js";
 import type { HistoryVisitor } from "./store.js";
@@ -153,10 +154,13 @@ export class HistoryScan {
   readonly #findPrevious: FindPrevious;
   /** Limit of `sentBytes`: a receiver accepts about one response at a time, so finding more would be wasted. */
   #sentBytesMax = 0;
+  #needsPrevious = false;
   /** The next change to read. */
   #main: number;
   #sub = 0;
   #hasPaused = false;
+  /** Steps in a row that have ended with a miss before their first change. */
+  #misses = 0;
   /** The first revision that was not read completely. */
   #reached = 0;
   /** Size of the events of all batches. */
@@ -186,7 +190,7 @@ export class HistoryScan {
     if (first.done === true) return first.value;
     const release = this.#history.hold(Math.max(1, this.#options.from - 1));
     try {
-      yield;
+      yield first.value;
       return yield* steps;
     } finally {
       release();
@@ -198,6 +202,7 @@ export class HistoryScan {
     let added = 0;
     for (const batch of this.#batches) {
       this.#groups.add(batch);
+      this.#needsPrevious ||= batch.watchers[0].options.withPrevious;
       for (const { receiver } of batch.watchers) receivers.add(receiver);
       added += batch.watchers.length;
       if (added < WATCHERS_PER_STEP) continue;
@@ -205,8 +210,14 @@ export class HistoryScan {
       yield;
     }
     this.#sentBytesMax = Math.min(WATCH_SCAN_BYTES_MAX, receivers.size * WATCH_RESPONSE_BYTES_MAX);
-    while (!this.#readStep()) yield;
-    return this.#reached;
+    for (;;) {
+      const isLast = attempt(() => this.#readStep(), this.#misses);
+      if (isLast === true) return this.#reached;
+      // What was found before a miss is sent at the end of its revision.
+      this.#hasPaused ||= this.#rows > 0;
+      this.#misses = this.#rows > 0 ? 0 : this.#misses + 1;
+      yield isLast instanceof PageMiss ? isLast.fetched : undefined;
+    }
   }
 
   /** Runs one step. Returns whether it was the last one. */
@@ -225,13 +236,14 @@ export class HistoryScan {
             return false;
           }
           this.#main = revision;
+          this.#sub = sub;
         } else if (this.#isStepOver) {
           isPaused = true;
-          this.#hasPaused = true;
-          this.#sub = sub;
           return false;
         }
         this.#find(revision, deleted, value, start, end);
+        this.#rows++;
+        this.#sub = sub + 1;
         return true;
       },
       this.#sub,
@@ -259,9 +271,8 @@ export class HistoryScan {
     );
   }
 
-  /** Adds a change to the batches that watch its key. */
+  /** Adds a change to the batches that watch its key; after a miss, to none. */
   #find(revision: number, deleted: boolean, value: Uint8Array, start: number, end: number): void {
-    this.#rows++;
     const pair = this.#pair;
     pair.read(value, start, end);
     const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
@@ -270,6 +281,13 @@ export class HistoryScan {
     const objectsMax = 2 * this.#options.limits.scanRowsMax;
     let event: WatchEvent | undefined;
     let bytes = 0;
+    for (const group of this.#needsPrevious ? groups : []) {
+      for (const { next, dropped, watchers } of group) {
+        if (next > revision || dropped !== undefined || !watchers[0].options.withPrevious) continue;
+        event ??= this.#eventOf(key, revision, deleted, value, start, end);
+        if (watchers[0].wants(event)) event.tryPrevious(this.#misses)?.throw();
+      }
+    }
     for (const group of groups) {
       for (const batch of group) {
         if (batch.next > revision || batch.dropped !== undefined) continue;

@@ -85,10 +85,7 @@ function* scanRevisions(
 ): Steps<boolean> {
   const pair = new StoredPair();
   let isComplete = true;
-  const bucket: Parameters<typeof scanBucket>[0] = {
-    forEachLent: (from, visitPair) => backend.forEachLent(BUCKETS.key, from, visitPair),
-  };
-  yield* scanBucket(bucket, (key, start, end, value, valueStart, valueEnd) => {
+  yield* scanBucket(backend.reader(BUCKETS.key), (key, start, end, value, valueStart, valueEnd) => {
     readStoredRevision(backend.path, key, start, end, value, valueStart, valueEnd, pair);
     const main = mainOf(key, start);
     if (main > revision) return false;

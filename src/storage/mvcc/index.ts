@@ -2,7 +2,8 @@
 export * from "./backend.js";
 export type * from "./bolt-interface.js";
 export * from "./bolt-engine.js";
-export { visitInSlices } from "./bucket-scan.js";
+export { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
+export { scanBucket } from "./bucket-scan.js";
 export { ClosedStore, type HistoryHash } from "./closed-store.js";
 export {
   readMarks,
@@ -26,6 +27,7 @@ export {
   applyRange,
   applyRangeInSlices,
   isLongDeleteRange,
+  isOneKey,
   applyDeleteRangeInSteps,
   readRangeInSlices,
   scannedKeysOf,
@@ -48,5 +50,6 @@ export type { WatchLimits } from "./history-scan.js";
 export { PackedEvents, type RevisionRange, revisionsOf, type WatchEvents } from "./packed-events.js";
 export type { WatchEvent } from "./watch-event.js";
 export { Watcher, type WatcherOptions, type WatchReceiver } from "./watcher.js";
+export { readsOfDeletion, readsOfPut, readsOfTxn, rehearse } from "./write-reads.js";
 export { Watchers } from "./watchers.js";
 export { BYTES_PER_SCANNED_KEY } from "./range-reader.js";

@@ -45,10 +45,7 @@ export class LiveSizes {
   /** For the store: reads the sizes of the pairs up to a revision, in the order of `db`'s pages. */
   *count(backend: Backend, revision: number): Steps<void> {
     const index = this.#index;
-    const bucket: Parameters<typeof scanBucket>[0] = {
-      forEachLent: (from, visit) => backend.forEachLent(BUCKETS.key, from, visit),
-    };
-    yield* scanBucket(bucket, (place, start, end, pair, pairStart, pairEnd) => {
+    yield* scanBucket(backend.reader(BUCKETS.key), (place, start, end, pair, pairStart, pairEnd) => {
       const main = mainOf(place, start);
       if (isTombstoneKey(place, start, end)) return main <= revision;
       const { key, value } = decodeKeyValue(pair.subarray(pairStart, pairEnd));

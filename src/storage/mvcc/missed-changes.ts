@@ -11,8 +11,10 @@
  * what compactions delete meanwhile, not with what is put.
  */
 import { compareBytes } from "../../base/bytes.js";
+import type { Steps } from "../../base/steps.js";
 import { bytesFromLatin1 } from "../../base/text.js";
 import { kibibytes } from "../../base/units.js";
+import { untilRead } from "../bolt/page-miss.js";
 import type { BoltBucket, BoltWrite, LiveSource } from "./bolt-interface.js";
 
 /** A recorded change: without a value a deletion, without a key a new bucket. */
@@ -93,6 +95,19 @@ export class MissedChanges {
     };
   }
 
+  /** Reads the pages of the copy that the next `changesMax` changes need, and those of `db`. */
+  *rehearse(write: BoltWrite, current: CurrentBuckets, changesMax: number): Steps<void> {
+    for (const { bucket, key } of this.#notes.slice(this.#repeated, this.#repeated + changesMax))
+      if (key !== undefined) yield* untilRead(() => write.bucket(bytesFromLatin1(bucket))?.prepare?.(key));
+    let from = this.#end;
+    let left = changesMax;
+    const visit = (key: Uint8Array): boolean => {
+      from = key;
+      return --left > 0;
+    };
+    yield* untilRead(() => current.forEach(this.#appended, from && successor(from), undefined, visit));
+  }
+
   /**
    * Applies at most `changesMax` changes to the copy.
    *
@@ -129,18 +144,16 @@ export class MissedChanges {
   /** Moves `end` over the keys after it, until `take` returns false. Returns their number. */
   #takeAhead(current: CurrentBuckets, take: (key: Uint8Array, value: Uint8Array) => boolean): number {
     let count = 0;
-    let last: Uint8Array | undefined;
     current.forEach(
       this.#appended,
       this.#end === undefined ? undefined : successor(this.#end),
       undefined,
       (key, value) => {
-        last = key;
+        this.#end = key;
         count++;
         return take(key, value);
       },
     );
-    if (last !== undefined) this.#end = last.slice();
     return count;
   }
 

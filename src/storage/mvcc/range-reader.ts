@@ -28,6 +28,7 @@ import {
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { untilRead } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import { corruptError } from "./errors.js";
 import type { KeyIndex, KeySpan } from "./key-index.js";
@@ -51,7 +52,7 @@ const COMPARISON_BYTES = 128;
 const READING_MS_MAX = 0.25;
 /** Bytes that one step reads at most, except for the last pair. */
 const READING_BYTES_MAX = 128 * 1024;
-/** On a cold file: keys whose pages are read together, and attempts after which they are read synchronously. */
+/** On a cold file: keys whose pages are read together, and attempts after which they are read one by one. */
 const FETCHED_KEYS = 64;
 const FIRST_FETCHED_KEYS = 8;
 const FETCH_ROUNDS_MAX = 6;
@@ -95,6 +96,8 @@ export interface RangeQuery extends ReadOptions {
   readonly current: number;
   /** Of this, sort, filters, limit, `countOnly`, `keysOnly` and `withoutLeases` are used. */
   readonly request: RangeRead;
+  /** Whether the pairs will not be used, so that they need not be kept for later. */
+  readonly isRehearsal?: boolean;
 }
 
 /** The pairs of a response, encoded. Can be read only once, with either of the two methods. */
@@ -151,6 +154,8 @@ class RangeReader {
   *read(): Steps<EncodedRange> {
     const { request, current } = this.#query;
     const { found, count } = yield* this.#scan();
+    const isByCreation = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
+    if (isByCreation || found.numbers !== undefined) yield* this.#addNumbers(found);
     const more = request.limit > 0 && found.length > request.limit;
     const length = more ? request.limit : found.length;
     const pairs =
@@ -177,7 +182,8 @@ class RangeReader {
     const visit = (row: number, main: number, sub: number): void => {
       if (!scan.goesOn) return;
       scan.count++;
-      if (found.length < wanted && this.#isWanted(row, main, sub)) this.#addKey(found, row, main, sub);
+      if (found.length < wanted && isWithin(main, request.minModRevision, request.maxModRevision))
+        addKey(found, row, main, sub);
       scan.goesOn = found.length < wanted || mustCount;
     };
     if (request.countOnly && known !== undefined) return { found, count: known };
@@ -204,33 +210,30 @@ class RangeReader {
     };
   }
 
-  #addKey(found: FoundKeys, row: number, main: number, sub: number): void {
-    const at = found.length++;
-    found.rows[at] = row;
-    found.mains[at] = main;
-    found.subs[at] = sub;
-    if (found.numbers === undefined) return;
-    const { createRevision, version } = this.#numbersOf(row, main, sub);
-    found.numbers[at] = this.#query.request.sortTarget === Target.VERSION ? version : createRevision;
-  }
-
-  #isWanted(row: number, main: number, sub: number): boolean {
-    const { request } = this.#query;
-    if (!isFiltered(request)) return true;
-    const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-    if (!isWithin(main, minModRevision, maxModRevision)) return false;
-    if (minCreateRevision === 0 && maxCreateRevision === 0) return true;
-    return isWithin(this.#numbersOf(row, main, sub).createRevision, minCreateRevision, maxCreateRevision);
-  }
-
-  /** Taken from the index for the newest revision of a key, from `db` for older ones. */
-  #numbersOf(row: number, main: number, sub: number): Pick<KeyValue, "createRevision" | "version"> {
-    const { index, backend } = this.#source;
-    if (this.#isNewest(row, main, sub)) {
-      return { createRevision: index.createdOf(row), version: index.versionOf(row) };
+  /** Applies the filters on the create revision, and sets the sort keys. The index has both for the newest revision of a key, `db` for older ones. */
+  *#addNumbers(found: FoundKeys): Steps<void> {
+    const { index } = this.#source;
+    const { minCreateRevision, maxCreateRevision, sortTarget } = this.#query.request;
+    const { length, rows, mains, subs, numbers } = found;
+    found.length = 0;
+    for (let at = 0; at < length; at++) {
+      if (at % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
+      const row = rows[at]!;
+      const main = mains[at]!;
+      const sub = subs[at]!;
+      const { createRevision, version } = this.#isNewest(row, main, sub)
+        ? { createRevision: index.createdOf(row), version: index.versionOf(row) }
+        : yield* this.#readStored(row, main, sub);
+      if (!isWithin(createRevision, minCreateRevision, maxCreateRevision)) continue;
+      if (numbers !== undefined) numbers[found.length] = sortTarget === Target.VERSION ? version : createRevision;
+      addKey(found, row, main, sub);
     }
+  }
+
+  *#readStored(row: number, main: number, sub: number): Steps<StoredPair> {
     writeRevision(this.#key, main, sub);
-    this.#stored.read(this.#checked(backend.getNear(BUCKETS.key, this.#key), row, main, sub));
+    const stored = yield* untilRead(() => this.#source.backend.getNear(BUCKETS.key, this.#key));
+    this.#stored.read(this.#checked(stored, row, main, sub));
     return this.#stored;
   }
 
@@ -318,7 +321,9 @@ class RangeReader {
     this.#isSending = true;
     const read = (from: number, to: number): EncodedPairs =>
       runToCompletion(this.#read(found, order.subarray(from, to), request.keysOnly));
-    return new DeferredPairs(sizes, bytes, read, this.#source.lend(at));
+    const loan = this.#source.lend(at);
+    if (this.#query.isRehearsal === true) loan.end();
+    return new DeferredPairs(sizes, bytes, read, loan);
   }
 
   /** Asks the room for what the blocks have grown by, and discards them if it has no more. */
@@ -373,24 +378,27 @@ class RangeReader {
         (next > first && (next - first) % KEYS_PER_CLOCK_CHECK === 0 && clock.now() >= until);
       let at = 0;
       let position = 0;
-      backend.visitValues(
-        BUCKETS.key,
-        () => {
-          if (next === end || isStepOver()) return undefined;
-          at = unread[turns === undefined ? next : turns[next]!]!;
-          position = order[at]!;
-          writeRevision(this.#key, mains[position]!, subs[position]!);
-          return this.#key;
-        },
-        (stored) => {
-          const pair = this.#checked(stored, rows[position]!, mains[position]!, subs[position]!);
-          const before = blocks.bytes;
-          places[at] = keysOnly ? blocks.addKeyValue({ ...decodeKeyValue(pair), ...omitted }) : blocks.add(pair);
-          if (sizes !== undefined) sizes[at] = blocks.bytes - before;
-          storedBytes += pair.length;
-          next++;
-        },
-      );
+      const read = (): void =>
+        backend.visitValues(
+          BUCKETS.key,
+          () => {
+            if (next === end || isStepOver()) return undefined;
+            at = unread[turns === undefined ? next : turns[next]!]!;
+            position = order[at]!;
+            writeRevision(this.#key, mains[position]!, subs[position]!);
+            return this.#key;
+          },
+          (stored) => {
+            const pair = this.#checked(stored, rows[position]!, mains[position]!, subs[position]!);
+            const before = blocks.bytes;
+            places[at] = keysOnly ? blocks.addKeyValue({ ...decodeKeyValue(pair), ...omitted }) : blocks.add(pair);
+            if (sizes !== undefined) sizes[at] = blocks.bytes - before;
+            storedBytes += pair.length;
+            next++;
+          },
+        );
+      if (this.#isSending) read();
+      else yield* untilRead(() => next > first || read()); // a miss after the first pair only ends the step
       this.#keepOrDiscard(blocks);
       yield;
     }
@@ -483,6 +491,13 @@ class PackedPairs implements EncodedPairs {
     }
     return kvs;
   }
+}
+
+function addKey(found: FoundKeys, row: number, main: number, sub: number): void {
+  const at = found.length++;
+  found.rows[at] = row;
+  found.mains[at] = main;
+  found.subs[at] = sub;
 }
 
 /** A number for each pair to read, ascending in the order of `db`. */

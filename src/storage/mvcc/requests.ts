@@ -53,7 +53,7 @@ export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
 }
 
 /** Whether a request reads a single key and has no revision filters. */
-function isOneKey({
+export function isOneKey({
   rangeEnd,
   minModRevision,
   maxModRevision,

@@ -9,7 +9,7 @@
  * - the index knows exactly the revisions that `db` holds, except for those that a running compaction has still to delete;
  * - there is one write transaction at a time. It begins and ends within one synchronous turn, or its owner prevents commits and new reads
  *   meanwhile (`Backend.beginLongChange`); reads in steps that began before it continue and do not see its changes;
- * - reads are synchronous and see every transaction that ended before them.
+ * - reads are synchronous and see every transaction that ended before them. Within an attempt they may end with a `PageMiss`.
  *
  * At the start the index is built by scanning the bucket `key` once, in the order of revisions. `compaction.ts` describes compaction.
  */
@@ -26,7 +26,10 @@ import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { EMPTY_BYTES } from "../../base/bytes.js";
+import { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
+import type { PairVisitor } from "./bolt-interface.js";
+import { scanBucket } from "./bucket-scan.js";
 import { Compactor, type CompactionOptions, type KeyValueHash, readMarks, type StoredHash } from "./compaction.js";
 import { compactedError, corruptError, futureError, MvccError } from "./errors.js";
 import {
@@ -48,6 +51,7 @@ import {
   type EncodedRange,
   type PairRoom,
   type RangeQuery,
+  type RangeSource,
   type ReadOptions,
 } from "./range-reader.js";
 import {
@@ -171,8 +175,6 @@ const BYTES_AT_ONCE = 1024 * 1024;
 const KEYS_PER_CLOCK_CHECK = 2;
 /** After this many keys, their size tells that of all. */
 const SAMPLE_KEYS = 16;
-/** Revisions restored between two checks of the clock. */
-const REVISIONS_PER_CLOCK_CHECK = 256;
 /** Keys that a long deletion deletes in one step, at some 5 us each. */
 const DELETED_PER_STEP = 64;
 /** The revision of a new store, as in etcd. */
@@ -271,8 +273,9 @@ export class Store implements ReadView {
   }
 
   range(span: KeySpan, options: RangeOptions = {}): RangeResult {
+    const result = this.#rangeAt(span, options, this.#revision);
     this.counts.ranges++;
-    return this.#rangeAt(span, options, this.#revision);
+    return result;
   }
 
   /**
@@ -281,10 +284,12 @@ export class Store implements ReadView {
    * @throws MvccError `MVCC_CORRUPT`
    */
   find(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array | undefined {
+    const index = this.#index;
+    const row = index.find(bytes, start, end);
+    const exists = row !== NO_ROW && index.isLive(row);
+    const pair = exists ? this.#pairOf(row, index.mainOf(row), index.subOf(row), "newest") : undefined;
     this.counts.ranges++;
-    const row = this.#index.find(bytes, start, end);
-    if (row === NO_ROW || !this.#index.isLive(row)) return undefined;
-    return this.#pairOf(row, this.#index.mainOf(row), this.#index.subOf(row), "newest");
+    return pair;
   }
 
   /** The revisions and the version of an existing key, as compares need them. Read from the index, without access to `db`. */
@@ -347,7 +352,7 @@ export class Store implements ReadView {
 
   /**
    * The newest pairs of a span as stored in `db`, each an encoded `KeyValue`, in the order of their keys. Undefined for a span with
-   * too many pairs to read at once: use `readRangeInSlices` then.
+   * too many pairs to read at once, or with one that is in no cache: use `readRangeInSlices` then.
    *
    * @param limit maximum number of pairs; 0 means all
    * @throws MvccError `MVCC_CORRUPT`
@@ -355,11 +360,11 @@ export class Store implements ReadView {
   pairs(span: KeySpan, limit: number): StoredPairs | undefined {
     const count = this.#index.countAt(span, this.#revision, true);
     const wanted = limit > 0 && limit < count ? limit : count;
-    if (wanted > KEYS_AT_ONCE || (wanted > 1 && this.#backend.isCold)) return undefined;
+    if (wanted > KEYS_AT_ONCE) return undefined;
     const pairs: Uint8Array[] = [];
     let bytes = 0;
     const until = this.#d.clock.now() + SLICE_MS_MAX / 2;
-    if (wanted > 0) {
+    const read = (): void =>
       this.#index.visitAt(span, this.#revision, (row, main, sub) => {
         const pair = this.#pairOf(row, main, sub, "in order");
         bytes += pair.length;
@@ -367,14 +372,34 @@ export class Store implements ReadView {
         if (pairs.length === SAMPLE_KEYS && bytes * wanted > BYTES_AT_ONCE * (SAMPLE_KEYS + 1)) return false;
         return pairs.push(pair) < wanted && (pairs.length % KEYS_PER_CLOCK_CHECK !== 0 || this.#d.clock.now() < until);
       });
-    }
-    if (pairs.length < wanted) return undefined;
+    if ((wanted > 0 && attempt(read) instanceof PageMiss) || pairs.length < wanted) return undefined;
     this.counts.ranges++;
     return { pairs, count };
   }
 
   read(span: KeySpan, request: RangeRequest, options?: ReadOptions): Steps<EncodedRange> {
     return this.#readAt(span, request, this.#revision, options);
+  }
+
+  /** Reads what a range would read, without a result and without counting it: the pages are then at hand for a write that cannot wait. */
+  *rehearse(span: KeySpan, request: RangeRequest): Steps<void> {
+    const current = this.#revision;
+    const at = request.revision > 0 ? request.revision : current;
+    if (request.countOnly || at > current || at < this.#compactor.revision) return;
+    if (span.end === undefined)
+      yield* untilRead(() =>
+        this.#index.visitAt(span, at, (_, main, sub) => (this.#storedAt(main, sub, undefined), false)),
+      );
+    else
+      yield* readRange(this.#source, {
+        span,
+        at,
+        isNewest: at === current,
+        current,
+        request,
+        room: this.#defaultRoom,
+        isRehearsal: true,
+      });
   }
 
   /**
@@ -404,11 +429,12 @@ export class Store implements ReadView {
 
   #readFrom(query: RangeQuery): Steps<EncodedRange> {
     this.counts.ranges++;
+    return readRange(this.#source, query);
+  }
+
+  get #source(): RangeSource {
     const leases = this.keysWithoutLease === 0 ? this.#leases : undefined;
-    return readRange(
-      { index: this.#index, backend: this.#backend, clock: this.#d.clock, leases, lend: this.#lend },
-      query,
-    );
+    return { index: this.#index, backend: this.#backend, clock: this.#d.clock, leases, lend: this.#lend };
   }
 
   /**
@@ -492,7 +518,10 @@ export class Store implements ReadView {
   *#countSizes(sizes: LiveSizes | undefined): Steps<void> {
     // A long transaction may have begun to write the next revision.
     const steps = sizes?.count(this.#backend, this.#revision + 1);
-    while (this.#sizes === sizes && steps?.next().done === false) yield;
+    for (const fetched of steps ?? []) {
+      yield fetched;
+      if (this.#sizes !== sizes) return;
+    }
   }
 
   dropSizes(): void {
@@ -510,9 +539,10 @@ export class Store implements ReadView {
   }
 
   *#untilClosed<Result>(steps: Steps<Result>): Steps<Result> {
-    for (; !this.#compactor.isClosed; yield) {
+    while (!this.#compactor.isClosed) {
       const step = steps.next();
       if (step.done === true) return step.value;
+      yield step.value;
     }
     throw new MvccError("MVCC_CLOSED", "the store was closed while it was measured");
   }
@@ -641,30 +671,20 @@ export class Store implements ReadView {
   async #restore(onProgress: (progress: RestoreProgress) => void): Promise<void> {
     const marks = readMarks(this.#backend);
     const restoring: Restoring = { pair: new StoredPair(), unattached: new Map() };
-    let from: Uint8Array | undefined = revisionBytes(FIRST_REVISION, 0);
+    const { clock } = this.#d;
     let revisions = 0;
-    while (from !== undefined) {
-      const began = this.#d.clock.now();
-      const first = revisions;
-      let stoppedAt: Uint8Array | undefined;
-      this.#backend.forEachLent(BUCKETS.key, from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-        // Every slice must make progress: reading its first page alone may take longer than a slice.
-        if (
-          revisions > first &&
-          revisions % REVISIONS_PER_CLOCK_CHECK === 0 &&
-          this.#d.clock.now() - began >= SLICE_MS_MAX / 2
-        ) {
-          stoppedAt = key.slice(keyStart, keyEnd);
-          return false;
-        }
-        this.#restoreRevision(key, keyStart, keyEnd, value, valueStart, valueEnd, restoring);
-        revisions++;
-        return true;
-      });
+    const restore: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+      this.#restoreRevision(key, keyStart, keyEnd, value, valueStart, valueEnd, restoring);
+      revisions++;
+    };
+    let began = clock.now();
+    for (const fetched of scanBucket(this.#backend.reader(BUCKETS.key), restore, revisionBytes(FIRST_REVISION, 0))) {
+      if (fetched === undefined && clock.now() - began < SLICE_MS_MAX / 2) continue;
       onProgress({ revisions, main: this.#revision });
-      from = stoppedAt;
-      if (from !== undefined) await this.#d.clock.yield();
+      await (fetched ?? clock.yield());
+      began = clock.now();
     }
+    onProgress({ revisions, main: this.#revision });
     await runInSlices(this.#index.endRestore(), this.#d.clock);
     // The newest revisions may have been deleted by a compaction, but the marks still have its revision.
     this.#revision = Math.max(this.#revision, marks.finished ?? 0, marks.scheduled ?? 0);
@@ -762,8 +782,9 @@ export class WriteTxn implements ReadView {
 
   /** Also sees the changes of this transaction. */
   range(span: KeySpan, options: RangeOptions = {}): RangeResult {
+    const result = this.#operations.rangeAt(span, options, this.#current);
     this.#counts.ranges++;
-    return this.#operations.rangeAt(span, options, this.#current);
+    return result;
   }
 
   read(span: KeySpan, request: RangeRequest): Steps<EncodedRange> {

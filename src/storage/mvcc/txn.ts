@@ -17,7 +17,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
-import { evaluateCompare, evaluateCompareInSteps } from "./compares.js";
+import { evaluateCompare, evaluateCompareInSteps, isInIndex } from "./compares.js";
 import { compactedError, futureError } from "./errors.js";
 import type { KeySpan } from "./key-index.js";
 import type { EncodedRange, PairRoom } from "./range-reader.js";
@@ -41,6 +41,7 @@ import {
 } from "./requests.js";
 import { DEFAULT_RULES, rangeReadOf, type RequestRules } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
+import { readsOfPut, rehearse } from "./write-reads.js";
 
 /** The response of a read-only transaction, its ranges as encoded bytes. */
 export interface EncodedTxn {
@@ -67,8 +68,8 @@ export async function readTxnInSlices(
     .map((operation) => rangeOf(operation).revision)
     .filter((asked) => asked > 0 && asked >= compactRevision);
   return withCompactionsPaused(store, [revision, ...readable], async () => {
-    const isLong = request.compare.some(({ rangeEnd }) => rangeEnd.length > 0);
-    const plan = isLong ? await runAtPace(planInSteps(view, request), pace) : planOf(store, request);
+    const isQuick = request.compare.every(isInIndex);
+    const plan = isQuick ? planOf(store, request) : await runAtPace(planInSteps(view, request), pace);
     forEachOperation(plan, (operation) => checkRangeOperation({ revision, compactRevision }, operation));
     const ranges: EncodedRange[] = [];
     for (const { operation } of plan.steps) {
@@ -139,7 +140,7 @@ export function* applyTxnInSteps(store: Store, request: TxnRequest, rules = DEFA
   checkPlan(store, plan, rules);
   store.counts.endGroup(operationsBefore);
   return yield* inTransactionInSteps(store, function* (txn): Steps<TxnResponse> {
-    const response = yield* responseInSteps(plan, txn, undefined, rules);
+    const response = yield* responseInSteps(store, plan, txn, undefined, rules);
     response.header = headerOf(revisionAfter(txn));
     return response;
   });
@@ -304,6 +305,7 @@ function run(step: Step, view: ReadView, txn: WriteTxn | undefined, rules: Reque
 }
 
 function* responseInSteps(
+  store: Store,
   plan: Plan,
   txn: WriteTxn,
   header: ResponseHeader | undefined,
@@ -311,13 +313,13 @@ function* responseInSteps(
 ): Steps<TxnResponse> {
   const responses: ResponseOp[] = [];
   for (const step of plan.steps) {
-    responses.push({ response: yield* runInSteps(step, txn, rules) });
+    responses.push({ response: yield* runInSteps(store, step, txn, rules) });
     yield;
   }
   return { header, succeeded: plan.succeeded, responses };
 }
 
-function* runInSteps(step: Step, txn: WriteTxn, rules: RequestRules): Steps<ResponseOp["response"]> {
+function* runInSteps(store: Store, step: Step, txn: WriteTxn, rules: RequestRules): Steps<ResponseOp["response"]> {
   const { request } = step.operation;
   switch (request?.$case) {
     case "requestRange":
@@ -325,8 +327,9 @@ function* runInSteps(step: Step, txn: WriteTxn, rules: RequestRules): Steps<Resp
     case "requestDeleteRange":
       return { $case: "responseDeleteRange", value: yield* deleteRangeInSteps(txn, request.value) };
     case "requestTxn":
-      return { $case: "responseTxn", value: yield* responseInSteps(step.plan!, txn, headerOf(0), rules) };
+      return { $case: "responseTxn", value: yield* responseInSteps(store, step.plan!, txn, headerOf(0), rules) };
     default:
+      if (request !== undefined) yield* rehearse(store, readsOfPut(request.value));
       return run(step, txn, txn, rules);
   }
 }

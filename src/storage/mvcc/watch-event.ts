@@ -2,6 +2,7 @@
  * A change as watchers receive it. All watchers share one object: a lookup or an encoding is done once, when the first watcher needs it.
  */
 import { encodeEvent, eventSize } from "../../base/proto/fast/watch-responses.js";
+import { attempt, PageMiss } from "../bolt/page-miss.js";
 
 /** Looks up the pair that a key had before a revision, as `db` holds it; undefined when there was none or it is compacted. */
 export type FindPrevious = (key: string, revision: number) => Uint8Array | undefined;
@@ -18,7 +19,7 @@ export class WatchEvent {
   readonly #findPrevious: FindPrevious;
   #bare: Uint8Array | undefined;
   #withPrevious: Uint8Array | undefined;
-  #previous: { readonly pair: Uint8Array | undefined } | undefined;
+  #previous: { readonly pair: Uint8Array | undefined } | { readonly error: unknown } | undefined;
 
   constructor(
     key: string,
@@ -47,10 +48,29 @@ export class WatchEvent {
     return eventSize(this.deleted, this.pair, withPrevious ? this.previous : undefined);
   }
 
-  /** The previous pair of the key. */
+  /** The previous pair of the key. @throws the error of its first read */
   get previous(): Uint8Array | undefined {
     if (this.isCreation) return undefined;
-    this.#previous ??= { pair: this.#findPrevious(this.key, this.revision) };
+    this.#previous ??= this.#readPrevious();
+    if ("error" in this.#previous) throw this.#previous.error;
     return this.#previous.pair;
+  }
+
+  /** Looks up the previous pair, unless that would wait for the disk. A failure is reported when the event is encoded. */
+  tryPrevious(misses = 0): PageMiss | undefined {
+    if (this.isCreation || this.#previous !== undefined) return undefined;
+    const found = attempt(() => this.#readPrevious(), misses);
+    if (found instanceof PageMiss) return found;
+    this.#previous = found;
+    return undefined;
+  }
+
+  #readPrevious(): { readonly pair: Uint8Array | undefined } | { readonly error: unknown } {
+    try {
+      return { pair: this.#findPrevious(this.key, this.revision) };
+    } catch (error) {
+      if (error instanceof PageMiss) throw error;
+      return { error };
+    }
   }
 }

@@ -27,6 +27,7 @@
  * - a call reads a bounded number of changes, however many a revision has.
  *
  * This module does not wait and uses no clock: the owner of the watchers calls `catchUp` repeatedly, between other work, while `hasWork`.
+ * While a page of the history is read from the disk, there is none.
  */
 import { invariant } from "../../base/errors.js";
 import { Fifo } from "../../base/fifo.js";
@@ -36,6 +37,7 @@ import { latin1FromBytes } from "../../base/text.js";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { untilRead } from "../bolt/page-miss.js";
 import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
 import type { RevisionRange, WatchEvents } from "./packed-events.js";
 import type { Change, HistoryVisitor, Observer } from "./store.js";
@@ -110,6 +112,8 @@ export class Watchers implements Observer {
   /** The first one is being read. */
   readonly #rereads = new Fifo<Reread>();
   #rereading: Steps<WatchEvents | undefined> | undefined;
+  /** The read in the background that the next step needs. */
+  #fetched: Promise<void> | undefined;
   readonly #findPrevious: FindPrevious = (key, revision) => this.#store?.pairBefore(key, revision);
   readonly #limits: WatchLimits;
   #deliveriesLeft: number;
@@ -150,7 +154,7 @@ export class Watchers implements Observer {
 
   /** Whether `catchUp` would do something. */
   get hasWork(): boolean {
-    if (this.#store === undefined) return false;
+    if (this.#store === undefined || this.#fetched !== undefined) return false;
     if (this.#rereads.size > 0) return true;
     return this.#queue.size > 0 || this.#resuming.size > 0 || this.#scan !== undefined || this.#large.length > 0;
   }
@@ -179,6 +183,7 @@ export class Watchers implements Observer {
     store.setObserver(undefined);
     this.#lastRevision = store.revision;
     this.#store = undefined;
+    this.#fetched = undefined;
     this.#scan?.return();
     this.#scan = undefined;
     this.#delivery?.return();
@@ -249,12 +254,18 @@ export class Watchers implements Observer {
     if (groups === undefined) return;
     const event = this.#eventOf(key, false, kv);
     const events = [event];
+    let isMissing = false;
     for (const group of groups) {
       for (const watcher of group) {
         if (watcher.next > event.revision) continue; // it begins later
         if (!this.#canAccept(watcher, event.revision)) continue;
+        const isWanted = watcher.wants(event);
+        if (isWanted && watcher.options.withPrevious && (isMissing ||= event.tryPrevious() !== undefined)) {
+          this.#makeUnsynced(watcher, event.revision);
+          continue;
+        }
         watcher.next = event.revision + 1;
-        if (watcher.wants(event)) this.#send(watcher, events, event.revision);
+        if (isWanted) this.#send(watcher, events, event.revision);
       }
     }
   }
@@ -271,7 +282,7 @@ export class Watchers implements Observer {
       const { found } = watcher;
       watcher.found = undefined;
       if (watcher.state !== "synced" || !this.#canAccept(watcher, revision)) continue;
-      if (found !== undefined && this.#isTooLarge(watcher, found)) {
+      if (found !== undefined && this.#needsSteps(watcher, found)) {
         this.#makeUnsynced(watcher, revision);
         continue;
       }
@@ -304,12 +315,13 @@ export class Watchers implements Observer {
     return concerned;
   }
 
-  /** Whether the previous pairs are so large that the events should be packed in steps. */
-  #isTooLarge({ options }: Watcher, found: readonly WatchEvent[]): boolean {
-    if (!options.withPrevious || found.length <= UNMEASURED_CHANGES_MAX) return false;
+  /** Whether the previous pairs are in no cache, or so large that the events should be packed in steps. */
+  #needsSteps({ options }: Watcher, found: readonly WatchEvent[]): boolean {
+    if (!options.withPrevious) return false;
+    const isMeasured = found.length > UNMEASURED_CHANGES_MAX;
     let left = WATCH_SCAN_BYTES_MAX;
     try {
-      return found.some((event) => (left -= event.size(true)) < 0);
+      return found.some((event) => event.tryPrevious() !== undefined || (isMeasured && (left -= event.size(true)) < 0));
     } catch {
       return false; // a pair cannot be read: encoding the event reports it
     }
@@ -381,6 +393,7 @@ export class Watchers implements Observer {
     if (store === undefined) return undefined;
     for (const receiver of this.#resuming) this.#requeueStalled(receiver);
     if (this.#rereads.size > 0) this.#continueReread(store, this.#rereads.first!);
+    if (this.#fetched !== undefined) return undefined;
     // Alternate between the two, so that neither waits until the other has no work.
     this.#isDeliveryNext = !this.#isDeliveryNext;
     const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
@@ -389,9 +402,22 @@ export class Watchers implements Observer {
     return undefined;
   }
 
+  /** Runs a step. If it needs a page from the disk, the next ones wait for it. */
+  #step<Result>(steps: Steps<Result>): ReturnType<Steps<Result>["next"]> {
+    const step = steps.next();
+    if (step.done === true || step.value === undefined) return step;
+    const fetched: Promise<void> = step.value.then(() => {
+      if (this.#fetched !== fetched) return;
+      this.#fetched = undefined;
+      this.#onWork();
+    });
+    this.#fetched = fetched;
+    return step;
+  }
+
   #continueReread(store: WatchedStore, reread: Reread): void {
     this.#rereading ??= this.#readAgain(store, reread);
-    const step = this.#rereading.next();
+    const step = this.#step(this.#rereading);
     if (step.done !== true) return;
     this.#rereading = undefined;
     this.#rereads.shift();
@@ -410,7 +436,7 @@ export class Watchers implements Observer {
 
   #continueScan(store: WatchedStore): Watcher | undefined {
     this.#scan ??= this.#serveQueue(store);
-    const isDone = this.#scan.next().done === true;
+    const isDone = this.#step(this.#scan).done === true;
     const leader = this.#scanLeader;
     if (isDone) this.#scan = this.#scanLeader = undefined;
     return leader;
@@ -418,7 +444,7 @@ export class Watchers implements Observer {
 
   #continueDelivery(store: WatchedStore, transaction: LargeTransaction): void {
     this.#delivery ??= this.#deliver(store, transaction);
-    if (this.#delivery.next().done !== true) return;
+    if (this.#step(this.#delivery).done !== true) return;
     this.#delivery = undefined;
     this.#large.shift();
     transaction.release();
@@ -453,24 +479,25 @@ export class Watchers implements Observer {
   ): Steps<ReadonlySet<ReadonlySet<Watcher>>> {
     const concerned = new Set<ReadonlySet<Watcher>>();
     const pair = new StoredPair();
-    for (let from: number | undefined = 0; from !== undefined;) {
+    for (let from = 0; ; yield) {
+      const first = from;
       let left = this.#limits.scanRowsMax;
-      let next: number | undefined;
       const visit: HistoryVisitor = (main, _deleted, value, start, end, sub) => {
-        if (main > revision) return false;
-        if (left-- === 0) {
-          next = sub;
-          return false;
-        }
+        if (main > revision || left-- === 0) return false;
         pair.read(value, start, end);
         const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
         for (const group of groups.groupsOf(key) ?? []) concerned.add(group);
+        from = sub + 1;
         return true;
       };
-      store.visitHistory(revision, visit, from);
-      from = next;
-      yield;
+      const isPaused = yield* untilRead(() => {
+        if (from > first) return true; // a miss after the first change only ends the step
+        store.visitHistory(revision, visit, from);
+        return left < 0;
+      });
+      if (!isPaused) break;
     }
+    yield;
     return concerned;
   }
 

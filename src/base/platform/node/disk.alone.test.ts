@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -32,6 +32,21 @@ test("written data is read back, across chunks, holes and the end of the file", 
   await file.truncate(5);
   assert.equal(await file.read(into, 3), 2);
   await file.close();
+});
+
+test("readCached returns cached bytes, and reads leave the access time alone", async (t) => {
+  const path = `${folder(t)}/a`;
+  const file = await new NodeDisk().open(path, "create");
+  await file.write([Uint8Array.of(1, 2, 3, 4)], 0);
+  utimesSync(path, 1, 2);
+  const into = new Uint8Array(6);
+  const count = file.readCached!(into.subarray(2), 1);
+  // A file system that cannot tell what it has cached, such as tmpfs, reads nothing.
+  assert.deepEqual([count, ...into], count === undefined ? [undefined, 0, 0, 0, 0, 0, 0] : [3, 0, 0, 2, 3, 4, 0]);
+  file.readNow(into, 0);
+  if (process.platform === "linux") assert.equal(statSync(path).atimeMs, 1_000);
+  await file.close();
+  assert.throws(() => file.readCached!(into, 0), { code: "DISK_IO", path });
 });
 
 test("allocate reserves disk space: existing data is kept, the new part reads as zeros", async (t) => {

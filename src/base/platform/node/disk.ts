@@ -1,5 +1,5 @@
 /**
- * The real disk, based on `node:fs`. Everything runs in libuv's thread pool, except `readNow`, `writeDurablyNow` and locking.
+ * The real disk, based on `node:fs`. Everything runs in libuv's thread pool, except `readNow`, `readCached`, `writeDurablyNow` and locking.
  *
  * The log's hot path is `writeDurably`. A write and an fdatasync need two thread pool tasks; a write to a second descriptor of the same
  * file, opened with O_DSYNC, needs one and has the same effect (docs/decisions/durable-writes.md has the figures). The second
@@ -22,6 +22,7 @@ import {
   type OpenMode,
 } from "../disk.js";
 import { allocateDescriptor } from "./allocate.js";
+import { omitAccessTimes, readCached } from "./cached-reads.js";
 import { AppendBlocks, maybeOpenDirect } from "./direct-appends.js";
 import { endOfData } from "./holes.js";
 import { errorNameOf } from "./libc.js";
@@ -195,6 +196,8 @@ class NodeFile implements DiskFile {
    */
   #dirty = true;
   #pendingChanges = 0;
+  /** Undefined before the first `readCached`. */
+  #hasCachedReads: boolean | undefined;
   /** Incremented when a change begins and when it ends; a sync covers everything if it did not change meanwhile. */
   #changes = 0;
 
@@ -237,6 +240,14 @@ class NodeFile implements DiskFile {
       if (read === 0) break;
       count += read;
     }
+    return count;
+  }
+
+  readCached(into: Uint8Array, offset: number): number | undefined {
+    this.#mustBeOpen("read");
+    if (this.#hasCachedReads === undefined) omitAccessTimes(this.#fd);
+    const count = this.#hasCachedReads === false ? undefined : readCached(this.#fd, into, offset);
+    this.#hasCachedReads = count !== undefined;
     return count;
   }
 

@@ -19,6 +19,7 @@ interface Koffi {
   struct(name: string, fields: Readonly<Record<string, string>>): unknown;
   pointer(type: unknown): unknown;
   errno(): number;
+  address(bytes: Uint8Array): bigint;
   /** The memory at an address, without a copy. */
   view(address: number, bytes: number): ArrayBuffer;
 }

@@ -106,8 +106,8 @@ export class Ticks {
 
   #watchDisk(): void {
     const { wal, current, stall, handover } = this.#d;
-    const dbWrite = current.tables.backend.diskWrite;
-    stall.onTick({ logWrite: wal.pendingWrite, dbWrite, isOnlyVoter: this.isOnlyVoter });
+    const { diskWrite: dbWrite, diskRead: dbRead } = current.tables.backend;
+    stall.onTick({ logWrite: wal.pendingWrite, dbWrite, dbRead, isOnlyVoter: this.isOnlyVoter });
     handover.onTick();
   }
 

@@ -4,6 +4,9 @@ import { bytesFromLatin1 } from "../../../base/text.js";
 import {
   applyRange,
   applyRangeInSlices,
+  attempt,
+  isOneKey,
+  PageMiss,
   rangeReadOf,
   type EncodedRange,
   readRangeInSlices,
@@ -96,7 +99,7 @@ export class KeyReads {
     await times.whileReading("Range", async () => {
       lifecycle.assertRunning();
       if (read === "linearizable") await stall.unlessStalled(() => confirmations.wait());
-      await current.read(({ store }) => times.whileRanging(() => void store.range(ALL_KEYS, { limit: 1 })));
+      await times.whileRanging(() => current.readAtOnce(({ store }) => void store.range(ALL_KEYS, { limit: 1 })));
     });
   }
 
@@ -107,8 +110,9 @@ export class KeyReads {
     return slow.whileRanging(request, async () =>
       requests.withHeader(
         await this.#range(request, context, {}, (store, read) => {
-          const isOneKey = read.rangeEnd.length === 0;
-          return isOneKey ? applyRange(store, read) : applyRangeInSlices(store, read, context?.share ?? clock);
+          const found = isOneKey(read) ? attempt(() => applyRange(store, read)) : undefined;
+          if (found !== undefined && !(found instanceof PageMiss)) return found;
+          return applyRangeInSlices(store, read, context?.share ?? clock);
         }),
       ),
     );
@@ -343,16 +347,23 @@ export class KeyReads {
     receiver: Receiver<Result>,
     context: CallContext | undefined,
     read: (tables: Tables, caller: Caller) => Result,
+    known?: Caller,
+    misses = 0,
   ): void {
-    const { current, access } = this.#d;
-    let result: Result;
+    const { current, access, lifecycle } = this.#d;
+    let result: Result | PageMiss;
     try {
-      const caller = access.callerOf(context);
+      if (known !== undefined) lifecycle.assertRunning();
+      const caller = known ?? access.callerOf(context);
       if (caller instanceof Promise || current.readsAllowed !== undefined) {
-        void this.#readLater(request, began, receiver, caller, read);
+        this.#readLater(request, began, receiver, caller, read, current.readsAllowed, misses);
         return;
       }
-      result = read(current.tables, caller);
+      result = attempt(read.bind(undefined, current.tables, caller), misses);
+      if (result instanceof PageMiss) {
+        this.#readLater(request, began, receiver, caller, read, result.fetched, misses + 1);
+        return;
+      }
     } catch (error) {
       this.#fail(request, began, receiver, error);
       return;
@@ -367,13 +378,13 @@ export class KeyReads {
     receiver: Receiver<Result>,
     caller: Caller | Promise<Caller>,
     read: (tables: Tables, caller: Caller) => Result,
-  ): Promise<void> {
-    return Promise.resolve(caller)
-      .then((found) => this.#d.current.read((tables) => read(tables, found)))
-      .then(
-        (result) => receiver.resolve(result),
-        (error: unknown) => this.#fail(request, began, receiver, error),
-      );
+    after: Promise<void> | undefined,
+    misses: number,
+  ): void {
+    Promise.all([caller, after]).then(
+      ([known]) => this.#readConfirmed(request, began, receiver, undefined, read, known, misses),
+      (error: unknown) => this.#fail(request, began, receiver, error),
+    );
   }
 }
 

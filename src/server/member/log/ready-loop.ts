@@ -22,6 +22,7 @@ import {
   type Snapshot,
 } from "../../../base/proto/raft.js";
 import { RaftError, type MemoryStorage, type RawNode } from "../../../raft/index.js";
+import { PageMiss } from "../../../storage/mvcc/index.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { WalWriter } from "../../../storage/wal/index.js";
 import { logReceivedSnapshot } from "./received-snapshot.js";
@@ -309,11 +310,12 @@ export class ReadyLoop implements ReadyScheduler {
             this.#continueAfter(this.#syncCommit(entry.index));
             return;
           }
-          const longEntry = current.apply(entry);
-          if (longEntry === undefined) continue;
+          const rest = current.apply(entry);
+          if (rest === undefined) continue;
           if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
-          this.#applyFrom = position + 1;
-          this.#continueAfter(this.#finishLongEntry(longEntry, message.entries, position));
+          const isMiss = rest instanceof PageMiss;
+          this.#applyFrom = isMiss ? position : position + 1;
+          this.#continueAfter(isMiss ? rest.fetched : this.#finishLongEntry(rest, message.entries, position));
           return;
         }
         this.#applyFrom = to;

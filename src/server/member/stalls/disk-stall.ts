@@ -1,5 +1,5 @@
 /**
- * Detects that this member's disk is stalled: the log or `db` has waited for one write for an election timeout. The reason may be the device, the
+ * Detects that this member's disk is stalled: the log or `db` has waited for one write, or `db` for one read, for an election timeout. The reason may be the device, the
  * file system, or a thread pool that is busy with something else.
  *
  * etcd's leader sends no heartbeats while its disk hangs, so the others elect a new one. Walnut's does, because it writes in the background. A
@@ -31,6 +31,8 @@ export interface DiskStallDependencies {
 export interface DiskStatus {
   readonly logWrite: number | undefined;
   readonly dbWrite: number | undefined;
+  /** A leader whose entries wait for a read is of as little use as one that cannot write. */
+  readonly dbRead: number | undefined;
   /** The only voter commits nothing during a stall, so its watchers miss nothing, and they have no other member to go to. */
   readonly isOnlyVoter: boolean;
 }
@@ -39,6 +41,7 @@ export class DiskStall {
   readonly #d: DiskStallDependencies;
   readonly #log: WriteWait;
   readonly #db: WriteWait;
+  readonly #read: WriteWait;
   readonly #waits = new Interruptions();
   readonly #watches = new Callbacks<(error: RequestError) => void>();
   /** Recent waits, the longest first; each one ended later than those before it. */
@@ -50,6 +53,7 @@ export class DiskStall {
     this.#d = d;
     this.#log = new WriteWait(d.options.heartbeatMs);
     this.#db = new WriteWait(d.options.heartbeatMs);
+    this.#read = new WriteWait(d.options.heartbeatMs);
   }
 
   /** How long the log has waited for its pending write, in milliseconds. */
@@ -57,9 +61,9 @@ export class DiskStall {
     return this.#log.ms;
   }
 
-  /** The longer one of the waits of the log and of `db`, in milliseconds. */
+  /** The longest of the waits of the log and of `db`, in milliseconds. */
   get waitMs(): number {
-    return Math.max(this.#log.ms, this.#db.ms);
+    return Math.max(this.#log.ms, this.#db.ms, this.#read.ms);
   }
 
   /** The longest wait, among the present one and those that ended in the last ten election timeouts. */
@@ -81,10 +85,11 @@ export class DiskStall {
     return this.#watches.add(end);
   }
 
-  onTick({ logWrite, dbWrite, isOnlyVoter }: DiskStatus): void {
+  onTick({ logWrite, dbWrite, dbRead, isOnlyVoter }: DiskStatus): void {
     const beforeMs = this.waitMs;
     this.#log.onTick(logWrite);
     this.#db.onTick(dbWrite);
+    this.#read.onTick(dbRead);
     this.#remember();
     if (!this.isStalled) {
       this.#logEnd(beforeMs);
@@ -111,10 +116,13 @@ export class DiskStall {
     const { log, options } = this.#d;
     if (this.waitMs < (this.#warnedAtMs ?? -Infinity) + WARN_EVERY_ELECTIONS * options.electionMs) return;
     this.#warnedAtMs = this.waitMs;
-    log.warn("the disk is stalled: this member is not ready until the write is completed", {
-      file: this.#file,
-      waiting: formatDuration(this.waitMs),
-    });
+    log.warn(
+      `the disk is stalled: this member is not ready until the ${this.#isRead ? "read" : "write"} is completed`,
+      {
+        file: this.#file,
+        waiting: formatDuration(this.waitMs),
+      },
+    );
   }
 
   #logEnd(tookMs: number): void {
@@ -124,11 +132,15 @@ export class DiskStall {
   }
 
   get #file(): string {
-    return this.#log.ms >= this.#db.ms ? "wal" : "db";
+    return this.#log.ms === this.waitMs ? "wal" : "db";
+  }
+
+  get #isRead(): boolean {
+    return this.#read.ms > Math.max(this.#log.ms, this.#db.ms);
   }
 
   #describe(): string {
-    return `the disk is stalled: a write to ${this.#file} has been pending for ${formatDuration(this.waitMs)}`;
+    return `the disk is stalled: ${this.#isRead ? "a read of" : "a write to"} ${this.#file} has been pending for ${formatDuration(this.waitMs)}`;
   }
 
   #error(): RequestError {

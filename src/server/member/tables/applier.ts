@@ -37,6 +37,8 @@ import {
   applyTxnInSteps,
   isLongDeleteRange,
   isLongTxn,
+  readsOfPut,
+  readsOfTxn,
   type Store,
 } from "../../../storage/mvcc/index.js";
 import type { Log } from "../../../base/platform/log.js";
@@ -65,6 +67,7 @@ import {
 } from "../../../base/proto/raft.js";
 import type { V2Request } from "../../../base/proto/v2-request.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
+import type { EntryReads } from "./entry-reads.js";
 import type { Outcome, OutcomeReceiver } from "./outcome.js";
 import { ATTRIBUTES_PATH, CLUSTER_VERSION_PATH } from "../../../storage/membership/logged-members.js";
 import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
@@ -85,6 +88,8 @@ export interface ApplierDependencies {
   readonly snapshotData?: SnapshotData;
   /** The buckets of `db`, in the open transaction. */
   readonly table: BucketTable & { readonly sizeBytes: number };
+  /** Undefined where an entry may block until it has its pages. */
+  readonly reads?: EntryReads;
   readonly outcomes: OutcomeReceiver;
   /** Decides the answers; default: those of 3.5. They never change the tables, so members may differ in them. */
   readonly own?: Pick<OwnVersion, "answers">;
@@ -194,7 +199,10 @@ export class Applier {
     }
   }
 
-  /** @returns the remaining steps of the entry, which must run before the next entry; undefined if it is applied */
+  /**
+   * @returns the remaining steps of the entry, which must run before the next entry; undefined if it is applied
+   * @throws PageMiss of `reads`: nothing has happened, and the entry is to be applied later
+   */
   apply(entry: Entry): Steps<void> | undefined {
     invariant(
       entry.index === this.#appliedIndex + 1,
@@ -262,7 +270,7 @@ export class Applier {
       this.#events.onTermBegun(entry.term);
       return undefined;
     }
-    const { applied } = this.#dependencies;
+    const { applied, reads, store } = this.#dependencies;
     // A start applies thousands of entries whose effects `db` has. Those that change only keys need no decoding.
     if (!fresh && isPutOrTxnEntry(entry.data)) {
       applied.onApplied(undefined, undefined);
@@ -270,6 +278,7 @@ export class Applier {
     }
     const put = fresh ? decodePutEntry(entry.data) : undefined;
     if (put !== undefined) {
+      reads?.beforeRanges(readsOfPut(put.put));
       const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
       applied.onApplied("Put", outcome);
       this.#dependencies.outcomes.onOutcome(put.id, outcome);
@@ -277,9 +286,10 @@ export class Applier {
     }
     const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
     if (txn !== undefined) {
-      if (isLongTxn(this.#dependencies.store, txn.txn, this.#keysPerTurnMax)) {
+      if (isLongTxn(store, txn.txn, this.#keysPerTurnMax)) {
         return this.#applyLong("Txn", txn.id, () => this.#longTxn(txn.txn, txn.caller ?? ANONYMOUS));
       }
+      reads?.beforeRanges(readsOfTxn(store, txn.txn));
       const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
       applied.onApplied("Txn", outcome);
       this.#dependencies.outcomes.onOutcome(txn.id, outcome);
@@ -296,6 +306,7 @@ export class Applier {
     const request = decoded.request;
     const id = requestIdOf(request.ID === 0n ? (request.header?.ID ?? 0n) : request.ID);
     const long = fresh ? this.#longWork(request) : undefined;
+    if (fresh) reads?.beforeRequest(request, long !== undefined);
     if (long !== undefined) return this.#applyLong(operationOf(request)!, id, long);
     const isOfMembers = this.#applyMembershipRequest(request, fresh);
     const outcome = isOfMembers || !fresh ? undefined : this.#applyRequest(request, entry);

@@ -19,6 +19,8 @@ import type { Lifecycle } from "../lifecycle.js";
 import type { Metrics } from "../metrics.js";
 import { effectiveQuota, type MemberOptions } from "../options.js";
 import { fitsQuota, type QuotaGuard } from "./quota.js";
+import { EntryReads } from "./entry-reads.js";
+import { attempt, PageMiss } from "../../../storage/mvcc/index.js";
 import { ReadGate } from "./read-gate.js";
 import { recordCompaction } from "../start/storage-timings.js";
 import { openTables, type Tables } from "./tables.js";
@@ -126,9 +128,15 @@ export class CurrentTables {
     this.#commitIndex = Math.max(this.#commitIndex, index);
   }
 
-  /** Applies an entry: in this turn, or over several turns until the promise resolves. */
-  apply(entry: Entry): Promise<void> | undefined {
-    const steps = this.#applier.apply(entry);
+  /** Applies an entry: in this turn, or over several turns until the promise resolves. After a miss, nothing of it is applied. */
+  apply(entry: Entry): Promise<void> | PageMiss | undefined {
+    let steps: Steps<void> | undefined;
+    try {
+      steps = this.#applier.apply(entry);
+    } catch (error) {
+      if (error instanceof PageMiss) return error;
+      throw error;
+    }
     return steps === undefined ? undefined : this.#gate.whileClosed(() => this.#applyInTurns(steps));
   }
 
@@ -160,6 +168,15 @@ export class CurrentTables {
         this.#d.lifecycle.assertRunning();
         if (tables === this.#tables && this.#gate.opened === undefined) throw error;
       }
+    }
+  }
+
+  /** The same for a read that takes one turn. It is repeated on the tables as they are by then, if it has to wait for the disk. */
+  async readAtOnce<Result>(read: (tables: Tables) => Result): Promise<Result> {
+    for (let misses = 0; ; misses++) {
+      const result = await this.read((tables) => attempt(() => read(tables), misses));
+      if (!(result instanceof PageMiss)) return result;
+      await result.fetched;
     }
   }
 
@@ -250,6 +267,7 @@ export class CurrentTables {
         membership: booted.membership,
         snapshotData: booted.snapshotData,
         table: backend,
+        reads: new EntryReads(store, backend, platform.clock),
         outcomes: this.#observers.outcomes,
         own,
         log: platform.log,

@@ -8,8 +8,8 @@ import { LEASE_BUCKET, Leases } from "../../lease/leases.js";
 import { CLUSTER_BUCKET, MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../../storage/membership/membership.js";
 import { readClusterVersion } from "../../../storage/membership/storage-version.js";
 import {
+  scanBucket,
   Store,
-  visitInSlices,
   type Backend,
   type FinishedCompaction,
   type OperationCounts,
@@ -17,6 +17,7 @@ import {
   type StoreOptions,
 } from "../../../storage/mvcc/index.js";
 import type { Platform } from "../../../base/platform/index.js";
+import { runInSlices } from "../../../base/platform/slices.js";
 import { clusterBehaviour } from "../../../base/versions/index.js";
 import type { MemberOptions } from "../options.js";
 
@@ -67,9 +68,10 @@ export async function openTables(
     },
     now: () => platform.clock.now(),
   });
-  await visitInSlices(platform.clock, backend.reader(LEASE_BUCKET), undefined, undefined, (_, stored) =>
-    leases.restore(stored),
+  const restoring = scanBucket(backend.reader(LEASE_BUCKET), (_key, _keyStart, _keyEnd, stored, start, end) =>
+    leases.restore(stored.subarray(start, end)),
   );
+  await runInSlices(restoring, platform.clock);
   const { compactionBatchMax, compactionPauseMs, allocate, unsortedKeysMax = 0 } = options;
   const compaction = { compactionBatchMax, compactionPauseMs, onCompacted };
   const index = { unsortedKeysMax, ...(allocate === undefined ? {} : { allocate }) };

@@ -6,7 +6,7 @@
  */
 import { isAllZero, readUint32LE } from "../../../base/bytes.js";
 import { DiskError, type DiskFile } from "../../../base/platform/disk.js";
-import { checkRange, readFreeList } from "../check.js";
+import { checkRange, freeListOf } from "../check.js";
 import { BoltError } from "../errors.js";
 import {
   decodeMeta,
@@ -24,7 +24,7 @@ import {
 } from "../format.js";
 import type { PageSet } from "../free-list.js";
 import { damage, parsePage, type Page, type PageOrigin } from "../page.js";
-import { readWhole } from "../page-store.js";
+import { readWhole } from "../whole-page.js";
 
 /** A leaf of a tree, or a page whose keys cannot be reached. `low` is its key in the branch above; undefined for a root. */
 export type TreePart = { readonly id: number; readonly depth: number; readonly low: Uint8Array | undefined } & (
@@ -146,7 +146,7 @@ export class DamagedFile {
   freePages({ freeList, highWater }: Meta): PageSet | undefined {
     if (freeList === undefined) return undefined;
     const origin = this.#origin(freeList);
-    const list = attempt(origin, () => readFreeList(this.#file, origin, highWater));
+    const list = attempt(origin, () => freeListOf(readWhole(this.#file, origin, highWater), origin, highWater));
     if (list instanceof BoltError) return undefined;
     for (let i = 0; i < list.span; i++) list.set.add(freeList + i);
     return list.set;

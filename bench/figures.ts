@@ -34,9 +34,9 @@ export function readable(value: number): string {
 }
 
 /** Formats a spread: `12,345 (11,000 to 13,000)`, or a single number if all values are the same. */
-export function describeSpread({ median, low, high }: Spread): string {
-  if (low === high) return readable(median);
-  return `${readable(median)} (${readable(low)} to ${readable(high)})`;
+export function describeSpread({ median, low, high }: Spread, format = readable): string {
+  if (low === high) return format(median);
+  return `${format(median)} (${format(low)} to ${format(high)})`;
 }
 
 /**
@@ -56,7 +56,7 @@ export function describeMachine(folder: string, isIdle = false): string {
 }
 
 /** Duration of an fdatasync after a small append on this disk: it differs between machines, so it is printed with the results. */
-function syncMicroseconds(folder: string): number {
+export function syncMicroseconds(folder: string): number {
   const file = join(folder, "probe");
   const descriptor = openSync(file, "w");
   const block = Buffer.alloc(512, 1);

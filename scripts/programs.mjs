@@ -179,7 +179,7 @@ export const CAMPAIGNS = {
 export const BENCHMARKS = {
   headline: program(
     "dist/bench/headline/main.js",
-    "the executable beside etcd: failover, a control plane, puts, lists and rest",
+    "the executable beside etcd: failover, a control plane, connections, puts, lists and rest",
   ),
   backup: program("dist/bench/backup.js", "throughput with a backup, its requests, and a restore", "over 15 min"),
   client: program("dist/bench/client.js", "gets and puts by Walnut's client and by npm etcd3"),

@@ -1,15 +1,27 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { drawBarChart } from "./bar-chart.js";
-import { tableOf, type Row } from "./rows.js";
+import { rowsOf, tableOf, type Outcome, type Row } from "./rows.js";
 
-const rows: Row[] = [
-  { title: "memory", unit: "MB", better: "less", etcd: 2, walnut: 40 },
-  { title: "put <one key>", unit: "puts/s", better: "more", etcd: 20_000, walnut: 50_000 },
+const row = (title: string, unit: string, better: Row["better"], outcome: Outcome): Row[] =>
+  rowsOf({ rows: [{ title, unit, better, figure: Number }] }, outcome);
+
+const rows = [
+  ...row("memory", "MB", "less", { etcd: [2], walnut: [40] }),
+  ...row("put <one key>", "puts/s", "more", { etcd: [20_000, 10_000, 30_000], walnut: [40_000, 50_000, 90_000] }),
+  ...row("slow disk", "puts/s", "more", "needs root"),
 ];
 
-test("the table has Walnut's figure divided by etcd's", () => {
-  assert.match(tableOf(rows, "etcd"), /^\| put <one key> \| puts\/s \| 20,000 \| 50,000 \| 2.50 \| more \|$/m);
+test("the table has Walnut's median divided by etcd's, and the ranges over the rounds", () => {
+  assert.deepEqual(tableOf(rows, "etcd").split("\n").slice(2, 4), [
+    "| memory | MB | 2.00 | 40.0 | 20.00 | less |",
+    "| put <one key> | puts/s | 20,000 (10,000 to 30,000) | 50,000 (40,000 to 90,000) | 2.50 (2.00 to 5.00) | more |",
+  ]);
+});
+
+test("a row that was not measured says so, and the table says why", () => {
+  assert.match(tableOf(rows, "etcd"), /^\| slow disk \| puts\/s \| not measured \| not measured \| needs root \|/m);
+  assert.match(drawBarChart(rows, "etcd"), />not measured</);
 });
 
 test("the chart is well-formed and has a bar for each server in each row, cut off at the end of the scale", () => {

@@ -1,14 +1,15 @@
 /**
  * Draws the table as an SVG bar chart. The length of a bar is the ratio of a server's figure to etcd's, so rows with different units can be
- * compared. The scale is linear and ends at 4; longer bars are cut off. Why no charting library is used: docs/decisions/bench-picture.md.
+ * compared. The scale is linear and ends at 4; longer bars are cut off. A line on a bar is the range over the rounds.
+ * Why no charting library is used: docs/decisions/bench-picture.md.
  */
-import { readable } from "../figures.js";
-import type { Row } from "./rows.js";
+import { describeSpread } from "../figures.js";
+import { describeRatio, type Row } from "./rows.js";
 
-const WIDTH = 960;
+const WIDTH = 1060;
 const MARGIN = 16;
 const TITLE_WIDTH = 330;
-const FIGURE_WIDTH = 130;
+const FIGURE_WIDTH = 340;
 const BAR_HEIGHT = 12;
 const ROW_GAP = 9;
 const RATIO_MAX = 4;
@@ -61,21 +62,24 @@ function drawPanel(canvas: Canvas, title: string, rows: readonly Row[], servers:
   let y = top + 4;
   for (const row of rows) {
     canvas.text(MARGIN, y + height / 2 + 4, row.title);
-    for (const [i, server] of servers.entries()) {
-      const median = i === 0 ? row.etcd : row.walnut;
-      const ratio = median / row.etcd;
-      const figure = `${readable(median)} ${row.unit}`;
-      const bar = y + i * BAR_HEIGHT;
-      const right = xOf(ratio);
-      canvas.bar(BARS_LEFT, bar, right - BARS_LEFT, BAR_HEIGHT - 1, colorOf(i), `${server}: ${figure}`);
-      canvas.text(right + 4, bar + BAR_HEIGHT - 2, i === 0 ? figure : `${figure}, ${ratio.toFixed(2)}×`, {
-        size: 10,
-        halo: true,
-      });
-    }
+    drawBars(canvas, y, row, servers);
     y += height + ROW_GAP;
   }
   canvas.below = bottom + 20;
+}
+
+function drawBars(canvas: Canvas, top: number, { unit, result }: Row, servers: readonly string[]): void {
+  if (typeof result === "string")
+    return canvas.text(BARS_LEFT + 4, top + BAR_HEIGHT + 4, "not measured", { halo: true });
+  for (const [i, figures] of [result.etcd, result.walnut].entries()) {
+    const at = (value: number): number => xOf(value / result.etcd.median);
+    const figure = `${describeSpread(figures)} ${unit}`;
+    const y = top + i * BAR_HEIGHT;
+    canvas.bar(BARS_LEFT, y, at(figures.median) - BARS_LEFT, BAR_HEIGHT - 1, colorOf(i), `${servers[i]}: ${figure}`);
+    canvas.range(at(figures.low), at(figures.high), y + (BAR_HEIGHT - 1) / 2);
+    const label = i === 0 ? figure : `${figure}, ratio ${describeRatio(result.ratio)}`;
+    canvas.text(at(figures.high) + 4, y + BAR_HEIGHT - 2, label, { size: 10, halo: true });
+  }
 }
 
 const colorOf = (server: number): string => COLORS[server % COLORS.length]!;
@@ -113,6 +117,10 @@ class Canvas {
     this.#elements.push(
       `<line x1="${number(x)}" y1="${number(top)}" x2="${number(x)}" y2="${number(bottom)}" ${stroke}/>`,
     );
+  }
+
+  range(left: number, right: number, y: number): void {
+    this.#elements.push(`<path d="M${number(left)} ${number(y)}H${number(right)}" stroke="${TEXT}"/>`);
   }
 
   svg(): string {

@@ -1,32 +1,37 @@
-/** Puts, lists, failover and rest. */
+/** Puts on good and bad hosts, lists, failover and rest. */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { Group as ControlGroup } from "../../test/campaigns/incidents/groups.js";
 import type { ServerBinary } from "../../test/support/binaries.js";
-import { Cluster } from "../../test/support/cluster.js";
+import { all, Cluster, type ClusterOptions } from "../../test/support/cluster.js";
 import { failLeader } from "../../test/support/failover.js";
 import { type Server, TestServers } from "../../test/support/servers.js";
-import { median } from "../figures.js";
+import { median, syncMicroseconds } from "../figures.js";
 import { BENCH_FLAGS, runCalls } from "../load-runner.js";
 import type { LoadGenerator } from "../load/generator.js";
 import type { LoadJob } from "../load/run.js";
 import { exactCpuSeconds, memoryOf } from "../../test/support/process-stats.js";
 import { consecutivePut, listPages, PAGE_OBJECTS, randomPut, wholeList } from "../scenarios.js";
-import type { Figures, PutFigures } from "./rows.js";
+import { prepare, requireRoot, type Setting } from "./group.js";
+import { withSlowDisk } from "./slow-disk.js";
 
 const OBJECT_BYTES = 2048;
 const SMALL_BYTES = 256;
 const OBJECTS = 10_000;
 /** By then a new process has freed what its start needed. */
-const BEFORE_REST_MS = 20_000;
+export const BEFORE_REST_MS = 20_000;
 const STREAM_TURNS = 5;
 const BURNERS_PER_CORE = 3;
+/** 0.15 of a core, with the period that Kubernetes and Docker use. */
+const CPU_LIMIT = { periodMs: 100, quotaMs: 15 };
+const LIMITED_PUTS_PER_SECOND = 40;
 
-export interface Setting {
-  readonly binary: ServerBinary;
-  readonly generator: LoadGenerator;
-  /** Length of each measurement. The warm-up for puts takes six times as long. */
-  readonly seconds: number;
+interface PutFigures {
+  readonly perSecond: number;
+  /** CPU time of all members for one put. */
+  readonly microseconds: number;
 }
 
 const lasting = (seconds: number): LoadJob["until"] => ({ kind: "time", warmUpSeconds: 0, seconds });
@@ -35,12 +40,18 @@ function withCluster<Result>(
   binary: ServerBinary,
   members: number,
   work: (cluster: Cluster) => Promise<Result>,
+  options: ClusterOptions = {},
 ): Promise<Result> {
   const binaries = Array.from({ length: members }, () => binary);
-  return TestServers.with(async (servers) => work(await Cluster.start(servers, binaries, { flags: BENCH_FLAGS })));
+  return TestServers.with(async (servers) =>
+    work(await Cluster.start(servers, binaries, { flags: BENCH_FLAGS, ...options })),
+  );
 }
 
-export async function measurePuts({ binary, generator, seconds }: Setting, members: 1 | 3): Promise<Figures["alone"]> {
+export async function measurePuts(
+  { binary, generator, seconds }: Setting,
+  members: 1 | 3,
+): Promise<Record<"one" | "many", PutFigures>> {
   const [put, many] = members === 1 ? [randomPut(SMALL_BYTES), 100] : [randomPut(OBJECT_BYTES), 16];
   return withCluster(binary, members, async (cluster) => {
     const cpu = (): number => cluster.running.reduce((sum, { server }) => sum + exactCpuSeconds(server.pid), 0);
@@ -57,23 +68,93 @@ export async function measurePuts({ binary, generator, seconds }: Setting, membe
   });
 }
 
-/** Puts per second on three new members, one in flight, beside processes that only burn CPU time. */
-export function measureBusyHost({ binary, generator, seconds }: Setting): Promise<number> {
-  return withCluster(binary, 3, async (cluster) => {
+/** Returns a function that puts objects through the leader for a time, and resolves to the puts per second. */
+function putRates(generator: LoadGenerator, cluster: Cluster): (inFlight: number, seconds: number) => Promise<number> {
+  let seed = 0;
+  return async (inFlight, seconds) => {
     const { server } = await cluster.leader();
-    const burners = Array.from({ length: BURNERS_PER_CORE * availableParallelism() }, () =>
-      spawn("sh", ["-c", "while :; do :; done"]),
-    );
-    try {
-      const how = { inFlight: 1, seed: 1, until: lasting(3 * seconds) };
-      return (await runCalls(generator, server, [randomPut(OBJECT_BYTES)], how)).perSecond;
-    } finally {
-      for (const burner of burners) burner.kill();
-    }
+    const how = { inFlight, seed: ++seed, until: lasting(seconds) };
+    return (await runCalls(generator, server, [randomPut(OBJECT_BYTES)], how)).perSecond;
+  };
+}
+
+/** Puts per second on three members, one in flight, beside processes that only burn CPU time. The warm-up runs without them. */
+export function measureBusyHost({ binary, generator, seconds }: Setting): Promise<Record<"started" | "warm", number>> {
+  return withCluster(binary, 3, async (cluster) => {
+    const rate = putRates(generator, cluster);
+    const busyRate = (): Promise<number> => {
+      const burners = Array.from({ length: BURNERS_PER_CORE * availableParallelism() }, () =>
+        spawn("sh", ["-c", "while :; do :; done"]),
+      );
+      return rate(1, 3 * seconds).finally(() => burners.forEach((burner) => burner.kill()));
+    };
+    const started = await busyRate();
+    await rate(16, 2 * seconds);
+    await rate(1, 2 * seconds);
+    return { started, warm: await busyRate() };
   });
 }
 
-export function measureFailover({ binary }: Setting, signal: "SIGKILL" | "SIGSTOP"): Promise<Figures["killed"]> {
+/** The latency of a steady rate of puts on three new members, each in a control group with a CPU limit. */
+export async function measureLimited({ binary, seconds }: Setting): Promise<Record<"medianMs" | "p99Ms", number>> {
+  const parent = await prepare("root and control groups", () => {
+    requireRoot();
+    return new ControlGroup(`walnut-bench-${process.pid}`);
+  });
+  const placement = async ({ name }: { name: string }): Promise<{ wrap: string[] }> => {
+    const group = parent.child(name);
+    await prepare("CPU limits in control groups", () => group.limitCpu(CPU_LIMIT.periodMs, CPU_LIMIT.quotaMs));
+    return { wrap: group.wrap };
+  };
+  const work = async (cluster: Cluster): Promise<Record<"medianMs" | "p99Ms", number>> => {
+    const { server } = await cluster.leader();
+    await steadyPuts(server, seconds);
+    const times = (await steadyPuts(server, 5 * seconds)).sort((a, b) => a - b);
+    return { medianMs: median(times), p99Ms: times[Math.ceil(0.99 * times.length) - 1]! };
+  };
+  try {
+    parent.weigh(1);
+    return await withCluster(binary, 3, work, { placement });
+  } finally {
+    await parent.remove();
+  }
+}
+
+/** The milliseconds of each put. Each is sent at its time, whether or not earlier ones have been answered. */
+function steadyPuts({ client }: Server, seconds: number): Promise<number[]> {
+  const put = async (_: unknown, number: number): Promise<number> => {
+    await pause((1000 * number) / LIMITED_PUTS_PER_SECOND);
+    const began = performance.now();
+    await client.put(`/key/${number}`, Buffer.alloc(OBJECT_BYTES));
+    return performance.now() - began;
+  };
+  return all(Array.from({ length: seconds * LIMITED_PUTS_PER_SECOND }, put));
+}
+
+/** Puts per second on one member. */
+export function measureSlowDisk({
+  binary,
+  generator,
+  seconds,
+}: Setting): Promise<Record<"one" | "many" | "syncMs", number>> {
+  return withSlowDisk((folder) =>
+    TestServers.with(async (servers) => {
+      const syncMs = syncMicroseconds(folder) / 1000;
+      const memberConfigs = [{ ...(await servers.memberConfig()), dataDir: join(folder, "data") }];
+      const rate = putRates(
+        generator,
+        await Cluster.start(servers, [binary], { flags: BENCH_FLAGS, memberConfigs, peerTls: false }),
+      );
+      await rate(16, seconds);
+      return { one: await rate(1, seconds), many: await rate(16, seconds), syncMs };
+    }),
+  );
+}
+
+export function measureFailover(
+  { binary }: Setting,
+  signal: "SIGKILL" | "SIGSTOP",
+): Promise<Record<"failed" | "longestMs", number>> {
   return withCluster(binary, 3, async (cluster) => {
     const { failures, longestMs } = await failLeader(cluster, signal);
     return { failed: failures.length, longestMs };
@@ -81,11 +162,15 @@ export function measureFailover({ binary }: Setting, signal: "SIGKILL" | "SIGSTO
 }
 
 /** The client does not decode the pages. */
-export function measureList({ binary, generator, seconds }: Setting): Promise<Figures["list"]> {
+export function measureList({
+  binary,
+  generator,
+  seconds,
+}: Setting): Promise<{ objectsPerSecond: number; cpuMs: number; streamCost?: number }> {
   return withCluster(binary, 1, async (cluster) => {
     const { server } = await cluster.leader();
-    const all = { kind: "count", requests: OBJECTS } as const;
-    await runCalls(generator, server, [consecutivePut(OBJECT_BYTES)], { inFlight: 100, seed: 1, until: all });
+    const until = { kind: "count", requests: OBJECTS } as const;
+    await runCalls(generator, server, [consecutivePut(OBJECT_BYTES)], { inFlight: 100, seed: 1, until });
     const request = listPages(OBJECTS, OBJECT_BYTES, await server.client.revision());
     const run = (length: number): ReturnType<typeof runCalls> =>
       runCalls(generator, server, [{ request, revisions: 0 }], { inFlight: 1, seed: 1, until: lasting(length) });
@@ -111,7 +196,10 @@ async function streamCost(generator: LoadGenerator, server: Server, seconds: num
   return median(ratios);
 }
 
-export function measureRest({ binary, seconds }: Setting): Promise<Figures["rest"]> {
+export function measureRest({
+  binary,
+  seconds,
+}: Setting): Promise<Record<"cpuMsPerSecond" | "megabytes" | "anonymousMegabytes", number>> {
   return withCluster(binary, 1, async (cluster) => {
     const { pid } = (await cluster.leader()).server;
     await pause(BEFORE_REST_MS);

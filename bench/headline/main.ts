@@ -1,67 +1,78 @@
 /**
  * Compares the shipped executable with real etcd under the load that real clients bring: `npm run bench`.
  *
- *     npm run bench -- headline [--rounds 3] [--seconds 3] [--pods 300] [--write]
+ *     npm run bench -- headline [--only GROUP,…] [--rounds 2] [--seconds 3] [--pods 300] [--executable FILE] [--profile FOLDER] [--write]
  *
- * The servers take turns in every round. `--write` puts the table and the picture into the manual, and some rows into the README; it fails
- * if other programs use the machine before or after any load.
+ * The groups of rows are failover, plane, plane-three, crowd, connections, secure-calls, limited, busy, puts-three, puts, slow-disk, list and
+ * rest. `limited` needs root, and `slow-disk` also needs nbdkit and nbdfuse. A row that cannot be measured says why.
+ *
+ * The servers take turns in every round. The executable is built from the last `npm run build`, unless `--executable` names one.
+ * `--profile` runs that build on Node with `--cpu-prof` instead, which changes the figures, and writes the profiles to FOLDER/GROUP.
+ *
+ * `--write` puts the table and the picture into the manual, and some rows into the README; it fails if other programs use the machine before or
+ * after any load.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { buildExecutable } from "../../packaging/executable/build.js";
 import { PACKAGES, PROJECT, RELEASE, X64 } from "../../packaging/release.js";
-import { reference, type ServerBinary } from "../../test/support/binaries.js";
+import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
 import { TestServers } from "../../test/support/servers.js";
 import { describeMachine } from "../figures.js";
 import { LoadGenerator } from "../load/generator.js";
 import { placeReport } from "../report.js";
 import { drawBarChart } from "./bar-chart.js";
+import { NotMeasured, type Setting } from "./group.js";
+import { GROUPS } from "./groups.js";
 import { isMachineIdle } from "./idle-machine.js";
-import { measureBusyHost, measureFailover, measureList, measurePuts, measureRest, type Setting } from "./loads.js";
-import { measurePlane, type PlaneSetting } from "./plane.js";
-import { headlinesOf, remarksOf, rowsOf, tableOf, type Figures } from "./rows.js";
+import { headlinesOf, type Outcome, rowsOf, tableOf } from "./rows.js";
 
 const MARKS = {
   begin: "<!-- bench: what follows is written by `npm run bench -- --write` -->",
   end: "<!-- bench: end -->",
 };
 
-async function measure(setting: Setting & PlaneSetting, round: string): Promise<Figures> {
-  const step = async <Result>(what: string, work: () => Promise<Result>): Promise<Result> => {
-    process.stderr.write(`${round}, ${setting.binary.name}, ${what}: `);
-    const result = await work();
-    console.error(
-      JSON.stringify(result, (_, value: unknown) => (typeof value === "number" ? +value.toPrecision(3) : value)),
-    );
-    await requireIdleMachine();
-    return result;
-  };
-  return {
-    rest: await step("at rest", () => measureRest(setting)),
-    killed: await step("leader killed", () => measureFailover(setting, "SIGKILL")),
-    stopped: await step("leader silent", () => measureFailover(setting, "SIGSTOP")),
-    busyPerSecond: await step("puts on a busy host", () => measureBusyHost(setting)),
-    alone: await step("puts on one member", () => measurePuts(setting, 1)),
-    three: await step("puts on three members", () => measurePuts(setting, 3)),
-    list: await step("lists", () => measureList(setting)),
-    plane: await step("control plane on one member", () => measurePlane(setting, 1)),
-    planeOfThree: await step("control plane on three members", () => measurePlane(setting, 3)),
-  };
+async function measure(name: string, ours: ServerBinary, setting: Omit<Setting, "binary">): Promise<Outcome> {
+  const outcome = { etcd: [] as unknown[], walnut: [] as unknown[] };
+  const sides = [reference(), ours];
+  for (let round = 1; round <= rounds; round++) {
+    for (const binary of round % 2 === 1 ? sides : sides.toReversed()) {
+      process.stderr.write(`${name}, round ${round} of ${rounds}, ${binary.name}: `);
+      const began = performance.now();
+      try {
+        outcome[binary.family].push(await GROUPS[name]!.measure({ ...setting, binary }));
+      } catch (error) {
+        if (!(error instanceof NotMeasured)) throw error;
+        console.error(`not measured; it ${error.message}`);
+        return error.message;
+      }
+      const rounded = (_: string, value: unknown): unknown =>
+        typeof value === "number" ? +value.toPrecision(3) : value;
+      console.error(
+        `${JSON.stringify(outcome[binary.family].at(-1), rounded)} in ${Math.round((performance.now() - began) / 1000)} s`,
+      );
+      await requireIdleMachine();
+    }
+  }
+  return outcome;
+}
+
+/** The command of the Walnut to measure. The executable takes no flags of Node, so it cannot write a profile. */
+async function walnutCommand(scratch: string): Promise<readonly string[]> {
+  if (values.profile !== undefined) return walnut().command;
+  if (values.executable !== undefined) return [resolve(values.executable)];
+  console.error("building the executable");
+  mkdirSync(RELEASE, { recursive: true });
+  await buildExecutable({ scratch, epoch: 0 }, X64);
+  return [PACKAGES.executable];
 }
 
 async function requireIdleMachine(): Promise<void> {
   if (!values.write || (await isMachineIdle())) return;
   console.error("Other programs use this machine, so no figures are written. Stop them, or run without --write.");
   process.exit(1);
-}
-
-function kubernetesPrograms(): string {
-  const programs = process.env["WALNUT_KUBERNETES_DIR"] ?? join(PROJECT, ".cache/kubernetes/bin");
-  if (!existsSync(join(programs, "kube-scheduler")))
-    execFileSync(join(PROJECT, "scripts/install-kubernetes.sh"), { stdio: "inherit" });
-  return programs;
 }
 
 function place(file: string, report: string): void {
@@ -73,7 +84,10 @@ function place(file: string, report: string): void {
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: "string", default: "3" },
+    only: { type: "string" },
+    executable: { type: "string" },
+    profile: { type: "string" },
+    rounds: { type: "string", default: "2" },
     seconds: { type: "string", default: "3" },
     pods: { type: "string", default: "300" },
     write: { type: "boolean", default: false },
@@ -83,32 +97,41 @@ const [rounds, seconds, pods] = (["rounds", "seconds", "pods"] as const).map((na
   if (/^[1-9]\d*$/.test(values[name])) return Number(values[name]);
   throw new Error(`--${name} must be a positive integer, not ${values[name]}`);
 }) as [number, number, number];
+const names = values.only?.split(",") ?? Object.keys(GROUPS);
+const unknown = names.find((name) => !Object.hasOwn(GROUPS, name));
+if (unknown !== undefined)
+  throw new Error(`--only has no group '${unknown}': choose from ${Object.keys(GROUPS).join(", ")}`);
+if (values.write && (values.only ?? values.profile) !== undefined)
+  throw new Error("--write needs all rows from the executable: run it without --only and --profile");
+if (values.profile !== undefined && values.executable !== undefined)
+  throw new Error("an executable cannot write a profile: run --profile without --executable");
 
 await requireIdleMachine();
-const programs = kubernetesPrograms();
-const machine = await TestServers.with(async ({ folder }) => {
-  const description = describeMachine(folder, values.write);
-  console.error("building the executable");
-  mkdirSync(RELEASE, { recursive: true });
-  await buildExecutable({ scratch: folder, epoch: 0 }, X64);
-  return description;
-});
-const executable: ServerBinary = { name: "walnut", family: "walnut", command: [PACKAGES.executable] };
-const sides = [reference(), executable].map((binary) => ({ binary, figures: [] as Figures[] }));
+const [machine, command] = await TestServers.with(
+  async ({ folder }) => [describeMachine(folder, values.write), await walnutCommand(folder)] as const,
+);
+const outcomes = new Map<string, Outcome>();
 const generator = new LoadGenerator();
 try {
-  for (let round = 1; round <= rounds; round++) {
-    for (const { binary, figures } of round % 2 === 1 ? sides : sides.toReversed())
-      figures.push(await measure({ binary, generator, seconds, programs, pods }, `round ${round} of ${rounds}`));
+  for (const name of names) {
+    const ours: ServerBinary =
+      values.profile === undefined
+        ? { name: "walnut", family: "walnut", command }
+        : walnut(["--cpu-prof", `--cpu-prof-dir=${resolve(values.profile, name)}`]);
+    outcomes.set(name, await measure(name, ours, { walnut: command, generator, seconds, pods }));
   }
 } finally {
   await generator.stop();
 }
 
-const rows = rowsOf(sides[0]!.figures, sides[1]!.figures);
+const rows = [...outcomes].flatMap(([name, outcome]) => rowsOf(GROUPS[name]!, outcome));
 const table = tableOf(rows, reference().name);
-const remarks = remarksOf(sides[0]!.figures, sides[1]!.figures);
-const method = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds} rounds`}, with ${seconds} s for each load and ${pods} pods.`;
+const remarks = [...outcomes]
+  .flatMap(([name, outcome]) =>
+    typeof outcome === "string" ? [] : (GROUPS[name]!.remark?.(outcome.etcd, outcome.walnut) ?? []),
+  )
+  .join(" ");
+const method = `${machine}. ${rounds === 1 ? "One round" : `Medians and ranges of ${rounds} rounds`}, with ${seconds} s for each load and ${pods} pods.`;
 console.log(`${method}\n\n${table}\n\n${remarks}`);
 if (values.write) {
   writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, reference().name));

@@ -1,31 +1,46 @@
 /** What a real control plane of Kubernetes costs its store, over mutual TLS. */
+import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { ServerBinary } from "../../test/support/binaries.js";
+import { until as waitFor } from "../../src/base/testing/until.js";
+import { PROJECT } from "../../test/support/binaries.js";
 import { Cluster } from "../../test/support/cluster.js";
 import { ControlPlane } from "../../test/support/control-plane.js";
 import { freePort } from "../../test/support/ports.js";
 import { TestServers } from "../../test/support/servers.js";
 import { cpuSeconds, memoryOf } from "../../test/support/process-stats.js";
 import { KubeApi } from "../../test/support/kube-api.js";
+import { prepare, type Setting } from "./group.js";
 import { Kubelets, type Pod } from "./kubelets.js";
 import { rollOut, type Stage } from "./rollout.js";
-import type { PlaneFigures } from "./rows.js";
 
 const NODES = 50;
 /** A smaller rollout comes first, and is not measured. */
 const WARM_UP_SHARE = 1 / 5;
 const DOWN_MS = 3_000;
 
-export interface PlaneSetting {
-  readonly binary: ServerBinary;
-  /** The folder of Kubernetes' programs. */
-  readonly programs: string;
-  readonly pods: number;
+export interface PlaneFigures {
+  /** Of all members. */
+  readonly cpuSeconds: number;
+  /** The most resident memory of a member. */
+  readonly peakMegabytes: number;
+  /** Mean time of an update, as the API server sees it. */
+  readonly updateMs: number;
+  /** From the start of the killed member until its `/readyz` succeeds. */
+  readonly readySeconds: number | undefined;
+}
+
+function kubernetesPrograms(): string {
+  const programs = process.env["WALNUT_KUBERNETES_DIR"] ?? join(PROJECT, ".cache/kubernetes/bin");
+  if (!existsSync(join(programs, "kube-scheduler")))
+    execFileSync(join(PROJECT, "scripts/install-kubernetes.sh"), { stdio: "inherit" });
+  return programs;
 }
 
 /** With three members, the leader is killed during the update, and started again. */
-export function measurePlane({ binary, programs, pods }: PlaneSetting, members: 1 | 3): Promise<PlaneFigures> {
+export async function measurePlane({ binary, pods }: Setting, members: 1 | 3): Promise<PlaneFigures> {
+  const programs = await prepare("the programs of Kubernetes", kubernetesPrograms);
   return TestServers.with(async (testServers) => {
     const tls = testServers.peerTls();
     const urls = new Map<string, string>();
@@ -90,12 +105,18 @@ async function measure(stage: Stage, cluster: Cluster, pods: number): Promise<Pl
   const cpu = (): number => cluster.running.reduce((sum, { server }) => sum + cpuSeconds(server.pid), 0);
   const peak = (): number => Math.max(...cluster.running.map(({ server }) => memoryOf(server.pid).peakBytes));
   const killed = { cpu: 0, peak: 0 };
+  let readySeconds: number | undefined;
   const killLeader = async (): Promise<void> => {
     const leader = await cluster.leader();
     [killed.cpu, killed.peak] = [cpuSeconds(leader.server.pid), peak()];
     await leader.kill();
     await pause(DOWN_MS);
+    const began = performance.now();
     await cluster.restart(leader);
+    await waitFor(async () => (await fetch(`http://${leader.address}/readyz`)).ok, "the killed member to be ready", {
+      everyMs: 20,
+    });
+    readySeconds = (performance.now() - began) / 1000;
   };
   const [before, cpuBefore] = [await updatesOf(stage.api), cpu()];
   await rollOut(stage, "load", pods, cluster.members.length > 1 ? killLeader : undefined);
@@ -105,6 +126,7 @@ async function measure(stage: Stage, cluster: Cluster, pods: number): Promise<Pl
     cpuSeconds: used,
     peakMegabytes: Math.max(killed.peak, peak()) / 1e6,
     updateMs: (1000 * (after.seconds - before.seconds)) / (after.count - before.count),
+    readySeconds,
   };
 }
 

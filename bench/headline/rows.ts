@@ -1,78 +1,34 @@
 /** The rows of the table that compares Walnut with etcd, and their text. */
-import { median, readable } from "../figures.js";
+import { describeSpread, spread, type Spread } from "../figures.js";
+import type { Group, RowDefinition } from "./group.js";
 
-export interface PutFigures {
-  readonly perSecond: number;
-  /** CPU time of all members for one put. */
-  readonly microseconds: number;
+/** The rounds of a group, in the same order for both servers, or the reason why there are none. */
+export type Outcome = { readonly etcd: readonly unknown[]; readonly walnut: readonly unknown[] } | string;
+
+export interface Comparison {
+  readonly etcd: Spread;
+  readonly walnut: Spread;
+  /** The ratio of the medians, with the range of the ratios within each round. */
+  readonly ratio: Spread;
 }
 
-export interface PlaneFigures {
-  /** Of all members. */
-  readonly cpuSeconds: number;
-  /** The most resident memory of a member. */
-  readonly peakMegabytes: number;
-  /** Mean time of an update, as the API server sees it. */
-  readonly updateMs: number;
+export interface Row extends Omit<RowDefinition<unknown>, "figure"> {
+  /** A string says why the row was not measured. */
+  readonly result: Comparison | string;
 }
 
-export interface FailoverFigures {
-  readonly failed: number;
-  readonly longestMs: number;
+export function rowsOf({ rows }: Pick<Group, "rows">, outcome: Outcome): Row[] {
+  return rows.map((row) => {
+    const figures = (rounds: readonly unknown[]): number[] => rounds.map((round) => row.figure(round));
+    const result = typeof outcome === "string" ? outcome : compare(figures(outcome.etcd), figures(outcome.walnut));
+    return { title: row.title, unit: row.unit, better: row.better, result };
+  });
 }
 
-/** One round of one server. */
-export interface Figures {
-  readonly killed: FailoverFigures;
-  readonly stopped: FailoverFigures;
-  readonly busyPerSecond: number;
-  readonly plane: PlaneFigures;
-  readonly planeOfThree: PlaneFigures;
-  readonly three: { readonly one: PutFigures; readonly many: PutFigures };
-  readonly alone: { readonly one: PutFigures; readonly many: PutFigures };
-  readonly list: { readonly objectsPerSecond: number; readonly cpuMs: number; readonly streamCost?: number };
-  readonly rest: { readonly cpuMsPerSecond: number; readonly megabytes: number; readonly anonymousMegabytes: number };
-}
-
-/** The medians of both servers. */
-export interface Row {
-  readonly title: string;
-  readonly unit: string;
-  readonly better: "more" | "less";
-  readonly etcd: number;
-  readonly walnut: number;
-}
-
-type Definition = readonly [title: string, unit: string, better: Row["better"], figure: (round: Figures) => number];
-
-const DEFINITIONS: readonly Definition[] = [
-  ["leader killed: the longest call", "ms", "less", ({ killed }) => killed.longestMs],
-  ["leader silent: the longest call", "ms", "less", ({ stopped }) => stopped.longestMs],
-  ["control plane, one member: CPU", "s", "less", ({ plane }) => plane.cpuSeconds],
-  ["control plane, one member: peak memory", "MB", "less", ({ plane }) => plane.peakMegabytes],
-  ["control plane, three members, leader killed: CPU", "s", "less", ({ planeOfThree }) => planeOfThree.cpuSeconds],
-  ["control plane, three members, leader killed: an update", "ms", "less", ({ planeOfThree }) => planeOfThree.updateMs],
-  ["three members on a busy host, one put in flight", "puts/s", "more", ({ busyPerSecond }) => busyPerSecond],
-  ["three members, one put of 2 KB in flight", "puts/s", "more", ({ three }) => three.one.perSecond],
-  ["three members, one put of 2 KB in flight: CPU a put", "µs", "less", ({ three }) => three.one.microseconds],
-  ["three members, 16 puts of 2 KB in flight", "puts/s", "more", ({ three }) => three.many.perSecond],
-  ["one member, one put of 256 B in flight", "puts/s", "more", ({ alone }) => alone.one.perSecond],
-  ["one member, 100 puts of 256 B in flight", "puts/s", "more", ({ alone }) => alone.many.perSecond],
-  ["list of 10,000 objects of 2 KB", "objects/s", "more", ({ list }) => list.objectsPerSecond],
-  ["list of 10,000 objects of 2 KB: CPU", "ms", "less", ({ list }) => list.cpuMs],
-  ["at rest: CPU", "ms/s", "less", ({ rest }) => rest.cpuMsPerSecond],
-  ["at rest: memory with mapped files", "MB", "less", ({ rest }) => rest.megabytes],
-  ["at rest: anonymous memory", "MB", "less", ({ rest }) => rest.anonymousMegabytes],
-];
-
-export function rowsOf(etcd: readonly Figures[], walnut: readonly Figures[]): Row[] {
-  return DEFINITIONS.map(([title, unit, better, figure]) => ({
-    title,
-    unit,
-    better,
-    etcd: median(etcd.map(figure)),
-    walnut: median(walnut.map(figure)),
-  }));
+function compare(theirs: readonly number[], ours: readonly number[]): Comparison {
+  const [etcd, walnut] = [spread(theirs), spread(ours)];
+  const ratios = spread(ours.map((figure, round) => figure / theirs[round]!));
+  return { etcd, walnut, ratio: { ...ratios, median: walnut.median / etcd.median } };
 }
 
 const HEADLINES = new Set([
@@ -86,22 +42,16 @@ const HEADLINES = new Set([
 /** The rows for the README, which include those where etcd is better. */
 export const headlinesOf = (rows: readonly Row[]): Row[] => rows.filter(({ title }) => HEADLINES.has(title));
 
-/** The figures that are no ratio to etcd. */
-export function remarksOf(etcd: readonly Figures[], walnut: readonly Figures[]): string {
-  const failed = (rounds: readonly Figures[]): number =>
-    rounds.reduce((sum, { killed, stopped }) => sum + killed.failed + stopped.failed, 0);
-  const streamCost = median(walnut.map(({ list }) => list.streamCost!));
-  return (
-    `In all failovers, ${failed(etcd)} calls failed with etcd, and ${failed(walnut)} with Walnut. ` +
-    `For the whole list in one call, Walnut's \`RangeStream\` takes ${streamCost.toFixed(2)} times the CPU time of its \`Range\`.`
-  );
-}
+export const describeRatio = (ratio: Spread): string => describeSpread(ratio, (value) => value.toFixed(2));
 
 /** In Markdown. */
 export function tableOf(rows: readonly Row[], etcdName: string): string {
-  const lines = rows.map(({ title, unit, better, etcd, walnut }) => {
-    const cells = [title, unit, readable(etcd), readable(walnut), (walnut / etcd).toFixed(2), better];
-    return `| ${cells.join(" | ")} |`;
+  const lines = rows.map(({ title, unit, better, result }) => {
+    const figures =
+      typeof result === "string"
+        ? ["not measured", "not measured", result]
+        : [describeSpread(result.etcd), describeSpread(result.walnut), describeRatio(result.ratio)];
+    return `| ${[title, unit, ...figures, better].join(" | ")} |`;
   });
   return [`| | unit | ${etcdName} | Walnut | ratio | better is |`, "|-|-|-|-|-|-|", ...lines].join("\n");
 }

@@ -44,11 +44,12 @@ export class Group {
     this.#set("cpu", IS_V2 ? "cpu.weight" : "cpu.shares", Math.round(processes * (IS_V2 ? 100 : 1024)));
   }
 
-  /** Allows 1 ms of CPU time in each period. Without a period, removes the limit. */
-  limitCpu(periodMs?: number): void {
-    if (IS_V2) return this.#set("cpu", "cpu.max", periodMs === undefined ? "max" : `1000 ${periodMs * 1000}`);
+  /** Allows `quotaMs` of CPU time in each period. Without a period, removes the limit. */
+  limitCpu(periodMs?: number, quotaMs = 1): void {
+    if (IS_V2)
+      return this.#set("cpu", "cpu.max", periodMs === undefined ? "max" : `${quotaMs * 1000} ${periodMs * 1000}`);
     if (periodMs !== undefined) this.#set("cpu", "cpu.cfs_period_us", periodMs * 1000);
-    this.#set("cpu", "cpu.cfs_quota_us", periodMs === undefined ? -1 : 1000);
+    this.#set("cpu", "cpu.cfs_quota_us", periodMs === undefined ? -1 : quotaMs * 1000);
   }
 
   /** Blocks until the memory above the limit is reclaimed. Without bytes, removes the limit. */

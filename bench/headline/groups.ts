@@ -1,0 +1,124 @@
+/** What `npm run bench` measures, in the order of the table. */
+import { median, readable } from "../figures.js";
+import type { Group, RowDefinition } from "./group.js";
+import {
+  measureBusyHost,
+  measureFailover,
+  measureLimited,
+  measureList,
+  measurePuts,
+  measureRest,
+  measureSlowDisk,
+} from "./loads.js";
+import { measurePlane } from "./plane.js";
+import { measureConnections, measureCrowd, measureSecureCalls } from "./secure.js";
+
+type Line<Figures> = readonly [title: string, unit: string, figure: (round: Figures) => number];
+
+/** More is better for a rate, and less for everything else. */
+function group<Figures>(
+  measure: Group<Figures>["measure"],
+  lines: readonly Line<Figures>[],
+  remark?: Group<Figures>["remark"],
+): Group {
+  const rows = lines.map(([title, unit, figure]): RowDefinition<Figures> => {
+    return { title, unit, better: unit === "puts/s" || unit === "objects/s" ? "more" : "less", figure };
+  });
+  return { measure, rows, ...(remark && { remark }) };
+}
+
+export const GROUPS: Readonly<Record<string, Group>> = {
+  failover: group(
+    async (setting) => ({
+      killed: await measureFailover(setting, "SIGKILL"),
+      stopped: await measureFailover(setting, "SIGSTOP"),
+    }),
+    [
+      ["leader killed: the longest call", "ms", ({ killed }) => killed.longestMs],
+      ["leader silent: the longest call", "ms", ({ stopped }) => stopped.longestMs],
+    ],
+    (...sides) => {
+      const [etcd, walnut] = sides.map((rounds) =>
+        rounds.reduce((sum, { killed, stopped }) => sum + killed.failed + stopped.failed, 0),
+      );
+      return `In all failovers, ${etcd} calls failed with etcd, and ${walnut} with Walnut.`;
+    },
+  ),
+  plane: group(
+    (setting) => measurePlane(setting, 1),
+    [
+      ["control plane, one member: CPU", "s", ({ cpuSeconds }) => cpuSeconds],
+      ["control plane, one member: peak memory", "MB", ({ peakMegabytes }) => peakMegabytes],
+    ],
+  ),
+  "plane-three": group(
+    (setting) => measurePlane(setting, 3),
+    [
+      ["control plane, three members, leader killed: CPU", "s", ({ cpuSeconds }) => cpuSeconds],
+      ["control plane, three members, leader killed: an update", "ms", ({ updateMs }) => updateMs],
+      ["control plane, three members, leader killed: ready again", "s", ({ readySeconds }) => readySeconds!],
+    ],
+  ),
+  crowd: group(measureCrowd, [
+    ["secure, 1,000 clients connect: another's slowest get", "ms", ({ slowestMs }) => slowestMs],
+    ["secure, 1,000 clients connect: all are served", "ms", ({ servedMs }) => servedMs],
+  ]),
+  connections: group(measureConnections, [
+    ["secure, a connection with one get: CPU", "µs", ({ microseconds }) => microseconds],
+    ["secure, at rest: anonymous memory", "MB", ({ restMegabytes }) => restMegabytes],
+    ["secure, after 3,000 connections: anonymous memory", "MB", ({ megabytes }) => megabytes],
+  ]),
+  "secure-calls": group(measureSecureCalls, [
+    ["secure, a put: CPU", "µs", ({ putMicroseconds }) => putMicroseconds],
+    ["secure, a get: CPU", "µs", ({ getMicroseconds }) => getMicroseconds],
+    ["secure, after 40 MB of puts: anonymous memory", "MB", ({ megabytes }) => megabytes],
+  ]),
+  limited: group(measureLimited, [
+    ["three members of 0.15 cores, 40 puts/s: median", "ms", ({ medianMs }) => medianMs],
+    ["three members of 0.15 cores, 40 puts/s: p99", "ms", ({ p99Ms }) => p99Ms],
+  ]),
+  busy: group(measureBusyHost, [
+    ["three members on a busy host, one put in flight", "puts/s", ({ started }) => started],
+    ["three warm members on a busy host, one put in flight", "puts/s", ({ warm }) => warm],
+  ]),
+  "puts-three": group(
+    (setting) => measurePuts(setting, 3),
+    [
+      ["three members, one put of 2 KB in flight", "puts/s", ({ one }) => one.perSecond],
+      ["three members, one put of 2 KB in flight: CPU a put", "µs", ({ one }) => one.microseconds],
+      ["three members, 16 puts of 2 KB in flight", "puts/s", ({ many }) => many.perSecond],
+    ],
+  ),
+  puts: group(
+    (setting) => measurePuts(setting, 1),
+    [
+      ["one member, one put of 256 B in flight", "puts/s", ({ one }) => one.perSecond],
+      ["one member, 100 puts of 256 B in flight", "puts/s", ({ many }) => many.perSecond],
+    ],
+  ),
+  "slow-disk": group(
+    measureSlowDisk,
+    [
+      ["one member on a slow disk, one put of 2 KB in flight", "puts/s", ({ one }) => one],
+      ["one member on a slow disk, 16 puts of 2 KB in flight", "puts/s", ({ many }) => many],
+    ],
+    (...sides) =>
+      `On the slow disk, an \`fdatasync\` took ${readable(median(sides.flat().map(({ syncMs }) => syncMs)))} ms.`,
+  ),
+  list: group(
+    measureList,
+    [
+      ["list of 10,000 objects of 2 KB", "objects/s", ({ objectsPerSecond }) => objectsPerSecond],
+      ["list of 10,000 objects of 2 KB: CPU", "ms", ({ cpuMs }) => cpuMs],
+    ],
+    (_, walnut) => {
+      const cost = median(walnut.map(({ streamCost }) => streamCost!)).toFixed(2);
+      return `For the whole list in one call, Walnut's \`RangeStream\` takes ${cost} times the CPU time of its \`Range\`.`;
+    },
+  ),
+  rest: group(measureRest, [
+    ["at rest: CPU", "ms/s", ({ cpuMsPerSecond }) => cpuMsPerSecond],
+    ["at rest: memory with mapped files", "MB", ({ megabytes }) => megabytes],
+    ["at rest: anonymous memory", "MB", ({ anonymousMegabytes }) => anonymousMegabytes],
+  ]),
+};

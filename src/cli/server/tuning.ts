@@ -39,9 +39,9 @@ function adaptHeapGrowth(): void {
   setHeapGrowth(CALM_GROWTH_PERCENT);
   const growth = new HeapGrowth();
   new PerformanceObserver((list) => {
-    for (const { startTime, detail } of list.getEntries() as Collection[]) {
+    for (const { startTime, duration, detail } of list.getEntries() as Collection[]) {
       if (detail.kind !== constants.NODE_PERFORMANCE_GC_MAJOR) continue;
-      const percent = growth.afterCollection(startTime, getHeapStatistics().used_heap_size);
+      const percent = growth.afterCollection(startTime, duration, getHeapStatistics().used_heap_size);
       if (percent !== undefined) setHeapGrowth(percent);
     }
   }).observe({ type: "gc" });

@@ -4,10 +4,10 @@ import { mebibytes } from "../../../base/units.js";
 import { HeapGrowth } from "./heap-growth.js";
 
 /** The changes of the growth after collections with these gaps, in seconds. */
-function changes(heapMebibytes: number, gaps: readonly number[]): (number | undefined)[] {
+function changes(heapMebibytes: number, gaps: readonly number[], pauseMs = 10): (number | undefined)[] {
   const growth = new HeapGrowth();
   let now = 0;
-  return gaps.map((gap) => growth.afterCollection((now += gap * 1000), mebibytes(heapMebibytes)));
+  return gaps.map((gap) => growth.afterCollection((now += gap * 1000), pauseMs, mebibytes(heapMebibytes)));
 }
 
 test("the heap gets more room while collections are frequent, and keeps it through the gaps that this causes", () => {
@@ -20,6 +20,10 @@ test("the heap gets more room while collections are frequent, and keeps it throu
     30,
     undefined,
   ]);
+});
+
+test("a starved host gets it however rare collections are", () => {
+  assert.deepEqual(changes(30, [0, 600], 200), [200, undefined]);
 });
 
 test("a larger heap, whose collections take longer, gets it sooner", () => {

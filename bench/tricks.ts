@@ -28,12 +28,12 @@ const start: Work = async ({ pid }) => ({ "CPU ms": 1000 * exactCpuSeconds(pid) 
 
 /** Puts to a new member, most of whose code V8 has not optimized yet. */
 const puts =
-  (requests: number, valueBytes: number): Work =>
+  (requests: number, valueBytes: number, inFlight = 16): Work =>
   async (server, generator) => {
     const before = exactCpuSeconds(server.pid);
     let peakBytes = 0;
     const looking = setInterval(() => (peakBytes = Math.max(peakBytes, memoryOf(server.pid).anonymousBytes)), LOOK_MS);
-    const how = { inFlight: 16, seed: 1, until: { kind: "count", requests } } as const;
+    const how = { inFlight, seed: 1, until: { kind: "count", requests } } as const;
     await runCalls(generator, server, [randomPut(valueBytes)], how).finally(() => clearInterval(looking));
     return { "CPU ms": 1000 * (exactCpuSeconds(server.pid) - before), "peak anonymous MB": peakBytes / 1e6 };
   };
@@ -64,8 +64,8 @@ const replacing =
     return commandIn(name);
   };
 
-const emptied = (name: string): Removal =>
-  replacing("chunk-common.cjs", `function ${name}() {`, `function ${name}() { return;`);
+const emptied = (name: string, file = "chunk-common.cjs"): Removal =>
+  replacing(file, `function ${name}() {`, `function ${name}() { return;`);
 
 /** With any flag, the command does not restart Node with its own. */
 const otherFlag: Removal = () => ["--no-deprecation", join(PROJECT, "dist/package/walnut.cjs")];
@@ -90,7 +90,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
         "anonymous MB": memoryOf(server.pid).anonymousBytes / 1e6,
       };
     },
-    tricks: { unused: bundlerStep, groups: bundlerStep, control: replacing("walnut.cjs", "", "") },
+    tricks: { unused: bundlerStep, groups: bundlerStep, ascii: bundlerStep, control: replacing("walnut.cjs", "", "") },
   },
   {
     title: "40,000 puts of 2 KB",
@@ -109,6 +109,14 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
         "function setHeapGrowth() { return;",
       ),
     },
+  },
+  {
+    title: "30,000 puts of 2 KB, one at a time",
+    work: async (server, generator) => {
+      await pause(FIRST_RUN_MS);
+      return puts(30_000, 2048, 1)(server, generator);
+    },
+    tricks: { "calm-heap": emptied("adaptHeapGrowth", "chunk-run2.cjs") },
   },
   {
     title: "45 s after 10,000 puts of 2 KB",

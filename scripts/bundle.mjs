@@ -270,8 +270,8 @@ const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !==
 const minified = (name, code) =>
   toMinify.has(name) && without !== "minify" ? minifySync(name, code, minifyOptions(name)).code : code;
 // One character beyond Latin-1 would make V8 keep the whole text of a file with two bytes for each.
-const inAscii = (code) =>
-  code.replace(/[\u0080-\uffff]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, "0")}`);
+const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+const inAscii = (code) => (without === "ascii" ? code : code.replace(/[\u0080-\uffff]/g, escaped));
 // The bundler's indentation is a twentieth of the text. The lines keep their numbers.
 const codes = lazy.map(([name, code]) => [name, inAscii(minified(name, code)).replace(/^\t+/gm, "")]);
 for (const [name, code] of codes)

@@ -123,8 +123,11 @@ function issuedPairs(
 ): Pick<LoadedCertificates, "server" | "client"> {
   const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: YEAR_MS };
   const hosts = memberHosts(signer, issuing!.hosts);
+  const { cert, key } = issue(signer, { ...common, uses: ["server"], hosts }, wallNow());
+  const authority = signer.certificate.x509.toString();
   return {
-    server: issue(signer, { ...common, uses: ["server"], hosts }, wallNow()),
+    // OpenSSL would add the authority to a certificate without a chain, after verifying it anew for each handshake.
+    server: { cert: cert.endsWith(authority) ? cert : cert + authority, key },
     client: issue(signer, { ...common, uses: ["client"], hosts: allowedHostnames.length > 0 ? hosts : [] }, wallNow()),
   };
 }

@@ -176,6 +176,18 @@ test("heartbeats go on while a call waits for a read of db, and its result is ri
     }
   });
 
+  await t.test("a transaction does not read the branch that it does not take", async () => {
+    const success: RequestOp[] = [{ request: { $case: "requestPut", value: putRequest("new", "2") } }];
+    const request = txnRequest({ compare: [hasValue(170)], success, failure: [rangeOf(span(175, 190))] });
+    const order: string[] = [];
+    await whileReadsHang(() => {
+      void writes.put(putRequest(keyOf(170), valueOf(170)));
+      const txn = writes.txn(request).then(({ succeeded }) => order.push(`${succeeded}`));
+      return Promise.all([txn, get(member, keyOf(3)).then(() => order.push("cold"))]);
+    });
+    assert.deepEqual(order, ["true", "cold"]);
+  });
+
   await t.test("the revocation of a lease", async () => {
     await whileReadsHang(() => leases.leaseRevoke({ ID: 1n }));
     assert.deepEqual([leases.control.has(1n), leases.control.has(2n)], [false, true]);

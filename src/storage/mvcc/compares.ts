@@ -22,8 +22,7 @@ export function evaluateCompare(store: Store, compare: Compare): boolean {
   return isTrueInIndex(store, compare);
 }
 
-/** For a compare that `isInIndex`. */
-export function isTrueInIndex(store: Store, compare: Compare): boolean {
+function isTrueInIndex(store: Store, compare: Compare): boolean {
   const found = store.keyRevisionsOf(compare.key);
   if (found === undefined) return isTrueFor(compare, NO_PAIR);
   const { createRevision, modRevision, version } = found;

@@ -50,6 +50,6 @@ export type { WatchLimits } from "./history-scan.js";
 export { PackedEvents, type RevisionRange, revisionsOf, type WatchEvents } from "./packed-events.js";
 export type { WatchEvent } from "./watch-event.js";
 export { Watcher, type WatcherOptions, type WatchReceiver } from "./watcher.js";
-export { readsOfDeletion, readsOfPut, readsOfTxn, rehearse } from "./write-reads.js";
+export { readsOfDeletion, readsOfPut, rehearse, rehearseTxn } from "./write-reads.js";
 export { Watchers } from "./watchers.js";
 export { BYTES_PER_SCANNED_KEY } from "./range-reader.js";

@@ -3,15 +3,15 @@
  * ranges first. Reading too much only costs time, and too little only blocks: the result never depends on it.
  */
 import type {
+  Compare,
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
-  RequestOp,
   TxnRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import type { Steps } from "../../base/steps.js";
-import { isInIndex, isTrueInIndex, rangeOfCompare } from "./compares.js";
+import { evaluateCompare, isInIndex, rangeOfCompare } from "./compares.js";
 import { allPairs, spanOf } from "./requests.js";
 import type { Store } from "./store.js";
 
@@ -30,40 +30,26 @@ export function readsOfDeletion(request: DeleteRangeRequest): readonly RangeRequ
   return request.prevKv ? [allPairs(request)] : NONE;
 }
 
-/** Both branches count, unless the key index alone decides between them. */
-export function readsOfTxn(store: Store, { compare, success, failure }: TxnRequest): readonly RangeRequest[] {
-  let reads = NONE;
+/** Reads what the compares need, and then the branch that they choose: the other one may be far larger. */
+export function* rehearseTxn(store: Store, { compare, success, failure }: TxnRequest): Steps<void> {
+  let operations = success;
   for (const each of compare) {
-    if (!isInIndex(each)) reads = [...reads, rangeOfCompare(each)];
-    else if (!isTrueInIndex(store, each)) return withReadsOf(store, failure, reads);
+    if (!isInIndex(each)) yield* rehearse(store, [rangeOfCompare(each)]);
+    if (isTrueUncounted(store, each)) continue;
+    operations = failure;
+    break;
   }
-  return withReadsOf(store, success, reads.length > 0 ? withReadsOf(store, failure, reads) : reads);
-}
-
-function withReadsOf(
-  store: Store,
-  operations: readonly RequestOp[],
-  before: readonly RangeRequest[],
-): readonly RangeRequest[] {
-  let reads = before;
   for (const { request } of operations) {
-    const more = readsOf(store, request);
-    if (more.length > 0) reads = reads.concat(more);
+    if (request?.$case === "requestTxn") yield* rehearseTxn(store, request.value);
+    else if (request?.$case === "requestRange") yield* rehearse(store, [request.value]);
+    else if (request?.$case === "requestPut") yield* rehearse(store, readsOfPut(request.value));
+    else if (request !== undefined) yield* rehearse(store, readsOfDeletion(request.value));
   }
-  return reads;
 }
 
-function readsOf(store: Store, request: RequestOp["request"]): readonly RangeRequest[] {
-  switch (request?.$case) {
-    case undefined:
-      return NONE;
-    case "requestRange":
-      return [request.value];
-    case "requestPut":
-      return readsOfPut(request.value);
-    case "requestDeleteRange":
-      return readsOfDeletion(request.value);
-    case "requestTxn":
-      return readsOfTxn(store, request.value);
-  }
+function isTrueUncounted(store: Store, compare: Compare): boolean {
+  const { ranges } = store.counts;
+  const isTrue = evaluateCompare(store, compare);
+  store.counts.ranges = ranges;
+  return isTrue;
 }

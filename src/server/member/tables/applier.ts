@@ -38,7 +38,6 @@ import {
   isLongDeleteRange,
   isLongTxn,
   readsOfPut,
-  readsOfTxn,
   type Store,
 } from "../../../storage/mvcc/index.js";
 import type { Log } from "../../../base/platform/log.js";
@@ -289,7 +288,7 @@ export class Applier {
       if (isLongTxn(store, txn.txn, this.#keysPerTurnMax)) {
         return this.#applyLong("Txn", txn.id, () => this.#longTxn(txn.txn, txn.caller ?? ANONYMOUS));
       }
-      reads?.beforeRanges(readsOfTxn(store, txn.txn));
+      reads?.beforeTxn(txn.txn);
       const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
       applied.onApplied("Txn", outcome);
       this.#dependencies.outcomes.onOutcome(txn.id, outcome);

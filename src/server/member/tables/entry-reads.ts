@@ -5,14 +5,14 @@
 import type { Steps } from "../../../base/steps.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { runInSlices } from "../../../base/platform/slices.js";
-import type { RangeRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { RangeRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import {
   PageMiss,
   readsOfDeletion,
   readsOfPut,
-  readsOfTxn,
   rehearse,
+  rehearseTxn,
   untilRead,
   type Backend,
   type Store,
@@ -42,6 +42,10 @@ export class EntryReads {
     if (reads.length > 0) this.#run(rehearse(this.#store, reads));
   }
 
+  beforeTxn(txn: TxnRequest): void {
+    this.#run(rehearseTxn(this.#store, txn));
+  }
+
   /** @param isLong whether the entry is applied in steps, which wait for the pairs by themselves */
   beforeRequest(request: InternalRaftRequest, isLong: boolean): void {
     const { put, range, deleteRange, txn, leaseGrant, leaseRevoke, leaseCheckpoint } = request;
@@ -52,7 +56,7 @@ export class EntryReads {
     else if (put !== undefined) this.beforeRanges(readsOfPut(put));
     else if (range !== undefined) this.beforeRanges([range]);
     else if (deleteRange !== undefined) this.beforeRanges(readsOfDeletion(deleteRange));
-    else if (txn !== undefined) this.beforeRanges(readsOfTxn(this.#store, txn));
+    else if (txn !== undefined) this.beforeTxn(txn);
   }
 
   *#prepareLeases(leases: readonly { readonly ID: bigint }[]): Steps<void> {

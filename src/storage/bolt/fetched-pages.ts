@@ -1,8 +1,9 @@
 /**
  * Reads pages from the file: at once if the system has cached them, otherwise in the background (`page-miss.ts`).
  *
- * Where the system cannot tell what it has cached, reads are timed. After a slow one the file counts as cold for a while, and an attempt
- * takes every page for a miss. Fetched pages are kept while the file is cold, so that repeated work finds all that it has waited for.
+ * Where the system cannot tell what it has cached, reads are timed. After a slow one the file counts as cold for a while, and ranges fetch
+ * their pages. Other reads block there: on a busy host any read may seem slow, and a needless miss costs a turn of the event loop.
+ * Fetched pages are kept while the file is cold, so that repeated work finds all that it has waited for.
  *
  * Invariant: the owner calls `forget` when an id gets new contents. A read that began before that is not kept.
  */
@@ -90,7 +91,6 @@ export class FetchedPages {
     if (isInAttempt()) {
       const count = this.#file.readCached?.(into, offset);
       if (count !== undefined) return count;
-      if (this.isCold) return 0;
     }
     const began = this.#clock.now();
     const count = this.#file.readNow(into, offset);
@@ -104,7 +104,6 @@ export class FetchedPages {
       return readWhole(this.#complete, origin, highWater, room);
     } catch (error) {
       if (error !== NOT_CACHED) throw error;
-      // A guess must not prolong itself.
       if (!this.isCold) this.#coldUntil = this.#clock.now() + COLD_MS;
       return undefined;
     }

@@ -90,7 +90,7 @@ test("work that needs more pages than can be kept ends with synchronous reads", 
   assert.ok(blocking > 0);
 });
 
-test("where the system cannot tell what it has cached, a get blocks only until a read was slow", async (t) => {
+test("where the system cannot tell what it has cached, a slow read does not send the next gets to the background", async (t) => {
   const reads = { blocking: 0, beforeAsync: () => Promise.resolve() };
   const fixture = await storeFixture(t, { engine: slowEngine(reads) });
   for (let number = 0; number < 100; number++) fixture.put(`key-${number}`, `${number}`.repeat(700));
@@ -98,12 +98,14 @@ test("where the system cannot tell what it has cached, a get blocks only until a
     fixture.put("garbage");
     await fixture.during(fixture.backend.commitNow());
   }
-  const before = (reads.blocking += 1_000); // 2 s after the slow read at the opening
+  let fetches = 0;
+  reads.beforeAsync = () => Promise.resolve(void fetches++);
   for (let number = 0; number < 100; number += 10) {
     const [shown] = await fixture.during(whenRead(() => fixture.show(one(`key-${number}`))));
     assert.ok(shown!.startsWith(`key-${number}=${`${number}`.repeat(700)} `));
   }
-  assert.equal(reads.blocking - before, 1);
+  assert.ok(fixture.backend.isCold);
+  assert.equal(fetches, 0);
 });
 
 for (const isBusy of [false, true]) {

@@ -213,6 +213,18 @@ test("heartbeats go on while a call waits for a read of db, and its result is ri
     ]);
   });
 
+  await t.test("such a watcher, with a compaction right behind the change", async () => {
+    const [[event]] = await whileReadsHang(() =>
+      Promise.all([
+        watch(member, 280, 281, 0, 1),
+        writes.put(putRequest(keyOf(280), "a")),
+        writes.put(putRequest("new", "3")),
+        writes.compact({ revision: member.observe().revision + 2, physical: false }),
+      ]),
+    );
+    assert.deepEqual(valuesOf([decodeKeyValue(event!.previous!)]), [valueOf(280)]);
+  });
+
   await t.test("a compaction, hashes, measurements, the check of db and a defragmentation", async () => {
     const all = async (): Promise<string[]> => valuesOf((await during(reads.range(span(0, KEYS)))).kvs);
     const before = await all();

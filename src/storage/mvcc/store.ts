@@ -102,6 +102,8 @@ export interface Observer {
    *   many changes that they are not kept in memory: read them with `visitHistory`
    */
   onTransaction(revision: number, changes: readonly Change[] | undefined): void;
+  /** Whether it will ask for the previous pair when this key changes. */
+  needsPrevious?(key: Uint8Array): boolean;
 }
 
 /**
@@ -381,6 +383,11 @@ export class Store implements ReadView {
     return this.#readAt(span, request, this.#revision, options);
   }
 
+  /** Whether a change of this key makes the observer read the previous pair. */
+  isPreviousObserved(key: Uint8Array): boolean {
+    return this.#observer?.needsPrevious?.(key) === true;
+  }
+
   /** Reads what a range would read, without a result and without counting it: the pages are then at hand for a write that cannot wait. */
   *rehearse(span: KeySpan, request: RangeRequest): Steps<void> {
     const current = this.#revision;
@@ -388,7 +395,7 @@ export class Store implements ReadView {
     if (request.countOnly || at > current || at < this.#compactor.revision) return;
     if (span.end === undefined)
       yield* untilRead(() =>
-        this.#index.visitAt(span, at, (_, main, sub) => (this.#storedAt(main, sub, undefined), false)),
+        this.#index.visitAt(span, at, (_, main, sub) => (this.#storedAt(main, sub, undefined, true), false)),
       );
     else
       yield* readRange(this.#source, {

@@ -329,7 +329,7 @@ function* runInSteps(store: Store, step: Step, txn: WriteTxn, rules: RequestRule
     case "requestTxn":
       return { $case: "responseTxn", value: yield* responseInSteps(store, step.plan!, txn, headerOf(0), rules) };
     default:
-      if (request !== undefined) yield* rehearse(store, readsOfPut(request.value));
+      if (request !== undefined) yield* rehearse(store, readsOfPut(store, request.value));
       return run(step, txn, txn, rules);
   }
 }

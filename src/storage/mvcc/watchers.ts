@@ -247,6 +247,12 @@ export class Watchers implements Observer {
 
   // ---- synced watchers ---------------------------------------------------------------------------------------------
 
+  needsPrevious(key: Uint8Array): boolean {
+    for (const group of this.#synced.groupsOf(latin1FromBytes(key)) ?? [])
+      for (const { options } of group) if (options.withPrevious) return true;
+    return false;
+  }
+
   /** Called after a transaction with a single put. */
   onPut(kv: KeyValue): void {
     const key = latin1FromBytes(kv.key);

@@ -22,12 +22,16 @@ export function* rehearse(store: Store, reads: readonly RangeRequest[]): Steps<v
   for (const read of reads) yield* store.rehearse(spanOf(read.key, read.rangeEnd), read);
 }
 
-export function readsOfPut({ key, prevKv, ignoreValue, ignoreLease }: PutRequest): readonly RangeRequest[] {
-  return prevKv || ignoreValue || ignoreLease ? [allPairs({ key, rangeEnd: EMPTY_BYTES })] : NONE;
+export function readsOfPut(
+  store: Store,
+  { key, prevKv, ignoreValue, ignoreLease }: PutRequest,
+): readonly RangeRequest[] {
+  const isRead = prevKv || ignoreValue || ignoreLease || store.isPreviousObserved(key);
+  return isRead ? [allPairs({ key, rangeEnd: EMPTY_BYTES })] : NONE;
 }
 
-export function readsOfDeletion(request: DeleteRangeRequest): readonly RangeRequest[] {
-  return request.prevKv ? [allPairs(request)] : NONE;
+export function readsOfDeletion(store: Store, request: DeleteRangeRequest): readonly RangeRequest[] {
+  return request.prevKv || store.isPreviousObserved(request.key) ? [allPairs(request)] : NONE;
 }
 
 /** Reads what the compares need, and then the branch that they choose: the other one may be far larger. */
@@ -42,8 +46,8 @@ export function* rehearseTxn(store: Store, { compare, success, failure }: TxnReq
   for (const { request } of operations) {
     if (request?.$case === "requestTxn") yield* rehearseTxn(store, request.value);
     else if (request?.$case === "requestRange") yield* rehearse(store, [request.value]);
-    else if (request?.$case === "requestPut") yield* rehearse(store, readsOfPut(request.value));
-    else if (request !== undefined) yield* rehearse(store, readsOfDeletion(request.value));
+    else if (request?.$case === "requestPut") yield* rehearse(store, readsOfPut(store, request.value));
+    else if (request !== undefined) yield* rehearse(store, readsOfDeletion(store, request.value));
   }
 }
 

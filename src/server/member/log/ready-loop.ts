@@ -47,6 +47,7 @@ import type { Recorder } from "../incidents/recorder.js";
 
 /** Entries applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
+const ENTRIES_FETCHED_AHEAD = 128;
 
 export interface ReadyLoopDependencies {
   readonly memberId: bigint;
@@ -315,7 +316,9 @@ export class ReadyLoop implements ReadyScheduler {
           if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
           const isMiss = rest instanceof PageMiss;
           this.#applyFrom = isMiss ? position : position + 1;
-          this.#continueAfter(isMiss ? rest.fetched : this.#finishLongEntry(rest, message.entries, position));
+          this.#continueAfter(
+            isMiss ? this.#awaitPages(rest, position) : this.#finishLongEntry(rest, message.entries, position),
+          );
           return;
         }
         this.#applyFrom = to;
@@ -360,6 +363,14 @@ export class ReadyLoop implements ReadyScheduler {
   #recordTime(entries: readonly Entry[], from: number, to: number, tookMs: number): void {
     this.#parts.appliedRequests.onTime(tookMs);
     this.#parts.slow.onApplied(entries, from, to, tookMs);
+  }
+
+  /** A wait takes a turn of the event loop at least, so the entries that follow share it. */
+  async #awaitPages(miss: PageMiss, position: number): Promise<void> {
+    const next = this.#applyQueue[0]!.entries.slice(position + 1, position + ENTRIES_FETCHED_AHEAD);
+    for (const { entries } of this.#applyQueue.slice(1, ENTRIES_FETCHED_AHEAD))
+      next.push(...entries.slice(0, ENTRIES_FETCHED_AHEAD - next.length));
+    await Promise.all([miss.fetched, this.#parts.current.fetchAhead(next)]);
   }
 
   /** Number of applied entries of the first queued message. */

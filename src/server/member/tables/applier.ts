@@ -38,6 +38,8 @@ import {
   isLongDeleteRange,
   isLongTxn,
   readsOfPut,
+  rehearse,
+  rehearseTxn,
   type Store,
 } from "../../../storage/mvcc/index.js";
 import type { Log } from "../../../base/platform/log.js";
@@ -216,6 +218,19 @@ export class Applier {
     return undefined;
   }
 
+  /** Fetches a missing page of each of these later puts and transactions, so that they do not wait one after the other. Never rejects. */
+  async fetchAhead(entries: readonly Entry[]): Promise<void> {
+    const { store } = this.#dependencies;
+    const fetches = entries.map(async ({ type, data }) => {
+      if (type !== EntryType.normal || data.length === 0) return;
+      const put = decodePutEntry(data)?.put;
+      const txn = put === undefined ? decodeTxnEntry(data)?.txn : undefined;
+      if (put !== undefined) await rehearse(store, readsOfPut(store, put)).next().value;
+      else if (txn !== undefined) await rehearseTxn(store, txn).next().value;
+    });
+    await Promise.allSettled(fetches);
+  }
+
   *#finish(steps: Steps<void>, entry: Entry, fresh: boolean): Steps<void> {
     yield* steps;
     this.#onApplied(entry, fresh);
@@ -277,7 +292,7 @@ export class Applier {
     }
     const put = fresh ? decodePutEntry(entry.data) : undefined;
     if (put !== undefined) {
-      reads?.beforeRanges(readsOfPut(put.put));
+      reads?.beforeRanges(readsOfPut(store, put.put));
       const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
       applied.onApplied("Put", outcome);
       this.#dependencies.outcomes.onOutcome(put.id, outcome);

@@ -140,6 +140,11 @@ export class CurrentTables {
     return steps === undefined ? undefined : this.#gate.whileClosed(() => this.#applyInTurns(steps));
   }
 
+  /** See `Applier.fetchAhead`. */
+  fetchAhead(entries: readonly Entry[]): Promise<void> {
+    return this.#applier.fetchAhead(entries);
+  }
+
   /** Applies the remaining steps of an entry that affects very many keys. All of its changes are written to `db` in one commit. */
   async #applyInTurns(steps: Steps<void>): Promise<void> {
     const { backend } = this.#tables;

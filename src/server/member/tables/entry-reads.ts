@@ -53,9 +53,9 @@ export class EntryReads {
     const leases = lease === undefined ? leaseCheckpoint?.checkpoints : [lease];
     if (leases !== undefined) this.#run(this.#prepareLeases(leases));
     else if (isLong) return;
-    else if (put !== undefined) this.beforeRanges(readsOfPut(put));
+    else if (put !== undefined) this.beforeRanges(readsOfPut(this.#store, put));
     else if (range !== undefined) this.beforeRanges([range]);
-    else if (deleteRange !== undefined) this.beforeRanges(readsOfDeletion(deleteRange));
+    else if (deleteRange !== undefined) this.beforeRanges(readsOfDeletion(this.#store, deleteRange));
     else if (txn !== undefined) this.beforeTxn(txn);
   }
 

@@ -47,6 +47,8 @@ const JOINED_BYTES_MAX = WATCH_SCAN_BYTES_MAX / 2;
 
 /** The cost of encoding a change and finding the previous pair, as a multiple of the cost of reading a change. */
 const FIND_ROWS = 3;
+/** Changes whose previous pairs are fetched together after a miss. */
+const ROWS_AHEAD = 256;
 
 /** Watchers that are grouped into batches in one step. */
 const WATCHERS_PER_STEP = 4_096;
@@ -216,8 +218,30 @@ export class HistoryScan {
       // What was found before a miss is sent at the end of its revision.
       this.#hasPaused ||= this.#rows > 0;
       this.#misses = this.#rows > 0 ? 0 : this.#misses + 1;
-      yield isLast instanceof PageMiss ? isLast.fetched : undefined;
+      yield isLast instanceof PageMiss ? this.#fetchAhead(isLast) : undefined;
     }
+  }
+
+  /** Fetches the previous pairs of the next changes, too. A wait takes turns of the event loop, in each of which many changes may be added. */
+  async #fetchAhead(miss: PageMiss): Promise<void> {
+    const fetches = [miss.fetched];
+    let rows = 0;
+    let bytes = 0;
+    const visit: HistoryVisitor = (revision, deleted, value, start, end) => {
+      const key = this.#keyOf(value, start, end);
+      const groups = this.#groups.groupsOf(key);
+      const event = groups && this.#eventWithPrevious(groups, key, revision, deleted, value, start, end);
+      const missed = event?.tryPrevious();
+      if (missed !== undefined) fetches.push(missed.fetched);
+      bytes += event?.size(missed === undefined) ?? 0;
+      return ++rows < ROWS_AHEAD && bytes < WATCH_SCAN_BYTES_MAX;
+    };
+    try {
+      if (this.#needsPrevious) attempt(() => this.#history.visitHistory(this.#main, visit, this.#sub));
+    } catch {
+      // The scan meets the failure again if it needs that page.
+    }
+    await Promise.all(fetches);
   }
 
   /** Runs one step. Returns whether it was the last one. */
@@ -273,21 +297,13 @@ export class HistoryScan {
 
   /** Adds a change to the batches that watch its key; after a miss, to none. */
   #find(revision: number, deleted: boolean, value: Uint8Array, start: number, end: number): void {
-    const pair = this.#pair;
-    pair.read(value, start, end);
-    const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
+    const key = this.#keyOf(value, start, end);
     const groups = this.#groups.groupsOf(key);
     if (groups === undefined) return;
     const objectsMax = 2 * this.#options.limits.scanRowsMax;
-    let event: WatchEvent | undefined;
+    let event = this.#eventWithPrevious(groups, key, revision, deleted, value, start, end);
+    event?.tryPrevious(this.#misses)?.throw();
     let bytes = 0;
-    for (const group of this.#needsPrevious ? groups : []) {
-      for (const { next, dropped, watchers } of group) {
-        if (next > revision || dropped !== undefined || !watchers[0].options.withPrevious) continue;
-        event ??= this.#eventOf(key, revision, deleted, value, start, end);
-        if (watchers[0].wants(event)) event.tryPrevious(this.#misses)?.throw();
-      }
-    }
     for (const group of groups) {
       for (const batch of group) {
         if (batch.next > revision || batch.dropped !== undefined) continue;
@@ -303,6 +319,33 @@ export class HistoryScan {
       }
     }
     this.#bytes += bytes;
+  }
+
+  #keyOf(value: Uint8Array, start: number, end: number): string {
+    const pair = this.#pair;
+    pair.read(value, start, end);
+    return latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
+  }
+
+  /** The event of a change, if a batch wants it with its previous pair. */
+  #eventWithPrevious(
+    groups: readonly ReadonlySet<WatcherBatch>[],
+    key: string,
+    revision: number,
+    deleted: boolean,
+    value: Uint8Array,
+    start: number,
+    end: number,
+  ): WatchEvent | undefined {
+    let event: WatchEvent | undefined;
+    for (const group of this.#needsPrevious ? groups : []) {
+      for (const { next, dropped, watchers } of group) {
+        if (next > revision || dropped !== undefined || !watchers[0].options.withPrevious) continue;
+        event ??= this.#eventOf(key, revision, deleted, value, start, end);
+        if (watchers[0].wants(event)) return event;
+      }
+    }
+    return undefined;
   }
 
   /** The first batch is never left for later, so that every scan makes progress. */

@@ -47,6 +47,7 @@ import type { Recorder } from "../incidents/recorder.js";
 
 /** Entries applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
+/** Entries whose pages are fetched together with those of one that has to wait. */
 const ENTRIES_FETCHED_AHEAD = 128;
 
 export interface ReadyLoopDependencies {

@@ -272,7 +272,7 @@ export class CurrentTables {
         membership: booted.membership,
         snapshotData: booted.snapshotData,
         table: backend,
-        reads: new EntryReads(store, backend, platform.clock),
+        reads: new EntryReads(store, leases, backend, platform.clock),
         outcomes: this.#observers.outcomes,
         own,
         log: platform.log,

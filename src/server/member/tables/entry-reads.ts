@@ -2,6 +2,7 @@
  * Reads the pages of `db` that an entry needs before it is applied, because an entry can be neither repeated nor left half applied. If one is in no
  * cache, the entry and all later ones wait while it is read in the background.
  */
+import { EMPTY_BYTES } from "../../../base/bytes.js";
 import type { Steps } from "../../../base/steps.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { runInSlices } from "../../../base/platform/slices.js";
@@ -19,7 +20,7 @@ import {
 } from "../../../storage/mvcc/index.js";
 import { DiskError } from "../../../base/platform/disk.js";
 import { leaseKey } from "../../lease/lease-rows.js";
-import { LEASE_BUCKET } from "../../lease/leases.js";
+import { LEASE_BUCKET, type Leases } from "../../lease/leases.js";
 
 /** An entry whose pages do not stay at hand is applied after so many waits all the same. */
 const WAITS_MAX = 4;
@@ -27,13 +28,15 @@ const WAITS_MAX = 4;
 /** Each method throws a `PageMiss` if the entry has to wait, whose promise rejects if the disk fails. */
 export class EntryReads {
   readonly #store: Store;
+  readonly #leases: Leases;
   readonly #backend: Backend;
   readonly #clock: Clock;
   /** Of the current entry. */
   #waits = 0;
 
-  constructor(store: Store, backend: Backend, clock: Clock) {
+  constructor(store: Store, leases: Leases, backend: Backend, clock: Clock) {
     this.#store = store;
+    this.#leases = leases;
     this.#backend = backend;
     this.#clock = clock;
   }
@@ -51,7 +54,7 @@ export class EntryReads {
     const { put, range, deleteRange, txn, leaseGrant, leaseRevoke, leaseCheckpoint } = request;
     const lease = leaseGrant ?? leaseRevoke;
     const leases = lease === undefined ? leaseCheckpoint?.checkpoints : [lease];
-    if (leases !== undefined) this.#run(this.#prepareLeases(leases));
+    if (leases !== undefined) this.#run(this.#prepareLeases(leases, isLong ? undefined : leaseRevoke?.ID));
     else if (isLong) return;
     else if (put !== undefined) this.beforeRanges(readsOfPut(this.#store, put));
     else if (range !== undefined) this.beforeRanges([range]);
@@ -59,8 +62,10 @@ export class EntryReads {
     else if (txn !== undefined) this.beforeTxn(txn);
   }
 
-  *#prepareLeases(leases: readonly { readonly ID: bigint }[]): Steps<void> {
+  *#prepareLeases(leases: readonly { readonly ID: bigint }[], revoked: bigint | undefined): Steps<void> {
     for (const { ID } of leases) yield* untilRead(() => this.#backend.prepare(LEASE_BUCKET, leaseKey(ID)));
+    for (const key of revoked === undefined ? [] : this.#leases.keysOf(revoked))
+      yield* rehearse(this.#store, readsOfDeletion(this.#store, { key, rangeEnd: EMPTY_BYTES, prevKv: false }));
   }
 
   #run(steps: Steps<void>): void {

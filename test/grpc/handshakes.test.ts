@@ -116,3 +116,16 @@ test("each step of a lone handshake is taken in the first turn after its message
   }
   assert.match(await client!.get(), /hello/);
 });
+
+test("the hello of a client that has given up costs no step", async (t) => {
+  const { steps, clients } = await pacedPort(t);
+  const [gone, waiting] = await clients(2);
+  gone!.secure.on("error", () => undefined);
+  gone!.send();
+  gone!.socket.destroy();
+  waiting!.send();
+  await untilReady([waiting!]);
+  waiting!.send();
+  assert.match(await waiting!.get(), /hello/);
+  assert.equal(steps.length, 2);
+});

@@ -9,6 +9,7 @@
  * - A socket keeps its place in the queue until it has been able to read for a whole turn.
  * - A socket that has left reads as if it had never been here.
  */
+import { readSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setImmediate } from "../../base/platform/node/real-time.js";
 
@@ -73,11 +74,27 @@ export class HandshakePacer {
 /** `pause` has no effect on a handshake, which reads from this private field of the socket. Without the field, nothing is paced. */
 interface WithHandle {
   readonly _handle?: {
+    readonly fd?: number;
     /** Whether Node wants to read. */
     readonly reading?: boolean;
     readStart?(): number;
     readStop?(): number;
   } | null;
+}
+
+/**
+ * Whether the end of the connection follows the bytes that were read. Node would tell only in the next turn, after the expensive answer to the hello.
+ * A member that answered clients which gave up while they waited could stay too busy for all others, who would then give up as well.
+ */
+export function hasGivenUp(socket: Socket): boolean {
+  const next = Buffer.alloc(1);
+  try {
+    if (readSync((socket as WithHandle)._handle?.fd ?? -1, next) === 0) return true;
+    socket.push(next);
+  } catch {
+    // Usually nothing follows yet. The handshake meets any other error itself.
+  }
+  return false;
 }
 
 function stop(socket: Socket): void {

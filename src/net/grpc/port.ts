@@ -20,7 +20,7 @@ import type { Address } from "../../base/platform/network.js";
 import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
 import type { ClientSecurity } from "./handler.js";
-import { HandshakePacer } from "./handshake-pacer.js";
+import { HandshakePacer, hasGivenUp } from "./handshake-pacer.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import type { GrpcServer } from "./server.js";
 
@@ -245,6 +245,7 @@ export class SharedPort {
     this.#detectProtocol(socket, this.#secure === undefined ? firstBytesMs : tlsHandshakeMs, (protocol) => {
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it
       const { tls: secure, plainToo = false, allowPlaintext = plainToo } = this.#dependencies;
+      if (protocol === "tls" && hasGivenUp(socket)) return void socket.destroy();
       if (secure !== undefined && (protocol === "tls" || !allowPlaintext)) return this.#startHandshake(socket, secure);
       this.#pacer.leave(socket);
       if (protocol === "http1" || protocol === "http2") this.#serve(socket, protocol);

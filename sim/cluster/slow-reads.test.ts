@@ -225,18 +225,16 @@ test("heartbeats go on while a call waits for a read of db, and its result is ri
     assert.deepEqual(valuesOf([decodeKeyValue(event!.previous!)]), [valueOf(280)]);
   });
 
-  await t.test("the same for the revocation of a lease", async () => {
+  await t.test("such a watcher stays synced when a lease is revoked", async () => {
     await during(writes.put(putRequest(keyOf(285), valueOf(285), { lease: 290n })));
     await during(Promise.all(numbers(0, 20).map((at) => writes.put(putRequest(`later${at}`, valueOf(at))))));
-    const [[event]] = await whileReadsHang(() =>
+    const [[event], unsynced] = await whileReadsHang(() =>
       Promise.all([
         watch(member, 285, 286, 0, 1),
-        leases.leaseRevoke({ ID: 290n }),
-        writes.put(putRequest("new", "4")),
-        writes.compact({ revision: member.observe().revision + 2, physical: false }),
+        leases.leaseRevoke({ ID: 290n }).then(() => member.watches.unsyncedCount),
       ]),
     );
-    assert.deepEqual(valuesOf([decodeKeyValue(event!.previous!)]), [valueOf(285)]);
+    assert.deepEqual([valuesOf([decodeKeyValue(event!.previous!)]), unsynced], [[valueOf(285)], 0]);
   });
 
   await t.test("a compaction, hashes, measurements, the check of db and a defragmentation", async () => {

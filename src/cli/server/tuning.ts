@@ -4,7 +4,7 @@ import { getHeapStatistics } from "node:v8";
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { returnFreedMemory } from "../../base/platform/node/garbage.js";
 import { cLibrary } from "../../base/platform/node/libc.js";
-import { memoryOwners } from "../../base/platform/node/memory-owners.js";
+import { lastCountMs, memoryOwners } from "../../base/platform/node/memory-owners.js";
 import { softLimit } from "../../base/platform/node/open-files.js";
 import { IS_NODE } from "../../base/platform/node/runtime.js";
 import { setHeapGrowth } from "../start/role.js";
@@ -31,7 +31,7 @@ export function tuneBeforeStart(): void {
 export function tuneAfterStart(observe: FreedMemoryDependencies["observe"]): void {
   if (!IS_NODE) return;
   const clock = new NodeClock();
-  keepReturningMemory({ clock, observe, unownedBytes: () => memoryOwners().other, returnFreedMemory });
+  keepReturningMemory({ clock, observe, unownedBytes: () => memoryOwners().other, lastCountMs, returnFreedMemory });
   clock.after(CODE_LOADED_MS, adaptHeapGrowth);
 }
 

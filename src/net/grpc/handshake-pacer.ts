@@ -12,6 +12,7 @@
 import { readSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setImmediate } from "../../base/platform/node/real-time.js";
+import { IS_NODE } from "../../base/platform/node/runtime.js";
 
 /** A step takes about a millisecond, and several with P-384 or RSA. Node accepts one connection per turn, which brings two steps. */
 export const STEPS_PER_TURN = 4;
@@ -87,12 +88,13 @@ interface WithHandle {
  * A member that answered clients which gave up while they waited could stay too busy for all others, who would then give up as well.
  */
 export function hasGivenUp(socket: Socket): boolean {
+  if (!IS_NODE) return false; // the field may mean something else
   const next = Buffer.alloc(1);
   try {
     if (readSync((socket as WithHandle)._handle?.fd ?? -1, next) === 0) return true;
     socket.push(next);
-  } catch {
-    // Usually nothing follows yet. The handshake meets any other error itself.
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ECONNRESET"; // usually nothing follows yet
   }
   return false;
 }

@@ -2,6 +2,7 @@
 import { getHeapStatistics } from "node:v8";
 import { cLibrary } from "./libc.js";
 import { anonymousBytes } from "./process-tuning.js";
+import { monotonicNow } from "./real-time.js";
 import { IS_NODE } from "./runtime.js";
 
 /** In bytes. The parts add up to the whole. */
@@ -49,10 +50,20 @@ const FIELDS = "arena ordblks smblks hblks hblkhd usmblks fsmblks uordblks fordb
 type Count = () => Readonly<Record<"uordblks" | "hblkhd", number>>;
 let count: Count | undefined;
 
+/** glibc visits every free block, which can take tens of milliseconds. So a count is used for this many times as long as it took. */
+const COUNT_LIFE = 1_000;
+let counted = { bytes: 0, at: 0, tookMs: 0 };
+
+/** How long the last count of the allocated memory took, in milliseconds. */
+export const lastCountMs = (): number => counted.tookMs;
+
 function allocatedBytes(): number {
   count ??= countOfLibrary();
+  const at = monotonicNow();
+  if (at - counted.at < counted.tookMs * COUNT_LIFE) return counted.bytes;
   const { uordblks: inArenas, hblkhd: mapped } = count();
-  return inArenas + mapped;
+  counted = { bytes: inArenas + mapped, at, tookMs: monotonicNow() - at };
+  return counted.bytes;
 }
 
 function countOfLibrary(): Count {

@@ -8,7 +8,10 @@ import { keepReturningMemory } from "./freed.js";
 const NEVER_RETURNED = 10;
 
 /** Returns a function that frees memory, lets a minute with these requests in each second pass, and lists the amounts that are returned, in MiB. */
-function member(members: Partial<ConfState>): (freed: number, writes?: number, reads?: number) => number[] {
+function member(
+  members: Partial<ConfState>,
+  countMs = 1,
+): (freed: number, writes?: number, reads?: number) => number[] {
   const clock = new SimClock();
   const state = { commitIndex: 0, ranges: 0, confState: { ...EMPTY_CONF_STATE, ...members } };
   let free = 0;
@@ -17,6 +20,7 @@ function member(members: Partial<ConfState>): (freed: number, writes?: number, r
     clock,
     observe: () => state,
     unownedBytes: () => mebibytes(NEVER_RETURNED + free),
+    lastCountMs: () => countMs,
     returnFreedMemory() {
       returned.push(free);
       free = 0;
@@ -43,6 +47,10 @@ test("a busy member returns small amounts, and does nothing while nothing is fre
 test("a sole member returns a large amount only at rest, also while it is probed", () => {
   const minute = member({ voters: [1n] });
   assert.deepEqual([minute(500, 2, 0), minute(0, 0, 2), minute(0, 0, 1)], [[], [], [500]]);
+});
+
+test("a member with peers returns nothing while its free blocks take long to visit", () => {
+  assert.deepEqual([member({ voters: [1n, 2n] }, 30)(20), member({ voters: [1n] }, 30)(20)], [[], [20]]);
 });
 
 test("a member is never stopped for a large amount if there are others", () => {

@@ -13,12 +13,15 @@ const CHECK_MS = 5_000;
 const REST_REQUESTS_MAX = 5;
 const RETURNED_BYTES_MIN = mebibytes(2);
 const RETURNED_BYTES_MAX = mebibytes(128);
+/** Returning memory visits the same free blocks as counting it. A slow count shows that they are very many, or that the host is starved. */
+const COUNT_MS_MAX = 10;
 
 export interface FreedMemoryDependencies {
   readonly clock: Pick<Clock, "every">;
   observe(): Pick<MemberObservation, "commitIndex" | "ranges" | "confState">;
   /** Resident memory that has no owner. */
   unownedBytes(): number;
+  lastCountMs(): number;
   returnFreedMemory(): void;
 }
 
@@ -36,7 +39,8 @@ export function keepReturningMemory(d: FreedMemoryDependencies): void {
     const unowned = d.unownedBytes();
     keptBytes = Math.min(keptBytes, unowned);
     const freed = unowned - keptBytes;
-    if (freed < RETURNED_BYTES_MIN || (freed > RETURNED_BYTES_MAX && !mayStop)) return;
+    const isQuick = freed <= RETURNED_BYTES_MAX && d.lastCountMs() <= COUNT_MS_MAX;
+    if (freed < RETURNED_BYTES_MIN || !(isQuick || mayStop)) return;
     d.returnFreedMemory();
     keptBytes = d.unownedBytes();
   });

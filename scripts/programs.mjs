@@ -94,6 +94,7 @@ export const CAMPAIGNS = {
   "moving-clients": program(
     "dist/test/campaigns/moving-clients.js",
     "kills the member of 5,000 clients with leases, which all move at once",
+    "3 min",
   ),
   applications: program(
     "dist/test/campaigns/applications/main.js",

@@ -162,7 +162,7 @@ export interface DiskFile {
   /** Like `read`, but synchronous: for pages that are probably in the system's cache. */
   readNow(into: Uint8Array, offset: number): number;
   /**
-   * Like `readNow`, but never waits for the disk: it ends at the first byte that the system has not cached, or cannot read. Undefined, without
+   * Like `readNow`, but never waits for the disk: it ends at the first byte that the system has not cached. Undefined, without
    * effect, if the system cannot tell. Optional for a disk.
    */
   readCached?(into: Uint8Array, offset: number): number | undefined;

@@ -5,8 +5,6 @@ import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.js";
 /** Linux's values. */
 const F_SETFL = 4;
 const RWF_NOWAIT = 8;
-/** Errors of a kernel, a file system or a filter of system calls that does not offer the flag. */
-const NOT_SUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL", "EPERM"]);
 
 /** A `struct iovec`: address and length. */
 const vector = new BigUint64Array(2);
@@ -35,7 +33,7 @@ export function omitAccessTimes(fd: number): void {
   fcntl(fd, F_SETFL, "int", constants.O_NOATIME);
 }
 
-/** See `DiskFile.readCached`. */
+/** See `DiskFile.readCached`. @throws an error with the `code` of the system */
 export function readCached(fd: number, into: Uint8Array, offset: number): number | undefined {
   const read = preadv2();
   if (read === "none") return undefined;
@@ -44,5 +42,8 @@ export function readCached(fd: number, into: Uint8Array, offset: number): number
   vector[1] = BigInt(into.length);
   const count = read(fd, vector, 1, offset, RWF_NOWAIT);
   if (count >= 0) return count;
-  return NOT_SUPPORTED.has(errorName()) ? undefined : 0;
+  const code = errorName();
+  if (code === "EAGAIN" || code === "EINTR") return 0;
+  if (code !== "EIO") return undefined; // the kernel, the file system or a filter of system calls does not offer the flag
+  throw Object.assign(new Error(`${code}: preadv2 has failed`), { code }); // a second read could hide the failure
 }

@@ -246,9 +246,13 @@ class NodeFile implements DiskFile {
   readCached(into: Uint8Array, offset: number): number | undefined {
     this.#mustBeOpen("read");
     if (this.#hasCachedReads === undefined) omitAccessTimes(this.#fd);
-    const count = this.#hasCachedReads === false ? undefined : readCached(this.#fd, into, offset);
-    this.#hasCachedReads = count !== undefined;
-    return count;
+    try {
+      const count = this.#hasCachedReads === false ? undefined : readCached(this.#fd, into, offset);
+      this.#hasCachedReads = count !== undefined;
+      return count;
+    } catch (error) {
+      throw wrap(error, "read", this.path);
+    }
   }
 
   async write(chunks: readonly Uint8Array[], offset: number): Promise<void> {

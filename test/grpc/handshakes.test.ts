@@ -1,11 +1,12 @@
 /** The pace of TLS handshakes on a port. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import net from "node:net";
 import { Duplex } from "node:stream";
 import test, { type TestContext } from "node:test";
 import tls from "node:tls";
 import { until } from "../../src/base/testing/until.js";
-import { STEPS_PER_TURN } from "../../src/net/grpc/handshake-pacer.js";
+import { CROWD_MIN, STEPS_PER_TURN } from "../../src/net/grpc/handshake-pacer.js";
 import { plainAnswer } from "../../src/net/grpc/index.js";
 import { grpcFixture } from "../../src/net/grpc/testing/fixture.js";
 import { makeCertificate } from "../../src/net/tls/certificates.js";
@@ -36,6 +37,10 @@ class HeldClient {
 
   get hasMessage(): boolean {
     return !this.socket.connecting && this.#held.length > 0;
+  }
+
+  get message(): Buffer {
+    return Buffer.concat(this.#held);
   }
 
   send(): void {
@@ -117,15 +122,12 @@ test("each step of a lone handshake is taken in the first turn after its message
   assert.match(await client!.get(), /hello/);
 });
 
-test("the hello of a client that has given up costs no step", async (t) => {
-  const { steps, clients } = await pacedPort(t);
-  const [gone, waiting] = await clients(2);
-  gone!.secure.on("error", () => undefined);
-  gone!.send();
-  gone!.socket.destroy();
-  waiting!.send();
-  await untilReady([waiting!]);
+test("in a crowd, the hellos of clients that have given up cost no step", async (t) => {
+  const { steps, plain, clients } = await pacedPort(t);
+  const [waiting] = await clients(1);
+  const gone = Array.from({ length: 5 * CROWD_MIN }, () => plain().end(waiting!.message).resume());
+  await Promise.all(gone.map((socket) => once(socket, "close")));
+  assert.ok(steps.length < 2 * CROWD_MIN, `${steps.length} steps`);
   waiting!.send();
   assert.match(await waiting!.get(), /hello/);
-  assert.equal(steps.length, 2);
 });

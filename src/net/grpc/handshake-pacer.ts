@@ -20,6 +20,9 @@ export const STEPS_PER_TURN = 4;
 /** Many more than can take a step, so that the queue quickly passes over silent clients. */
 const RESUMED_PER_TURN = 64;
 
+/** So many connections without a turn between them have waited in the kernel's queue. */
+export const CROWD_MIN = 16;
+
 export class HandshakePacer {
   readonly #reading = new Set<Socket>();
   /** The sockets that were stopped, in the order in which they resume. */
@@ -28,10 +31,20 @@ export class HandshakePacer {
   #resumed: Socket[] = [];
   #steps = 0;
   #isTurnOpen = false;
+  /** Connections since the last turn without a new one, and their number at the end of the previous turn. */
+  #arrivals = 0;
+  #arrivalsBefore = 0;
+
+  /** Whether connections arrive faster than they are served. */
+  get isCrowded(): boolean {
+    return this.#arrivals >= CROWD_MIN;
+  }
 
   /** Adds a connection that has just been accepted. */
   enter(socket: Socket): void {
     this.#reading.add(socket);
+    this.#arrivals++;
+    this.#openTurn();
   }
 
   /** Removes a connection that is closed, has finished its handshake, or needs none. */
@@ -62,13 +75,15 @@ export class HandshakePacer {
   #endTurn(): void {
     this.#isTurnOpen = false;
     this.#steps = 0;
+    if (this.#arrivals === this.#arrivalsBefore) this.#arrivals = 0;
+    this.#arrivalsBefore = this.#arrivals;
     for (const socket of this.#resumed) if (this.#queue.delete(socket)) this.#reading.add(socket);
     this.#resumed = [];
     for (const socket of this.#queue) {
       resume(socket);
       if (this.#resumed.push(socket) === RESUMED_PER_TURN) break;
     }
-    if (this.#resumed.length > 0) this.#openTurn();
+    if (this.#resumed.length > 0 || this.#arrivals > 0) this.#openTurn();
   }
 }
 

@@ -245,7 +245,7 @@ export class SharedPort {
     this.#detectProtocol(socket, this.#secure === undefined ? firstBytesMs : tlsHandshakeMs, (protocol) => {
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it
       const { tls: secure, plainToo = false, allowPlaintext = plainToo } = this.#dependencies;
-      if (protocol === "tls" && hasGivenUp(socket)) return void socket.destroy();
+      if (protocol === "tls" && this.#pacer.isCrowded && hasGivenUp(socket)) return void socket.destroy();
       if (secure !== undefined && (protocol === "tls" || !allowPlaintext)) return this.#startHandshake(socket, secure);
       this.#pacer.leave(socket);
       if (protocol === "http1" || protocol === "http2") this.#serve(socket, protocol);

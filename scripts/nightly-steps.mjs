@@ -65,7 +65,7 @@ export const STEPS = [
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),
   campaign("leases"),
   campaign("memory"),
-  campaign("soak", "--minutes 20"),
+  campaign("soak", "--minutes 20 --rate 25"),
   campaign("open"),
   campaign("timeline"),
   campaign("kubernetes", ".cache/kubernetes/bin"),

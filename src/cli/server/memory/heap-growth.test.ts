@@ -22,8 +22,8 @@ test("the heap gets more room while collections are frequent, and keeps it throu
   ]);
 });
 
-test("a starved host gets it however rare collections are", () => {
-  assert.deepEqual(changes(30, [0, 600], 200), [200, undefined]);
+test("a starved host gets it after its second slow collection, however rare they are", () => {
+  assert.deepEqual(changes(30, [0, 600, 600], 200), [undefined, 200, undefined]);
 });
 
 test("a larger heap, whose collections take longer, gets it sooner", () => {

@@ -152,6 +152,29 @@ for (const key of ["new/050", "new/099"]) {
   });
 }
 
+test("plain puts and deletions of the log are kept when their revisions cannot be worked out", async () => {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  const { writes, maintenance } = running.member;
+  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/020"))); // whether it made a revision is unknown without its leaf
+  await timePassesUntil(running, writes.put(putRequest("old/090", "changed")));
+  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/091")));
+  await timePassesUntil(running, writes.put(putRequest("old/092", "changed", { lease: 9n }))).catch(() => undefined); // there is no such lease
+  await timePassesUntil(running, maintenance.defragment());
+  await stopMember(running);
+  const { disk } = running;
+  const served = await serve(disk);
+  await purgeLog(disk, 0.01);
+  zeroPages(disk, (page) => ["old/020", "changed"].some((text) => page.includes(text)));
+  const report = await salvageDb(disk);
+  const after = await serve(disk);
+  checkReport(report, served, after);
+  assert.deepEqual(
+    ["old/090", "old/091", "old/092"].map((key) => after.keys.get(key)?.value),
+    ["changed", undefined, "x".repeat(300)],
+  );
+  assert.ok(keysWith(report, "unverified").includes("old/090"));
+});
+
 test("the revision does not go back when the last leaf is lost", async () => {
   const { disk, served } = await aged();
   zeroPages(disk, having("new/099"));

@@ -1,8 +1,9 @@
 /** Reads all rows into a ledger, and puts into each hole what the log and the damaged pages have for it. */
 import { equalBytes } from "../../../base/bytes.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import { ELEMENT_BYTES } from "../../../storage/bolt/format.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
 import { NO_ROW } from "../../../storage/mvcc/key-index.js";
@@ -12,7 +13,7 @@ import type { KnownRows } from "../file/known-rows.js";
 import type { State } from "../file/state.js";
 import type { Hole } from "../file/witnesses.js";
 import { rebuildRows, type Circumstances } from "../log/rebuild.js";
-import { mayWrite } from "../log/requests.js";
+import { isUnconditional, mayWrite } from "../log/requests.js";
 import type { Span } from "../log/spans.js";
 import type { Pace } from "../pace.js";
 import { after, contains, END, isBefore, lastMainOf, laterOf, type Row, type Stretch } from "../row.js";
@@ -111,7 +112,8 @@ export class HoleFiller {
   }
 
   /**
-   * Names the keys that the span's entries may have changed. One that has no certain row gets the value of its last put, at a revision in the hole.
+   * Names the keys that the span's entries may have changed. A key gets the value of its last put, at a revision in the hole, if it has no certain
+   * row, or if that put cannot have failed. It is deleted if its last write is a deletion that cannot have failed.
    *
    * @param free where such rows can go
    */
@@ -119,12 +121,19 @@ export class HoleFiller {
     const { ledger } = this;
     const mayHide = high > this.#state.finished && span.afterRevision !== undefined;
     const lastPuts = new Map<string, { readonly put: PutRequest; readonly entry: number }>();
-    for (const { index, puts, deletions, request } of span.entries) {
+    // A later entry with a condition would put the guess in doubt, and the key would be lost instead of stale.
+    const mayBeSure = span.lastIndex === this.#state.index && !this.#around.mayBeRejected;
+    const sureWrites = new Map<string, "put" | "deletion" | undefined>();
+    for (const logged of span.entries) {
+      const { index, puts, deletions, request } = logged;
       for (const put of puts) lastPuts.set(latin1FromBytes(put.key), { put, entry: index });
       if (!mayHide) continue;
+      const isSure = mayBeSure && isUnconditional(logged, this.#around.hasLease);
+      for (const { key } of puts) sureWrites.set(latin1FromBytes(key), isSure ? "put" : undefined);
       const deleted = deletions.flatMap((range) =>
         range.rangeEnd.length === 0 ? [latin1FromBytes(range.key)] : ledger.select((key) => hasKey(range, key)),
       );
+      for (const key of deleted) sureWrites.set(key, isSure ? "deletion" : undefined);
       if (request.leaseRevoke !== undefined) for (const key of ledger.keysOf(request.leaseRevoke.ID)) deleted.push(key);
       for (const key of deleted) if (ledger.exists(ledger.index.findText(key))) ledger.suspect(key, high);
     }
@@ -134,7 +143,8 @@ export class HoleFiller {
       const slot = ledger.index.findText(key);
       const row = newest.get(key);
       const isKnown = row !== undefined && makerOf(row)(put);
-      const isCertain = slot !== NO_ROW && !ledger.doubts.has(slot);
+      const isReplaced = sureWrites.get(key) === "put" && row?.isDeletion !== true;
+      const isCertain = slot !== NO_ROW && !ledger.doubts.has(slot) && !isReplaced;
       if (isCertain || isKnown || !isLast) {
         if (mayHide && slot !== NO_ROW) ledger.suspect(key, high);
       } else if (free === undefined || put.ignoreValue) ledger.suspect(key, high);
@@ -150,6 +160,14 @@ export class HoleFiller {
         });
         guesses.push({ main, sub: free.sub + guesses.length, isDeletion: false, stored, trust: "guessed", entry });
       }
+    }
+    if (free === undefined) return guesses;
+    for (const [key, write] of sureWrites) {
+      const slot = ledger.index.findText(key);
+      if (write !== "deletion" || newest.get(key)?.isDeletion === true) continue;
+      if (!ledger.exists(slot) || ledger.doubts.has(slot)) continue;
+      const stored = encodeKeyValue({ ...KeyValue.create(), key: bytesFromLatin1(key) });
+      guesses.push({ main: free.main, sub: free.sub + guesses.length, isDeletion: true, stored, trust: "guessed" });
     }
     return guesses;
   }

@@ -285,3 +285,20 @@ test("a read that fails in the background fails a get, and stops a member that n
   await pass(100);
   assert.match(String(process.failure), /DISK_IO/);
 });
+
+test("a watcher that catches up waits for many previous pairs at once", async () => {
+  const { cluster, member, during, pass, now } = await coldCluster();
+  const changes = numbers(0, KEYS).map((number) => member.writes.put(putRequest(keyOf(number), "changed")));
+  const from = (await during(Promise.all(changes)))[0]!.header!.revision;
+  await pass(4_000);
+  const found = watch(member, 0, KEYS, from, KEYS);
+  const outcome = outcomeOf(found);
+  let waits = 0;
+  for (; outcome.value === "pending" && waits < KEYS; waits++) {
+    for (const machine of cluster.machines) machine.readsHangUntil = now() + 50;
+    await pass(50);
+  }
+  const previous = (await during(found)).map((event) => decodeKeyValue(event.previous!));
+  assert.deepEqual(valuesOf(previous), numbers(0, KEYS).map(valueOf));
+  assert.ok(waits > 1 && waits < 12, `${waits} waits`); // one pair at a time needs 26
+});

@@ -270,6 +270,17 @@ test("a leader that differs is replaced through the others; without a majority n
   assert.deepEqual(commandsOf(facts([hash(8), {}, "down"]), "members-differ"), ["diff @m1 @m2"]);
 });
 
+test("a few slow syncs are no finding, and the report says why", () => {
+  const seen = (slow: number): string => {
+    const disk = { logSyncs: histogram(100, slow), commits: histogram(9) };
+    return judgeCluster(third({ disk }), PLAIN).checks.find(({ check }) => check === "disks")!.seen;
+  };
+  assert.deepEqual(
+    [0, 9, 10].map((slow) => seen(slow).endsWith("; too few were slow to judge")),
+    [false, true, false],
+  );
+});
+
 test("a leader with a slow disk hands over to a member whose disk is known to keep up", () => {
   assert.deepEqual(commandsOf(facts([slowSyncs(50), { disk: DENIED }, {}]), "disk-slow"), ["move-leader a3 @m1"]);
   assert.deepEqual(commandsOf(all(slowSyncs(50)), "disk-slow"), []);

@@ -24,7 +24,9 @@ function seenOf(syncs: readonly Histogram[]): string {
   if (syncs.length === 0) return "";
   if (syncs.every(({ count }) => count === 0)) return "no recent log syncs";
   const worst = Math.max(...syncs.map(usualMs));
-  return `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`;
+  const seen = `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`;
+  const areFew = syncs.every((each) => slowerThan(each, LOG_SYNC_MS_MAX) < SLOW_COUNT_MIN);
+  return worst > LOG_SYNC_MS_MAX && areFew ? `${seen}; too few were slow to judge` : seen;
 }
 
 /** The time within which 99 % have ended; Infinity if that is beyond the last bucket. */
@@ -32,11 +34,15 @@ export function usualMs({ count, buckets }: Histogram): number {
   return buckets.find((bucket) => bucket.count >= count * (1 - SLOW_SHARE_MAX))?.upToMs ?? Infinity;
 }
 
+function slowerThan({ count, buckets }: Histogram, limitMs: number): number {
+  return count - (buckets.findLast(({ upToMs }) => upToMs <= limitMs)?.count ?? 0);
+}
+
 /** What is slow, as clauses. */
 function slownessOf({ state: { disk } }: Answering): string[] {
   if (!isKnown(disk)) return [];
-  const clause = ({ count, buckets }: Histogram, limitMs: number, what: string): string[] => {
-    const slow = count - (buckets.findLast(({ upToMs }) => upToMs <= limitMs)?.count ?? 0);
+  const clause = (histogram: Histogram, limitMs: number, what: string): string[] => {
+    const [slow, count] = [slowerThan(histogram, limitMs), histogram.count];
     const isSlow = slow >= SLOW_COUNT_MIN && slow > count * SLOW_SHARE_MAX;
     return isSlow ? [`${slow} of ${count} ${what} took more than ${limitMs} ms`] : [];
   };

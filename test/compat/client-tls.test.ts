@@ -702,7 +702,7 @@ test("rejected connections are logged with etcd's messages", { skip }, async (t)
     "no common cipher suite": { version: "TLSv1.2", ciphers: "AES128-SHA" },
     "no certificate": {},
     "a certificate of another authority": { certificate: stranger.issue() },
-    "an expired certificate": { certificate: authority.issue({ notAfter: Date.now() - 1_000 }) },
+    "an expired certificate": { certificate: authority.issue({ commonName: "shop", notAfter: Date.now() - 1_000 }) },
     "a certificate for servers": { certificate: authority.issue({ uses: ["server"] }) },
     "a revoked certificate": { certificate: revoked },
     "a certificate for another name": { certificate: authority.issue({ hosts: ["a.b"] }) },
@@ -730,6 +730,9 @@ test("rejected connections are logged with etcd's messages", { skip }, async (t)
       String(line["error"]).replace(/current time \S+/, "current time"),
     ) as [string, string];
     assert.ok(their.startsWith(our) || our.startsWith(`${their}: `), `${name}: ${our} / ${their}`);
+    if (typeof connection !== "string" && connection.certificate !== undefined)
+      assert.match(String(ours["serial"]), /^[0-9a-f]+$/, name);
+    if (name === "an expired certificate") assert.equal(ours["subject"], "CN=shop");
     if (name === "a revoked certificate") {
       for (const field of ["ip-addresses", "dns-names"]) assert.deepEqual(ours[field], theirs[field], field);
     }

@@ -4,16 +4,19 @@ import type { CertificateSummary } from "../../base/security-page.js";
 
 export function summaryOf(certificate: X509Certificate): CertificateSummary {
   const iso = (text: string): string => new Date(text).toISOString().replace(".000", "");
-  // Node has no subject for a certificate that has only alternative names.
-  const oneLine = (name: string | undefined): string => (name ?? "").replaceAll("\n", ",");
   return {
-    subject: oneLine(certificate.subject),
+    subject: subjectOf(certificate),
     issuer: oneLine(certificate.issuer),
     notBefore: iso(certificate.validFrom),
     notAfter: iso(certificate.validTo),
     canSign: certificate.ca,
   };
 }
+
+/** Node has no subject for a certificate that has only alternative names. */
+const oneLine = (name: string | undefined): string => (name ?? "").replaceAll("\n", ",");
+
+export const subjectOf = (certificate: X509Certificate): string => oneLine(certificate.subject);
 
 /** The first certificate of a PEM text. */
 export const summaryOfPem = (pem: string): CertificateSummary => summaryOf(new X509Certificate(pem));

@@ -21,9 +21,11 @@ import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import type { CertificateFiles } from "./certificate-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
+import { subjectOf } from "./certificate-summary.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import type { LoadedCertificates } from "./loaded-certificates.js";
+import { serialOf } from "./revocations.js";
 import type { TlsSettings } from "./settings.js";
 import { type VerifiedChain, VerifiedChains } from "./verified-chains.js";
 import type { VerifiedConnections } from "./verified-connections.js";
@@ -169,7 +171,7 @@ function whyNotFrom(certificate: X509Certificate, socket: TLSSocket): ReturnType
 }
 
 /**
- * Logs a rejected client with etcd's fields.
+ * Logs a rejected client with etcd's fields, and says which certificate it has sent.
  *
  * @param error of the handshake, or the reason for rejecting the certificate
  * @param persists whether handshakes keep failing. A client that disconnects after it has received the certificate
@@ -194,6 +196,7 @@ export function logRejectedConnection(
     "remote-addr": remoteOf(socket),
     "server-name": typeof servername === "string" ? servername : "",
     ...(hosts === undefined ? {} : { "ip-addresses": hosts.addresses, "dns-names": hosts.names }),
+    ...(certificate && { subject: subjectOf(certificate), serial: serialOf(certificate) }),
     error: text,
     ...(advice === undefined ? {} : { advice }),
   };

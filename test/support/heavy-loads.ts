@@ -1,16 +1,14 @@
 /** Many large calls at once, for the tests of a memory limit. The clients count the bytes of responses, and keep none of them. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
-import { setTimeout } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
 import { PutRequest, RangeRequest, TxnRequest } from "../../src/base/proto/generated/etcdserverpb/kv.js";
 import { WatchRequest } from "../../src/base/proto/generated/etcdserverpb/watch.js";
 import { frameMessage } from "../../src/net/grpc/framing.js";
 import type { Server } from "./servers.js";
-
-const LEASE_SECONDS = 5;
-const RENEWAL_MS = 200;
 
 /** How a call has ended. */
 export interface Outcome {
@@ -124,16 +122,12 @@ export function assertServed(outcomes: readonly Outcome[], bytesMin = 0): void {
 
 /** Runs a load, and asserts that a short lease stays alive and that the member stays healthy meanwhile. */
 export async function besideLease<Result>({ address }: Server, load: () => Promise<Result>): Promise<Result> {
-  const ask = async (path: string, body: object): Promise<string> =>
-    (await fetch(`http://${address}/v3/lease/${path}`, { method: "POST", body: JSON.stringify(body) })).text();
-  const { ID } = JSON.parse(await ask("grant", { TTL: LEASE_SECONDS })) as { ID: string };
-  const running = load();
-  const renew = async (): Promise<void> => {
-    for (let isOver = false; !isOver;) {
-      isOver = await Promise.race([running.then(() => true), setTimeout(RENEWAL_MS, false)]);
-      assert.match(await ask("keepalive", { ID }), /"TTL":"[1-9]/, "the lease is lost");
-      assert.match(await (await fetch(`http://${address}/health`)).text(), /"health":"true"/);
-    }
-  };
-  return (await Promise.all([running, renew()]))[0];
+  const holder = new Worker(new URL("lease-holder.js", import.meta.url), { workerData: address });
+  try {
+    await once(holder, "message");
+    const running = load().finally(() => holder.postMessage("end"));
+    return (await Promise.all([running, once(holder, "message")]))[0];
+  } finally {
+    await holder.terminate();
+  }
 }

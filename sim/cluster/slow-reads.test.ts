@@ -302,3 +302,17 @@ test("a watcher that catches up waits for many previous pairs at once", async ()
   assert.deepEqual(valuesOf(previous), numbers(0, KEYS).map(valueOf));
   assert.ok(waits > 1 && waits < 12, `${waits} waits`); // one pair at a time needs 26
 });
+
+test("a health check and a write do not wait behind a crowd of gets, although the crowd wants their pages, too", async () => {
+  const { cluster, member, during, pass, now } = await coldCluster();
+  await pass(4_000);
+  for (const machine of cluster.machines) machine.readsHangUntil = now() + 100;
+  let served = 0;
+  const crowd = numbers(0, KEYS).map((at) => get(member, keyOf(KEYS - 1 - at)).finally(() => served++));
+  await pass(10);
+  const write = member.writes.put(putRequest(keyOf(20), "a", { prevKv: true }));
+  const servedBefore = [member.reads.probe("serializable"), write].map((work) => work.then(() => served));
+  for (const count of await during(Promise.all(servedBefore))) assert.ok(count < KEYS / 4, `behind ${count} gets`);
+  assert.deepEqual(valuesOf([(await write).prevKv]), [valueOf(20)]);
+  assert.deepEqual((await during(Promise.all(crowd))).slice(0, 200), numbers(100, KEYS).map(valueOf).toReversed());
+});

@@ -12,11 +12,10 @@ import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { mebibytes } from "../../base/units.js";
 import type { PageOrigin, TreePage } from "./page.js";
-import { isInAttempt, PageMiss } from "./page-miss.js";
+import { isInAttempt, isInUrgentWork, PageMiss } from "./page-miss.js";
+import { ReadQueue } from "./read-queue.js";
 import { fetchWhole, readWhole } from "./whole-page.js";
 
-/** The log and the commits need threads of the same pool. */
-const READS_AT_ONCE = 4;
 /** Pages of one read at most, and the largest distance between two that are read together. */
 const RUN_PAGES_MAX = 64;
 const GAP_PAGES_MAX = 8;
@@ -54,8 +53,9 @@ export class FetchedPages {
   readonly #bytesMax: number;
   readonly #slots = new Map<number, Slot>();
   #bytes = 0;
-  /** Each lane does one read after the other. */
-  readonly #lanes: Promise<void>[] = Array.from({ length: READS_AT_ONCE }, () => Promise.resolve());
+  readonly #queue = new ReadQueue();
+  /** The `done` of the reads that wait and are not urgent. Urgent work takes a page over from them. */
+  readonly #patient = new Set<Promise<void>>();
   #runs = 0;
   /** When each running read began, by its number; the oldest first. */
   readonly #running = new Map<number, number>();
@@ -154,7 +154,11 @@ export class FetchedPages {
    * @param isAhead whether nobody has asked for them yet: large pages and failures are then left out
    */
   async fetch(ids: Iterable<number>, highWater: number, isAhead = false): Promise<void> {
-    const sorted = [...ids].filter((id) => !this.#slots.has(id)).sort((a, b) => a - b);
+    const isNeeded = (id: number): boolean => {
+      const slot = this.#slots.get(id);
+      return slot === undefined || (isInUrgentWork() && this.#patient.has(slot.done));
+    };
+    const sorted = [...ids].filter(isNeeded).sort((a, b) => a - b);
     for (let from = 0, to = 1; from < sorted.length; from = to++) {
       const isNear = (id: number): boolean =>
         id - sorted[to - 1]! <= GAP_PAGES_MAX && id - sorted[from]! < RUN_PAGES_MAX;
@@ -177,7 +181,8 @@ export class FetchedPages {
 
   #enqueue(ids: readonly number[], highWater: number, isAhead: boolean): void {
     const run = this.#runs++;
-    const done: Promise<void> = this.#lanes[run % READS_AT_ONCE]!.then(async () => {
+    const done: Promise<void> = this.#queue.run(isInUrgentWork(), async () => {
+      this.#patient.delete(done);
       const began = this.#clock.now();
       this.#running.set(run, began);
       const pages = ids.length > 1 || isAhead ? await this.#readRun(ids, highWater).catch(() => []) : [];
@@ -189,7 +194,7 @@ export class FetchedPages {
       this.#running.delete(run);
       this.#noteRead(began, SLOW_FETCH_MS);
     });
-    this.#lanes[run % READS_AT_ONCE] = done;
+    if (!isInUrgentWork()) this.#patient.add(done);
     for (const id of ids) this.#slots.set(id, { found: undefined, done });
   }
 

@@ -50,6 +50,23 @@ export function attempt<Result>(work: () => Result, misses = 0): Result | PageMi
   }
 }
 
+let isUrgent = false;
+
+export function isInUrgentWork(): boolean {
+  return isUrgent;
+}
+
+/** Runs work whose missing pages do not wait behind those of clients (`read-queue.ts`). */
+export function urgently<Result>(work: () => Result): Result {
+  const before = isUrgent;
+  isUrgent = true;
+  try {
+    return work();
+  } finally {
+    isUrgent = before;
+  }
+}
+
 /** Runs a part of an attempt that cannot be repeated. Its pages should have been read just before. */
 export function withoutMisses(work: () => void): void {
   attempt(work, MISSES_MAX);

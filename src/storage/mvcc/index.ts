@@ -2,7 +2,7 @@
 export * from "./backend.js";
 export type * from "./bolt-interface.js";
 export * from "./bolt-engine.js";
-export { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
+export { attempt, PageMiss, untilRead, urgently } from "../bolt/page-miss.js";
 export { scanBucket } from "./bucket-scan.js";
 export { ClosedStore, type HistoryHash } from "./closed-store.js";
 export {

@@ -20,7 +20,7 @@ import type { Metrics } from "../metrics.js";
 import { effectiveQuota, type MemberOptions } from "../options.js";
 import { fitsQuota, type QuotaGuard } from "./quota.js";
 import { EntryReads } from "./entry-reads.js";
-import { attempt, PageMiss } from "../../../storage/mvcc/index.js";
+import { attempt, PageMiss, urgently } from "../../../storage/mvcc/index.js";
 import { ReadGate } from "./read-gate.js";
 import { recordCompaction } from "../start/storage-timings.js";
 import { openTables, type Tables } from "./tables.js";
@@ -142,7 +142,7 @@ export class CurrentTables {
 
   /** See `Applier.fetchAhead`. */
   fetchAhead(entries: readonly Entry[]): Promise<void> {
-    return this.#applier.fetchAhead(entries);
+    return urgently(() => this.#applier.fetchAhead(entries));
   }
 
   /** Applies the remaining steps of an entry that affects very many keys. All of its changes are written to `db` in one commit. */
@@ -176,10 +176,10 @@ export class CurrentTables {
     }
   }
 
-  /** The same for a read that takes one turn. It is repeated on the tables as they are by then, if it has to wait for the disk. */
+  /** The same for an urgent read that takes one turn. It is repeated on the tables as they are by then, if it has to wait for the disk. */
   async readAtOnce<Result>(read: (tables: Tables) => Result): Promise<Result> {
     for (let misses = 0; ; misses++) {
-      const result = await this.read((tables) => attempt(() => read(tables), misses));
+      const result = await this.read((tables) => urgently(() => attempt(() => read(tables), misses)));
       if (!(result instanceof PageMiss)) return result;
       await result.fetched;
     }

@@ -15,6 +15,7 @@ import {
   rehearse,
   rehearseTxn,
   untilRead,
+  urgently,
   type Backend,
   type Store,
 } from "../../../storage/mvcc/index.js";
@@ -74,15 +75,19 @@ export class EntryReads {
     if (waits === WAITS_MAX) return;
     let step;
     try {
-      do step = steps.next();
+      do step = urgently(() => steps.next());
       while (step.done !== true && step.value === undefined);
     } catch (error) {
       return throwIfOfDisk(error);
     }
     if (step.done === true) return;
     this.#waits = waits + 1;
-    new PageMiss(step.value!.then(() => runInSlices(steps, this.#clock)).catch(throwIfOfDisk)).throw();
+    new PageMiss(step.value!.then(() => runInSlices(urgentSteps(steps), this.#clock)).catch(throwIfOfDisk)).throw();
   }
+}
+
+function* urgentSteps(steps: Steps<void>): Steps<void> {
+  for (let step; (step = urgently(() => steps.next())).done !== true;) yield step.value;
 }
 
 /** Damage is met again if the entry needs that page; it may be rejected without a read. A second read could hide a failure of the disk. */

@@ -156,7 +156,7 @@ export class FetchedPages {
   async fetch(ids: Iterable<number>, highWater: number, isAhead = false): Promise<void> {
     const isNeeded = (id: number): boolean => {
       const slot = this.#slots.get(id);
-      return slot === undefined || (isInUrgentWork() && this.#patient.has(slot.done));
+      return slot === undefined || (isInUrgentWork() && !isAhead && this.#patient.has(slot.done));
     };
     const sorted = [...ids].filter(isNeeded).sort((a, b) => a - b);
     for (let from = 0, to = 1; from < sorted.length; from = to++) {

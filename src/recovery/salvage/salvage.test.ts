@@ -13,6 +13,7 @@ import {
   stopMember,
   textOf,
   timePassesUntil,
+  txnRequest,
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
 import { decodeMeta } from "../../storage/bolt/format.js";
@@ -152,14 +153,21 @@ for (const key of ["new/050", "new/099"]) {
   });
 }
 
-test("plain puts and deletions of the log are kept when their revisions cannot be worked out", async () => {
+test("writes that cannot have failed are kept when their revisions cannot be worked out, and no others", async () => {
   const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  const { writes, maintenance } = running.member;
-  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/020"))); // whether it made a revision is unknown without its leaf
-  await timePassesUntil(running, writes.put(putRequest("old/090", "changed")));
-  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/091")));
-  await timePassesUntil(running, writes.put(putRequest("old/092", "changed", { lease: 9n }))).catch(() => undefined); // there is no such lease
-  await timePassesUntil(running, maintenance.defragment());
+  const { writes, leases, maintenance } = running.member;
+  const done = <Result>(work: Promise<Result>): Promise<Result> => timePassesUntil(running, work);
+  await fill(running, "z", 1);
+  await fill(running, "padding", 30);
+  await done(writes.deleteRange(deleteRequest("old/020"))); // whether it made a revision is unknown without its leaf
+  await done(writes.put(putRequest("old/090", "changed")));
+  await done(writes.deleteRange(deleteRequest("old/091")));
+  await assert.rejects(done(writes.put(putRequest("old/092", "changed", { lease: 9n }))), { code: "LEASE_NOT_FOUND" });
+  await done(leases.leaseGrant({ ID: 9n, TTL: 9_000 }));
+  const deletion = { $case: "requestDeleteRange", value: deleteRequest("z", { rangeEnd: bytesOf("\0") }) } as const;
+  const put = { $case: "requestPut", value: putRequest("z/000", "x".repeat(300)) } as const;
+  await done(writes.txn(txnRequest({ success: [{ request: deletion }, { request: put }] })));
+  await done(maintenance.defragment());
   await stopMember(running);
   const { disk } = running;
   const served = await serve(disk);
@@ -168,10 +176,9 @@ test("plain puts and deletions of the log are kept when their revisions cannot b
   const report = await salvageDb(disk);
   const after = await serve(disk);
   checkReport(report, served, after);
-  assert.deepEqual(
-    ["old/090", "old/091", "old/092"].map((key) => after.keys.get(key)?.value),
-    ["changed", undefined, "x".repeat(300)],
-  );
+  for (const key of ["old/090", "old/091", "old/092", "z/000"])
+    assert.equal(after.keys.get(key)?.value, served.keys.get(key)?.value, key);
+  assert.equal(after.keys.get("old/090")!.createRevision, served.keys.get("old/090")!.createRevision);
   assert.ok(keysWith(report, "unverified").includes("old/090"));
 });
 

@@ -13,11 +13,12 @@ import type { KnownRows } from "../file/known-rows.js";
 import type { State } from "../file/state.js";
 import type { Hole } from "../file/witnesses.js";
 import { rebuildRows, type Circumstances } from "../log/rebuild.js";
-import { isUnconditional, mayWrite } from "../log/requests.js";
+import { mayWrite } from "../log/requests.js";
 import type { Span } from "../log/spans.js";
 import type { Pace } from "../pace.js";
 import { after, contains, END, isBefore, lastMainOf, laterOf, type Row, type Stretch } from "../row.js";
 import { Ledger } from "./ledger.js";
+import { SureWrites } from "./sure-writes.js";
 
 /** Identifies a hole. */
 export function placeOf({ from }: Stretch): string {
@@ -123,18 +124,16 @@ export class HoleFiller {
     const lastPuts = new Map<string, { readonly put: PutRequest; readonly entry: number }>();
     // A later entry with a condition would put the guess in doubt, and the key would be lost instead of stale.
     const mayBeSure = span.lastIndex === this.#state.index && !this.#around.mayBeRejected;
-    const sureWrites = new Map<string, "put" | "deletion" | undefined>();
+    const sure = new SureWrites(span.entries, this.#around.hasLease);
     for (const logged of span.entries) {
       const { index, puts, deletions, request } = logged;
       for (const put of puts) lastPuts.set(latin1FromBytes(put.key), { put, entry: index });
       if (!mayHide) continue;
-      const isSure = mayBeSure && isUnconditional(logged, this.#around.hasLease);
-      for (const { key } of puts) sureWrites.set(latin1FromBytes(key), isSure ? "put" : undefined);
       const deleted = deletions.flatMap((range) =>
         range.rangeEnd.length === 0 ? [latin1FromBytes(range.key)] : ledger.select((key) => hasKey(range, key)),
       );
-      for (const key of deleted) sureWrites.set(key, isSure ? "deletion" : undefined);
       if (request.leaseRevoke !== undefined) for (const key of ledger.keysOf(request.leaseRevoke.ID)) deleted.push(key);
+      if (mayBeSure) sure.see(logged, deleted);
       for (const key of deleted) if (ledger.exists(ledger.index.findText(key))) ledger.suspect(key, high);
     }
     const newest = new Map(known.map((row) => [latin1FromBytes(decodeKeyValue(row.stored).key), row]));
@@ -143,26 +142,27 @@ export class HoleFiller {
       const slot = ledger.index.findText(key);
       const row = newest.get(key);
       const isKnown = row !== undefined && makerOf(row)(put);
-      const isReplaced = sureWrites.get(key) === "put" && row?.isDeletion !== true;
+      const isReplaced = sure.last.get(key) === "put" && row?.isDeletion !== true;
       const isCertain = slot !== NO_ROW && !ledger.doubts.has(slot) && !isReplaced;
       if (isCertain || isKnown || !isLast) {
         if (mayHide && slot !== NO_ROW) ledger.suspect(key, high);
       } else if (free === undefined || put.ignoreValue) ledger.suspect(key, high);
       else {
         const { main } = free;
+        const continues = isReplaced && ledger.exists(slot) && !sure.deletable.has(key);
         const stored = encodeKeyValue({
           key: put.key,
           value: put.value,
           lease: put.lease,
-          createRevision: main,
+          createRevision: continues ? ledger.index.createdOf(slot) : main,
           modRevision: main,
-          version: 1,
+          version: continues ? ledger.index.versionOf(slot) + 1 : 1,
         });
         guesses.push({ main, sub: free.sub + guesses.length, isDeletion: false, stored, trust: "guessed", entry });
       }
     }
     if (free === undefined) return guesses;
-    for (const [key, write] of sureWrites) {
+    for (const [key, write] of sure.last) {
       const slot = ledger.index.findText(key);
       if (write !== "deletion" || newest.get(key)?.isDeletion === true) continue;
       if (!ledger.exists(slot) || ledger.doubts.has(slot)) continue;

@@ -34,17 +34,6 @@ export function mayWrite({ puts, deletions, request }: Logged): boolean {
   return puts.length + deletions.length > 0 || request.leaseRevoke !== undefined;
 }
 
-/** Whether all writes of the entry take effect whatever the keys are, unless permissions or an alarm reject it. */
-export function isUnconditional({ request: { txn }, puts }: Logged, hasLease: (id: bigint) => boolean): boolean {
-  const onlyWrites =
-    txn === undefined ||
-    (txn.compare.length + txn.failure.length === 0 &&
-      txn.success.every(({ request }) => request?.$case === "requestPut" || request?.$case === "requestDeleteRange"));
-  return (
-    onlyWrites && puts.every((put) => !put.ignoreValue && !put.ignoreLease && (put.lease === 0n || hasLease(put.lease)))
-  );
-}
-
 /** The entries without a gap around a database that has applied `index`; undefined if the log does not meet it. */
 export function rangeAround({ history }: SalvageLog, index: number): IndexRange | undefined {
   return history.ranges.find(({ low, high }) => low <= index + 1 && index <= high);

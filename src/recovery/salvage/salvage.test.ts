@@ -157,7 +157,8 @@ test("writes that cannot have failed are kept when their revisions cannot be wor
   const running = await startMember(machineOf((await aged()).disk), OPTIONS);
   const { writes, leases, maintenance } = running.member;
   const done = <Result>(work: Promise<Result>): Promise<Result> => timePassesUntil(running, work);
-  await fill(running, "z", 1);
+  await fill(running, "z", 2);
+  await done(writes.deleteRange(deleteRequest("z/001")));
   await fill(running, "padding", 30);
   await done(writes.deleteRange(deleteRequest("old/020"))); // whether it made a revision is unknown without its leaf
   await done(writes.put(putRequest("old/090", "changed")));
@@ -166,7 +167,8 @@ test("writes that cannot have failed are kept when their revisions cannot be wor
   await done(leases.leaseGrant({ ID: 9n, TTL: 9_000 }));
   const deletion = { $case: "requestDeleteRange", value: deleteRequest("z", { rangeEnd: bytesOf("\0") }) } as const;
   const put = { $case: "requestPut", value: putRequest("z/000", "x".repeat(300)) } as const;
-  await done(writes.txn(txnRequest({ success: [{ request: deletion }, { request: put }] })));
+  const undone = { $case: "requestPut", value: putRequest("z/001", "changed") } as const;
+  await done(writes.txn(txnRequest({ success: [undone, deletion, put].map((request) => ({ request })) })));
   await done(maintenance.defragment());
   await stopMember(running);
   const { disk } = running;
@@ -176,7 +178,7 @@ test("writes that cannot have failed are kept when their revisions cannot be wor
   const report = await salvageDb(disk);
   const after = await serve(disk);
   checkReport(report, served, after);
-  for (const key of ["old/090", "old/091", "old/092", "z/000"])
+  for (const key of ["old/090", "old/091", "old/092", "z/000", "z/001"])
     assert.equal(after.keys.get(key)?.value, served.keys.get(key)?.value, key);
   assert.equal(after.keys.get("old/090")!.createRevision, served.keys.get("old/090")!.createRevision);
   assert.ok(keysWith(report, "unverified").includes("old/090"));

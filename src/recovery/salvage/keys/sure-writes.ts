@@ -1,6 +1,7 @@
 /** Finds the keys whose last write in a span cannot have failed, whatever the lost keys were. Permissions and alarms are the caller's concern. */
 import { latin1FromBytes } from "../../../base/text.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { hasKey } from "../../inference/index.js";
 import type { Logged } from "../log/requests.js";
 
 export class SureWrites {
@@ -27,10 +28,9 @@ export class SureWrites {
       else this.last.delete(key);
     }
     // A deletion without an end may share a transaction with a put of its keys, in either order.
-    const both = new Set(logged.puts.length > 0 ? deleted : []);
-    for (const key of logged.puts.map((put) => latin1FromBytes(put.key))) {
-      if (isSure && !both.has(key)) this.last.set(key, "put");
-      else this.last.delete(key);
+    for (const { key } of logged.puts) {
+      if (isSure && !logged.deletions.some((range) => hasKey(range, key))) this.last.set(latin1FromBytes(key), "put");
+      else this.last.delete(latin1FromBytes(key));
     }
   }
 

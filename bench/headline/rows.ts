@@ -36,7 +36,9 @@ const HEADLINES = new Set([
   "control plane, one member: CPU",
   "three members on a busy host, one put in flight",
   "three members, 16 puts of 2 KB in flight",
-  "at rest: anonymous memory",
+  "secure, a put: CPU",
+  "secure, a connection with one get: CPU",
+  "secure, at rest: anonymous memory",
 ]);
 
 /** The rows for the README, which include those where etcd is better. */

@@ -10,12 +10,13 @@ export class SureWrites {
   /** The keys that any entry may have deleted. */
   readonly deletable = new Set<string>();
   /** The index of the last grant of each lease. */
-  readonly #grants = new Map<bigint | undefined, number>();
+  readonly #grants = new Map<bigint, number>();
   readonly #hasLease: (id: bigint) => boolean;
 
   /** @param hasLease whether a lease exists after the entries */
   constructor(entries: readonly Logged[], hasLease: (id: bigint) => boolean) {
-    for (const { request, index } of entries) this.#grants.set(request.leaseGrant?.ID, index);
+    for (const { request, index } of entries)
+      if (request.leaseGrant !== undefined) this.#grants.set(request.leaseGrant.ID, index);
     this.#hasLease = hasLease;
   }
 

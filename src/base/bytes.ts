@@ -15,6 +15,8 @@ export class WireError extends CodedError<"WIRE_TRUNCATED" | "WIRE_MALFORMED" | 
 
 const TWO_32 = 0x1_0000_0000;
 const LOW_32 = 0xffff_ffffn;
+/** Spare room after a large value, so that the fields that follow do not make it be copied again. */
+const TAIL_BYTES = 256;
 
 /** Protobuf wire types (the low three bits of a tag). */
 export const WireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
@@ -54,7 +56,7 @@ export class WireWriter {
   #reserve(count: number): void {
     const needed = this.#length + count;
     if (needed <= this.#buffer.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
+    const grown = new Uint8Array(Math.max(needed + TAIL_BYTES, this.#buffer.length * 2));
     grown.set(this.view());
     this.#buffer = grown;
   }

@@ -168,8 +168,11 @@ export const PEER_CALLS_MAX = 64;
 /** Bytes of entries queued for one stream: etcd's only limit are raft's 512 appends of 512 KiB. Above it a follower is probed. */
 export const STREAM_BYTES_MAX = mebibytes(64);
 
-/** A stream is written in parts of about this size, each with a timeout of `PEER_CONNECTION_TIMEOUT_MS`; encoding one takes less than 1 ms. */
-export const STREAM_WRITE_BYTES = kibibytes(256);
+/** Bytes of entries that a follower has not acknowledged. The leader then waits, so that it does not overflow the stream's queue. */
+export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
+
+/** A stream is written in parts of this size, one in each turn. It is Linux's first receive buffer, which may never grow on a fast network. */
+export const STREAM_WRITE_BYTES = kibibytes(128);
 
 /**
  * Maximum size of a received raft message. A valid one has at most 512 KiB of entries, or one entry of the maximum request size; etcd
@@ -255,6 +258,7 @@ invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
 invariant(CATCH_UP_THROTTLED_BYTES_MIN > MESSAGE_ENTRY_BYTES_MAX, "a single message is not delayed");
 invariant(PEER_MESSAGE_BYTES_MAX < PEER_REQUESTS_BYTES_MAX, "one message fits into the memory for all requests");
 invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a part of a stream is smaller than its queue");
+invariant(BYTES_IN_FLIGHT_MAX + REQUEST_BYTES_MAX < STREAM_BYTES_MAX, "the entries in flight fit into that queue");
 
 /** How far back `walnut doctor` looks for slow disks, failed writes and a lack of CPU time. */
 export const RECENT_MINUTES = 15;

@@ -110,6 +110,21 @@ test("1,000 writers of 1 MB are served by three members, and 500 more while a fo
   for (const { server } of cluster.members) t.diagnostic(peakOf(server));
 });
 
+test("without a limit, 20 writers of 1 MB on each of three members are served, and no member falls behind", async (t) => {
+  const cluster = await Cluster.start(fixture(t).servers, [BINARY, BINARY, BINARY]);
+  const outcomes: Outcome[] = [];
+  await besideLease((await cluster.leader()).server, () =>
+    atOnce(60, async (i) => {
+      while (outcomes.length < 600) outcomes.push(await write(cluster.members[i % 3]!.server));
+    }),
+  );
+  assertServed(outcomes);
+  for (const { server } of cluster.members) {
+    assert.ok(!server.log.some((line) => line.includes("receiving database snapshot")), "a snapshot was needed");
+    t.diagnostic(peakOf(server));
+  }
+});
+
 for (const hasDatabase of [true, false]) {
   test(`a member starts on 1 GB of etcd's log, ${hasDatabase ? "which db has" : "and applies all of it"}`, async (t) => {
     const { servers, groups } = fixture(t);

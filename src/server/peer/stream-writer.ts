@@ -4,6 +4,9 @@
  * Invariant: nothing blocks on the connection. Messages that it cannot accept yet are queued without copying their
  * entries, up to a number and a size. Further messages are dropped, and the member is reported to raft as
  * unreachable.
+ *
+ * Large messages leave in parts, one in each turn of the event loop. A turn reads no more than a receive window from a
+ * connection, and applies about 1 MiB. Long turns of a leader would starve its own clients, or those of a follower.
  */
 import { WireWriter } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
@@ -23,7 +26,7 @@ export type StreamKind = "append" | "message";
 export const STREAM_NAMES = { append: "stream MsgApp v2", message: "stream Message" } as const;
 
 /** A buffer that has grown for a larger write is not kept. */
-const REUSED_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
+const REUSED_BYTES_MAX = kibibytes(512);
 const SPARE_BUFFERS_MAX = 2;
 /** Two minutes by default, in which the largest entry passes a link of 128 kbit/s. */
 const SLOW_LINK_TIMEOUTS = 24;
@@ -45,8 +48,12 @@ export class StreamWriter {
   #queue: Message[] = [];
   /** Total size of the entries in the queue. */
   #queuedBytes = 0;
+  /** Encoded messages, of which the bytes from `#batchAt` on are still to be written. */
+  #batch: WireWriter | undefined;
+  #batchAt = 0;
   /** The connection's buffer is full; `onDrain` is called when it has space. */
   #full = false;
+  #awaitsTurn = false;
   /** Number of pending writes, and the time of the last completed one. */
   #writes = 0;
   #progressAt = 0;
@@ -96,41 +103,60 @@ export class StreamWriter {
     return true;
   }
 
-  /** Writes the queued messages as far as the connection accepts them, in one write for each turn. */
+  /** Writes the queued messages as far as the connection accepts them. After a whole part, the rest waits for the next turn. */
   flush(): void {
-    let taken = 0;
-    while (this.#attached !== undefined && !this.#full && taken < this.#queue.length) {
-      const { encoder } = this.#attached;
-      const buffer = this.#takeBuffer();
-      do {
-        const message = this.#queue[taken++]!;
-        this.#queuedBytes -= entryBytes(message);
-        encoder.encode(buffer, message);
-      } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
-      this.#write(this.#attached, buffer);
+    for (let attached = this.#attached; attached !== undefined && this.#mayWrite; attached = this.#attached) {
+      if (this.#batch === undefined && this.#queue.length === 0) return;
+      this.#batch ??= this.#encodeQueued(attached.encoder);
+      this.#writePart(attached, this.#batch);
     }
-    // A short queue makes `splice` cheap, and a long one is written in few turns.
-    if (taken > 0 && this.#queue.length > 0) this.#queue.splice(0, taken);
   }
 
-  #takeBuffer(): WireWriter {
-    return this.#spareBuffers.pop() ?? new WireWriter(kibibytes(16));
+  get #mayWrite(): boolean {
+    return !this.#full && !this.#awaitsTurn;
   }
 
-  #write(attached: Attached, buffer: WireWriter): void {
+  /** Takes messages from the queue until they fill a part. */
+  #encodeQueued(encoder: StreamEncoder): WireWriter {
+    const buffer = this.#spareBuffers.pop() ?? new WireWriter(kibibytes(16));
+    let taken = 0;
+    do {
+      const message = this.#queue[taken++]!;
+      this.#queuedBytes -= entryBytes(message);
+      encoder.encode(buffer, message);
+    } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
+    this.#queue.splice(0, taken);
+    return buffer;
+  }
+
+  #writePart(attached: Attached, batch: WireWriter): void {
+    const part = batch.view().subarray(this.#batchAt, this.#batchAt + STREAM_WRITE_BYTES);
+    const isLast = this.#batchAt + part.length === batch.length;
+    this.#batchAt = isLast ? 0 : this.#batchAt + part.length;
+    if (isLast) this.#batch = undefined;
     if (this.#writes === 0) this.#progressAt = this.#context.clock.now();
     this.#writes++;
-    const bytes = buffer.view();
-    const taken = attached.stream.write(bytes, () => {
+    this.#full = !attached.stream.write(part, () => {
       if (this.#attached !== attached) return;
-      buffer.reset();
-      if (bytes.length <= REUSED_BYTES_MAX && this.#spareBuffers.length < SPARE_BUFFERS_MAX)
-        this.#spareBuffers.push(buffer);
+      if (isLast) this.#reuse(batch);
       this.#writes--;
       this.#progressAt = this.#context.clock.now();
     });
-    if (!taken) this.#full = true;
-    this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
+    this.#context.metrics.count("etcd_network_peer_sent_bytes_total", part.length, this.#labels);
+    if (part.length === STREAM_WRITE_BYTES) void this.#continueNextTurn();
+  }
+
+  #reuse(buffer: WireWriter): void {
+    if (buffer.length > REUSED_BYTES_MAX || this.#spareBuffers.length === SPARE_BUFFERS_MAX) return;
+    buffer.reset();
+    this.#spareBuffers.push(buffer);
+  }
+
+  async #continueNextTurn(): Promise<void> {
+    this.#awaitsTurn = true;
+    await this.#context.clock.yield();
+    this.#awaitsTurn = false;
+    this.flush();
   }
 
   /**
@@ -147,10 +173,7 @@ export class StreamWriter {
       if (this.#isStalled(limitMs)) this.#lost(this.#attached!, `nothing written for ${limitMs} ms`);
       return;
     }
-    if (this.#attached === undefined || this.#full) return;
-    const buffer = this.#takeBuffer();
-    this.#attached.encoder.encode(buffer, LINK_HEARTBEAT);
-    this.#write(this.#attached, buffer);
+    if (this.#mayWrite && this.add(LINK_HEARTBEAT)) this.flush();
   }
 
   #isStalled(limitMs: number): boolean {
@@ -172,10 +195,12 @@ export class StreamWriter {
   #detach(reason: string): void {
     const attached = this.#attached;
     if (attached === undefined) return;
-    const unsent = this.#writes > 0 || this.#queue.length > 0;
+    const unsent = this.#writes > 0 || this.#batch !== undefined || this.#queue.length > 0;
     this.#attached = undefined;
     this.#queue = [];
     this.#queuedBytes = 0;
+    this.#batch = undefined;
+    this.#batchAt = 0;
     this.#writes = 0;
     this.#full = false;
     attached.stream.destroy();

@@ -20,7 +20,7 @@ import {
   type Progress,
 } from "../../../storage/data-directory/index.js";
 import { invariant, CodedError, describeError } from "../../../base/errors.js";
-import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
+import { BYTES_IN_FLIGHT_MAX, MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import { Backend, makeBoltEngine } from "../../../storage/mvcc/index.js";
 import {
   computeClusterId,
@@ -664,7 +664,10 @@ function makeNode(
     maxSizePerMessage: MESSAGE_ENTRY_BYTES_MAX,
     maxInflightMessages: MESSAGES_IN_FLIGHT_MAX,
     // Entries in flight to a follower take memory on both members.
-    maxInflightBytes: Math.max(MESSAGE_ENTRY_BYTES_MAX, (options.workBytes ?? Infinity) / 4),
+    maxInflightBytes: Math.max(
+      MESSAGE_ENTRY_BYTES_MAX,
+      Math.min(BYTES_IN_FLIGHT_MAX, (options.workBytes ?? Infinity) / 4),
+    ),
     checkQuorum: true,
     preVote: options.preVote,
     countsReader: true,

@@ -1,0 +1,131 @@
+/** How a stream divides its messages among the turns of the event loop. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { concatBytes } from "../../base/bytes.js";
+import { STREAM_WRITE_BYTES } from "../../base/limits.js";
+import { NodeClock } from "../../base/platform/node/index.js";
+import { makeMessage, type Message, MessageType } from "../../base/proto/raft.js";
+import type { ResponseStream } from "../../net/http/index.js";
+import { MessageDecoder } from "./message-stream.js";
+import type { PeerStatus } from "./peer-status.js";
+import { StreamWriter } from "./stream-writer.js";
+import { peerTimeouts } from "./timeouts.js";
+import type { TransportContext } from "./transport-context.js";
+
+const clock = new NodeClock();
+const ignore = (): void => undefined;
+
+const proposal = (bytes: number, fill: number): Message => {
+  const entries = [{ type: 0, term: 0, index: 0, data: new Uint8Array(bytes).fill(fill) } as const];
+  return makeMessage({ type: MessageType.propose, from: 1n, to: 2n, entries });
+};
+
+/** Like a socket, it reads the bytes of a part only when it reports them as sent. */
+class Connection {
+  readonly parts: Uint8Array[] = [];
+  hasRoom = true;
+  drain = ignore;
+
+  constructor(writer: StreamWriter) {
+    const stream: Pick<ResponseStream, "listen" | "write" | "destroy"> = {
+      listen: ({ onDrain }) => (this.drain = onDrain),
+      write: (part, onSent) => {
+        const at = this.parts.push(part) - 1;
+        queueMicrotask(() => {
+          this.parts[at] = part.slice();
+          onSent();
+        });
+        return this.hasRoom;
+      },
+      destroy: ignore,
+    };
+    writer.attach(stream as ResponseStream);
+  }
+
+  get messages(): Message[] {
+    const messages: Message[] = [];
+    new MessageDecoder(Infinity).push(concatBytes(this.parts), (message) => messages.push(message));
+    return messages;
+  }
+}
+
+function setUp(...messages: Message[]): { writer: StreamWriter; connection: Connection; unreachable: bigint[] } {
+  const unreachable: bigint[] = [];
+  const context = {
+    clock,
+    timeouts: peerTimeouts(),
+    log: { info: ignore },
+    metrics: { count: ignore },
+    notify: { unreachable: (id: bigint) => unreachable.push(id) },
+  } as unknown as TransportContext;
+  const writer = new StreamWriter(context, 2n, "message", { activate: ignore } as PeerStatus);
+  const connection = new Connection(writer);
+  for (const message of messages) writer.add(message);
+  return { writer, connection, unreachable };
+}
+
+async function turns(count: number): Promise<void> {
+  for (let turn = 0; turn < count; turn++) await clock.yield();
+}
+
+test("a large message leaves in parts, one in each turn, however often the stream is flushed", async () => {
+  const message = proposal(3.5 * STREAM_WRITE_BYTES, 1);
+  const { writer, connection } = setUp(message);
+  for (let turn = 1; turn <= 4; turn++) {
+    writer.flush();
+    writer.flush();
+    assert.equal(connection.parts.length, turn);
+    await turns(1);
+  }
+  assert.ok(connection.parts.every(({ length }) => length <= STREAM_WRITE_BYTES));
+  assert.deepEqual(connection.messages, [message]);
+});
+
+test("small messages never wait for another turn", () => {
+  const { writer, connection } = setUp();
+  for (let count = 1; count <= 3; count++) {
+    writer.add(proposal(1_000, count));
+    writer.flush();
+    assert.equal(connection.parts.length, count);
+  }
+});
+
+test("neither later messages nor link heartbeats get between the parts of a message", async () => {
+  const messages = [2.5, 0.01, 1, 0.6, 0.6, 3].map((parts, at) => proposal(Math.floor(parts * STREAM_WRITE_BYTES), at));
+  const { writer, connection } = setUp();
+  for (const message of messages) {
+    writer.add(message);
+    writer.flush();
+    await writer.tick();
+    await turns(1);
+  }
+  await turns(10);
+  assert.deepEqual(
+    connection.messages.filter(({ type }) => type === MessageType.propose),
+    messages,
+  );
+});
+
+test("the rest of a message waits while the connection is full", async () => {
+  const message = proposal(1.5 * STREAM_WRITE_BYTES, 1);
+  const { writer, connection } = setUp(message);
+  connection.hasRoom = false;
+  writer.flush();
+  await turns(3);
+  assert.equal(connection.parts.length, 1);
+  connection.drain();
+  assert.deepEqual(connection.messages, [message]);
+});
+
+test("a new stream does not get the rest of a message, and raft is told of the loss", async () => {
+  const { writer, unreachable } = setUp(proposal(2.5 * STREAM_WRITE_BYTES, 1));
+  writer.flush();
+  await Promise.resolve(); // the first part is sent
+  const next = new Connection(writer);
+  assert.deepEqual(unreachable, [2n]);
+  const message = proposal(10, 2);
+  writer.add(message);
+  writer.flush();
+  await turns(3);
+  assert.deepEqual(next.messages, [message]);
+});

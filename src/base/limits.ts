@@ -171,8 +171,11 @@ export const STREAM_BYTES_MAX = mebibytes(64);
 /** Bytes of entries that a follower has not acknowledged. The leader then waits, so that it does not overflow the stream's queue. */
 export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
 
-/** A stream is written in parts of this size, one in each turn. It is Linux's first receive buffer, which may never grow on a fast network. */
-export const STREAM_WRITE_BYTES = kibibytes(128);
+/** A stream is written in parts of about this size, each with a timeout of `PEER_CONNECTION_TIMEOUT_MS`; encoding one takes less than 1 ms. */
+export const STREAM_WRITE_BYTES = kibibytes(256);
+
+/** Uncommitted entries that are sent to a follower in one turn. It is Linux's first receive buffer, which does not always grow. */
+export const STREAM_PART_BYTES = kibibytes(128);
 
 /**
  * Maximum size of a received raft message. A valid one has at most 512 KiB of entries, or one entry of the maximum request size; etcd

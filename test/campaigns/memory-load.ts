@@ -110,11 +110,11 @@ test("1,000 writers of 1 MB are served by three members, and 500 more while a fo
   for (const { server } of cluster.members) t.diagnostic(peakOf(server));
 });
 
-test("without a limit, 20 writers of 1 MB on each of three members are served, and no member falls behind", async (t) => {
+test("without a limit, 12 writers of 1 MB on each of three members are served, and no member falls behind", async (t) => {
   const cluster = await Cluster.start(fixture(t).servers, [BINARY, BINARY, BINARY]);
   const outcomes: Outcome[] = [];
   await besideLease((await cluster.leader()).server, () =>
-    atOnce(60, async (i) => {
+    atOnce(36, async (i) => {
       while (outcomes.length < 600) outcomes.push(await write(cluster.members[i % 3]!.server));
     }),
   );

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { concatBytes } from "../../base/bytes.js";
-import { STREAM_WRITE_BYTES } from "../../base/limits.js";
+import { STREAM_PART_BYTES } from "../../base/limits.js";
 import { NodeClock } from "../../base/platform/node/index.js";
 import { makeMessage, type Message, MessageType } from "../../base/proto/raft.js";
 import type { ResponseStream } from "../../net/http/index.js";
@@ -15,9 +15,10 @@ import type { TransportContext } from "./transport-context.js";
 const clock = new NodeClock();
 const ignore = (): void => undefined;
 
-const proposal = (bytes: number, fill: number): Message => {
-  const entries = [{ type: 0, term: 0, index: 0, data: new Uint8Array(bytes).fill(fill) } as const];
-  return makeMessage({ type: MessageType.propose, from: 1n, to: 2n, entries });
+/** With an entry that is not committed yet. */
+const append = (bytes: number, fill: number): Message => {
+  const entries = [{ type: 0, term: 0, index: 1, data: new Uint8Array(bytes).fill(fill) } as const];
+  return makeMessage({ type: MessageType.append, from: 1n, to: 2n, entries });
 };
 
 /** Like a socket, it reads the bytes of a part only when it reports them as sent. */
@@ -68,8 +69,8 @@ async function turns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn++) await clock.yield();
 }
 
-test("a large message leaves in parts, one in each turn, however often the stream is flushed", async () => {
-  const message = proposal(3.5 * STREAM_WRITE_BYTES, 1);
+test("a large uncommitted entry leaves in parts, one in each turn, however often the stream is flushed", async () => {
+  const message = append(3.5 * STREAM_PART_BYTES, 1);
   const { writer, connection } = setUp(message);
   for (let turn = 1; turn <= 4; turn++) {
     writer.flush();
@@ -77,21 +78,32 @@ test("a large message leaves in parts, one in each turn, however often the strea
     assert.equal(connection.parts.length, turn);
     await turns(1);
   }
-  assert.ok(connection.parts.every(({ length }) => length <= STREAM_WRITE_BYTES));
+  assert.ok(connection.parts.every(({ length }) => length <= STREAM_PART_BYTES));
   assert.deepEqual(connection.messages, [message]);
 });
 
 test("small messages never wait for another turn", () => {
   const { writer, connection } = setUp();
   for (let count = 1; count <= 3; count++) {
-    writer.add(proposal(1_000, count));
+    writer.add(append(1_000, count));
     writer.flush();
     assert.equal(connection.parts.length, count);
   }
 });
 
+test("committed entries and forwarded proposals never wait for another turn", () => {
+  const large = append(3.5 * STREAM_PART_BYTES, 1);
+  const messages = [
+    { ...large, commit: 1 },
+    { ...large, type: MessageType.propose },
+  ];
+  const { writer, connection } = setUp(...messages);
+  writer.flush();
+  assert.deepEqual(connection.messages, messages);
+});
+
 test("neither later messages nor link heartbeats get between the parts of a message", async () => {
-  const messages = [2.5, 0.01, 1, 0.6, 0.6, 3].map((parts, at) => proposal(Math.floor(parts * STREAM_WRITE_BYTES), at));
+  const messages = [2.5, 0.01, 1, 0.6, 0.6, 3].map((parts, at) => append(Math.floor(parts * STREAM_PART_BYTES), at));
   const { writer, connection } = setUp();
   for (const message of messages) {
     writer.add(message);
@@ -101,13 +113,13 @@ test("neither later messages nor link heartbeats get between the parts of a mess
   }
   await turns(10);
   assert.deepEqual(
-    connection.messages.filter(({ type }) => type === MessageType.propose),
+    connection.messages.filter(({ type }) => type === MessageType.append),
     messages,
   );
 });
 
 test("the rest of a message waits while the connection is full", async () => {
-  const message = proposal(1.5 * STREAM_WRITE_BYTES, 1);
+  const message = append(1.5 * STREAM_PART_BYTES, 1);
   const { writer, connection } = setUp(message);
   connection.hasRoom = false;
   writer.flush();
@@ -118,12 +130,12 @@ test("the rest of a message waits while the connection is full", async () => {
 });
 
 test("a new stream does not get the rest of a message, and raft is told of the loss", async () => {
-  const { writer, unreachable } = setUp(proposal(2.5 * STREAM_WRITE_BYTES, 1));
+  const { writer, unreachable } = setUp(append(2.5 * STREAM_PART_BYTES, 1));
   writer.flush();
   await Promise.resolve(); // the first part is sent
   const next = new Connection(writer);
   assert.deepEqual(unreachable, [2n]);
-  const message = proposal(10, 2);
+  const message = append(10, 2);
   writer.add(message);
   writer.flush();
   await turns(3);

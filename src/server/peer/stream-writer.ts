@@ -5,16 +5,17 @@
  * entries, up to a number and a size. Further messages are dropped, and the member is reported to raft as
  * unreachable.
  *
- * Large messages leave in parts, one in each turn of the event loop. A turn reads no more than a receive window from a
- * connection, and applies about 1 MiB. Long turns of a leader would starve its own clients, or those of a follower.
+ * Entries that are not committed yet leave in parts, one in each turn of the event loop. A turn reads no more than a
+ * receive window from a connection, and applies about 1 MiB: a leader that commits faster starves its own clients, or
+ * those of a follower. Nothing else waits for a turn, so that a member catches up quickly on a busy leader.
  */
 import { WireWriter } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { kibibytes } from "../../base/units.js";
-import { STREAM_BYTES_MAX, STREAM_MESSAGES_MAX, STREAM_WRITE_BYTES } from "../../base/limits.js";
+import { STREAM_BYTES_MAX, STREAM_MESSAGES_MAX, STREAM_PART_BYTES, STREAM_WRITE_BYTES } from "../../base/limits.js";
 import type { ResponseStream } from "../../net/http/index.js";
 import { memberIdText } from "../../storage/membership/index.js";
-import type { Message } from "../../base/proto/raft.js";
+import { type Message, MessageType } from "../../base/proto/raft.js";
 import { AppendEncoder } from "./append-stream.js";
 import { LINK_HEARTBEAT, MessageEncoder, type StreamEncoder } from "./message-stream.js";
 import type { PeerStatus } from "./peer-status.js";
@@ -26,7 +27,7 @@ export type StreamKind = "append" | "message";
 export const STREAM_NAMES = { append: "stream MsgApp v2", message: "stream Message" } as const;
 
 /** A buffer that has grown for a larger write is not kept. */
-const REUSED_BYTES_MAX = kibibytes(512);
+const REUSED_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
 const SPARE_BUFFERS_MAX = 2;
 /** Two minutes by default, in which the largest entry passes a link of 128 kbit/s. */
 const SLOW_LINK_TIMEOUTS = 24;
@@ -34,6 +35,14 @@ const SLOW_LINK_TIMEOUTS = 24;
 interface Attached {
   readonly stream: ResponseStream;
   readonly encoder: StreamEncoder;
+}
+
+/** Encoded messages. */
+interface Batch {
+  readonly buffer: WireWriter;
+  /** The most that is written in one turn. */
+  readonly partBytes: number;
+  writtenBytes: number;
 }
 
 export class StreamWriter {
@@ -48,9 +57,8 @@ export class StreamWriter {
   #queue: Message[] = [];
   /** Total size of the entries in the queue. */
   #queuedBytes = 0;
-  /** Encoded messages, of which the bytes from `#batchAt` on are still to be written. */
-  #batch: WireWriter | undefined;
-  #batchAt = 0;
+  /** What has left the queue, and is not completely written. */
+  #batch: Batch | undefined;
   /** The connection's buffer is full; `onDrain` is called when it has space. */
   #full = false;
   #awaitsTurn = false;
@@ -116,34 +124,36 @@ export class StreamWriter {
     return !this.#full && !this.#awaitsTurn;
   }
 
-  /** Takes messages from the queue until they fill a part. */
-  #encodeQueued(encoder: StreamEncoder): WireWriter {
+  #encodeQueued(encoder: StreamEncoder): Batch {
     const buffer = this.#spareBuffers.pop() ?? new WireWriter(kibibytes(16));
+    let partBytes = Infinity;
     let taken = 0;
     do {
       const message = this.#queue[taken++]!;
       this.#queuedBytes -= entryBytes(message);
       encoder.encode(buffer, message);
+      if (beginsUncommitted(message)) partBytes = STREAM_PART_BYTES;
     } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
     this.#queue.splice(0, taken);
-    return buffer;
+    return { buffer, partBytes, writtenBytes: 0 };
   }
 
-  #writePart(attached: Attached, batch: WireWriter): void {
-    const part = batch.view().subarray(this.#batchAt, this.#batchAt + STREAM_WRITE_BYTES);
-    const isLast = this.#batchAt + part.length === batch.length;
-    this.#batchAt = isLast ? 0 : this.#batchAt + part.length;
+  #writePart(attached: Attached, batch: Batch): void {
+    const { buffer, partBytes, writtenBytes } = batch;
+    const part = buffer.view().subarray(writtenBytes, writtenBytes + partBytes);
+    batch.writtenBytes += part.length;
+    const isLast = batch.writtenBytes === buffer.length;
     if (isLast) this.#batch = undefined;
     if (this.#writes === 0) this.#progressAt = this.#context.clock.now();
     this.#writes++;
     this.#full = !attached.stream.write(part, () => {
       if (this.#attached !== attached) return;
-      if (isLast) this.#reuse(batch);
+      if (isLast) this.#reuse(buffer);
       this.#writes--;
       this.#progressAt = this.#context.clock.now();
     });
     this.#context.metrics.count("etcd_network_peer_sent_bytes_total", part.length, this.#labels);
-    if (part.length === STREAM_WRITE_BYTES) void this.#continueNextTurn();
+    if (part.length === partBytes) void this.#continueNextTurn();
   }
 
   #reuse(buffer: WireWriter): void {
@@ -200,7 +210,6 @@ export class StreamWriter {
     this.#queue = [];
     this.#queuedBytes = 0;
     this.#batch = undefined;
-    this.#batchAt = 0;
     this.#writes = 0;
     this.#full = false;
     attached.stream.destroy();
@@ -212,6 +221,10 @@ export class StreamWriter {
   #fields(): Record<string, unknown> {
     return { "stream-writer-type": STREAM_NAMES[this.#kind], "remote-peer-id": this.#labels["To"] };
   }
+}
+
+function beginsUncommitted({ type, entries, index, commit }: Message): boolean {
+  return type === MessageType.append && entries.length > 0 && index >= commit;
 }
 
 function entryBytes(message: Message): number {

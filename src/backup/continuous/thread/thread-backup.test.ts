@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import test, { type TestContext } from "node:test";
+import test, { after } from "node:test";
 import type { Clock, Disk, Log } from "../../../base/platform/index.js";
 import { silentLog } from "../../../base/platform/log.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
@@ -13,9 +13,12 @@ import { QueuedDisk } from "./queued-disk.js";
 import { ThreadBackup } from "./thread-backup.js";
 import { THREAD_CODE } from "./thread-code.js";
 
-function setupFor(t: TestContext): BackupSetup & { readonly folder: string } {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-thread-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+// Removed last: a backup writes to its folder until its test has closed it.
+const FOLDERS = mkdtempSync(join(tmpdir(), "walnut-thread-"));
+after(() => rmSync(FOLDERS, { recursive: true, force: true }));
+
+function makeSetup(): BackupSetup & { readonly folder: string } {
+  const folder = mkdtempSync(join(FOLDERS, "test-"));
   mkdirSync(join(folder, "store"));
   return { folder, url: `file://${folder}/store`, member: { name: "m", dataDir: `${folder}/data`, walDir: undefined } };
 }
@@ -39,7 +42,7 @@ for (const [fault, code, reason] of [
   ["hangs", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)", /has not responded for 1m0s/],
 ] as const) {
   test(`a thread that ${fault} is replaced: its snapshot is released, and the lag keeps growing`, async (t) => {
-    const setup = setupFor(t);
+    const setup = makeSetup();
     const snapshots = { begun: 0, released: 0 };
     const source: BackupSource = {
       walDir: `${setup.folder}/wal`,
@@ -90,15 +93,15 @@ for (const [fault, code, reason] of [
   });
 }
 
-test("a wrong setting keeps its class and code, and nothing is written", async (t) => {
-  const setup = setupFor(t);
+test("a wrong setting keeps its class and code, and nothing is written", async () => {
+  const setup = makeSetup();
   const opening = ThreadBackup.open({ ...setup, recipients: ["age1"] }, { clock: new NodeClock(), log: silentLog });
   await assert.rejects(opening, (error) => error instanceof BackupError && error.code === "BACKUP_SETTING_INVALID");
   assert.deepEqual(readdirSync(setup.folder, { recursive: true }), ["store"]);
 });
 
-test("the scratch folder is a subfolder for each owner, with nothing of value in it", (t) => {
-  const { folder, url } = setupFor(t);
+test("the scratch folder is a subfolder for each owner, with nothing of value in it", () => {
+  const { folder, url } = makeSetup();
   const settings = { url, parent: folder, owner: "a", serverFolders: [`${folder}/data/member`] };
   const scratch = scratchFolder(settings);
   assert.match(scratch.slice(folder.length), /^\/walnut-backup-\w+\.tmp$/);

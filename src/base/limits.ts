@@ -171,7 +171,7 @@ export const STREAM_BYTES_MAX = mebibytes(64);
 /** Bytes of entries that a follower has not acknowledged. The leader then waits, so that it does not overflow the stream's queue. */
 export const BYTES_IN_FLIGHT_MAX = mebibytes(48);
 
-/** A stream is written in parts of about this size, each with a timeout of `PEER_CONNECTION_TIMEOUT_MS`; encoding one takes less than 1 ms. */
+/** The messages of a stream are encoded in batches of about this size, which takes less than 1 ms. */
 export const STREAM_WRITE_BYTES = kibibytes(256);
 
 /** Uncommitted entries that are sent to a follower in one turn. It is Linux's first receive buffer, which does not always grow. */
@@ -260,7 +260,7 @@ invariant(SEGMENT_BYTES % SECTOR_BYTES === 0, "a segment ends on a sector bounda
 invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
 invariant(CATCH_UP_THROTTLED_BYTES_MIN > MESSAGE_ENTRY_BYTES_MAX, "a single message is not delayed");
 invariant(PEER_MESSAGE_BYTES_MAX < PEER_REQUESTS_BYTES_MAX, "one message fits into the memory for all requests");
-invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a part of a stream is smaller than its queue");
+invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a batch of a stream is smaller than its queue");
 invariant(BYTES_IN_FLIGHT_MAX + REQUEST_BYTES_MAX < STREAM_BYTES_MAX, "the entries in flight fit into that queue");
 
 /** How far back `walnut doctor` looks for slow disks, failed writes and a lack of CPU time. */

@@ -61,6 +61,7 @@ export class StreamWriter {
   #batch: Batch | undefined;
   /** The connection's buffer is full; `onDrain` is called when it has space. */
   #full = false;
+  /** A whole part was written in this turn. */
   #awaitsTurn = false;
   /** Number of pending writes, and the time of the last completed one. */
   #writes = 0;

@@ -2,7 +2,7 @@
  * A call with any number of messages in both directions. Its answers are read by iterating over it.
  *
  * Invariants:
- * - The server can send only a window of data that was not read (`HTTP2_CLIENT_LIMITS.streamWindowBytes`).
+ * - The server can send only one message and a window of data that was not read (`HTTP2_CLIENT_LIMITS.streamWindowBytes`).
  * - All messages before an error are delivered, then the error once. After `cancel`, nothing else is delivered.
  */
 import { Deframer, messagePrefix } from "../grpc/framing.js";
@@ -132,11 +132,14 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
   }
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
-    if (this.#httpStatus === "200") {
-      this.#deframer.push(bytes, start, end);
-      this.#connection!.refill(this.#stream!, this.#unreadBytes);
-    }
+    if (this.#httpStatus === "200") this.#deframer.push(bytes, start, end);
+    this.#refill();
     if (ended) this.#finish(new GrpcError(GrpcStatus.internal, "the answer has no trailers"));
+  }
+
+  /** The message that is read next may arrive as a whole, without a round trip for each window. */
+  #refill(): void {
+    this.#connection!.refill(this.#stream!, this.#unreadBytes > 0 ? this.#unreadBytes : -this.#deframer.missingBytes);
   }
 
   #onMessage(message: Uint8Array, format: number): void {
@@ -182,7 +185,7 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
     const received = this.#received.shift();
     if (received !== undefined) {
       this.#unreadBytes -= received.bytes;
-      if (this.#stream !== undefined) this.#connection!.refill(this.#stream, this.#unreadBytes);
+      if (this.#stream !== undefined) this.#refill();
       return Promise.resolve(resultOf(received.message));
     }
     return new Promise((resolve, reject) => {

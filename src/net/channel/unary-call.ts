@@ -106,8 +106,8 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
         FIRST_BUFFER_BYTES,
       );
       this.#deframer.push(bytes, start, end);
-      this.#connection!.refill(this.#stream!, 0);
     }
+    this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
     if (ended) this.#settle(new GrpcError(GrpcStatus.internal, "the answer has no trailers"));
   }
 

@@ -17,6 +17,7 @@ export interface StreamConnection {
   readonly security: ClientSecurity | undefined;
   /** The time at which the current input arrived, or of the last periodic check. */
   readonly now: number;
+  readonly streamWindowBytes: number;
   respond(stream: CallStream, head: OutgoingFields): void;
   /** False if the queue is full: wait for the stream's drain event. */
   send(stream: CallStream, prefix: Uint8Array, body: Uint8Array): boolean;
@@ -37,7 +38,6 @@ export interface HttpCallConnection<Call> extends StreamConnection {
 /** For gRPC calls. */
 export interface CallConnection<Call> extends StreamConnection {
   readonly messageBytesMax: number;
-  readonly streamWindowBytes: number;
   readonly observer: CallObserver | undefined;
   readonly meters: ConnectionMeters | undefined;
   readonly mapError: ErrorMapper;

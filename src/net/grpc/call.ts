@@ -241,18 +241,20 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     const window = this.#stream.receiveWindow;
     const { missingBytes } = deframer;
     const full = this.#connection.streamWindowBytes;
-    if (missingBytes > full) {
-      if (missingBytes > window && this.granted === 0 && !this.#asksGrant) {
-        this.#asksGrant = true;
-        this.#connection.requestGrant(this, missingBytes);
-      }
-    } else if (window < missingBytes || window * 2 < full) this.#connection.allow(this.#stream, full - window);
+    // A message must not complete before its grant, which nothing would release then.
+    if (this.#asksGrant) return;
+    if (missingBytes > window + full) {
+      this.#asksGrant = true;
+      this.#connection.requestGrant(this, missingBytes);
+    } else if (window < missingBytes || window * 2 < full) {
+      this.#connection.allow(this.#stream, Math.max(full, missingBytes) - window);
+    }
   }
 
   /** Called when the connection has memory for the rest of a large message. */
   onGrant(): void {
     const deframer = this.#deframer;
-    if (deframer === undefined || this.#hasRequest || !this.#needsRoom) return this.#allowRest();
+    if (deframer === undefined || !this.#needsRoom) return this.#allowRest();
     this.#withRoom(deframer.gatheredBytes + deframer.missingBytes, () => {
       this.waitsSince = this.#connection.now;
       deframer.reserve();
@@ -370,9 +372,9 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     else this.#connection.admit(this, message);
   }
 
-  /** A request has no room yet if it fitted into the stream's window, and too little if it was compressed. */
+  /** A request has no room yet if it needed no grant, and too little if it was compressed. */
   #admitLarge(message: Uint8Array): void {
-    if (this.#room !== undefined && !this.#asksGrant && !this.#route.gzip) return this.#connection.admit(this, message);
+    if (this.#room !== undefined && !this.#route.gzip) return this.#connection.admit(this, message);
     this.#withRoom(message.length, () => this.#connection.admit(this, message));
     if (this.#room?.isWaiting !== true) return;
     this.parkedRequest = message;

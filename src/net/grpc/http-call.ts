@@ -3,10 +3,11 @@
  * so that `curl https://.../health` arrives here, as in etcd.
  *
  * Invariants: a body is collected only up to the limit; above it, `body()` rejects, as over HTTP/1.1. If a body is
- * read in parts, the client can send one stream window ahead. The next part of an answer is requested when the
+ * read in parts, the client can send one window ahead. The next part of an answer is requested when the
  * previous ones were sent.
  */
 import { concatBytes } from "../../base/bytes.js";
+import { mebibytes } from "../../base/units.js";
 import { BodyTooLarge, type HttpAnswer, type HttpTransport, type BodyPart, withoutChunks } from "../http/index.js";
 import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";
 import type { CallStream, HttpCallConnection } from "./call-connection.js";
@@ -16,6 +17,9 @@ export type HttpCallHandler = (target: string, request: HttpTransport) => Promis
 
 const NO_BYTES = new Uint8Array(0);
 const NO_FIELDS = OutgoingFields.of();
+
+/** The window for a large body that the handler is reading: that of etcd over TLS. */
+const WIDE_WINDOW_BYTES = mebibytes(1);
 
 /** Headers that only apply to HTTP/1.1 connections; handlers may set them. */
 const CONNECTION_FIELDS: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "trailer"]);
@@ -27,6 +31,8 @@ export class HttpCall {
   readonly #disconnected = new AbortController();
   #parts: Uint8Array[] = [];
   #partBytes = 0;
+  /** The part of them that the handler has read in pieces. */
+  #readBytes = 0;
   /** Set when the body is read in parts: whether the client has to send more. */
   #mustSend: (() => boolean) | undefined;
   #inputEnded = false;
@@ -34,6 +40,8 @@ export class HttpCall {
   #waiting: (() => void)[] = [];
   #isFull = false;
   #answered = false;
+  /** The handler is done, and the rest of the body is only awaited. */
+  #isDiscarding = false;
   #waitsSince: number;
 
   constructor(connection: HttpCallConnection<HttpCall>, stream: CallStream, bodyBytesMax: number) {
@@ -73,6 +81,9 @@ export class HttpCall {
     }
     // Some clients (curl) read the answer only after sending the whole body. Do not wait for a body above the limit.
     this.#mustSend = undefined;
+    this.#isDiscarding = true;
+    this.#parts = [];
+    this.#allowMore();
     await this.#until(() => this.#inputEnded || this.#partBytes > this.#bodyBytesMax || this.stream.closed);
     if (this.isRunning) this.#sendWhole(answer, answer.body, method);
   }
@@ -143,7 +154,8 @@ export class HttpCall {
       const part = this.#parts.shift();
       if (part !== undefined) {
         yield part;
-        if (!this.#inputEnded && !this.stream.closed) this.#connection.allow(this.stream, part.length);
+        this.#readBytes += part.length;
+        this.#allowMore();
       } else if (this.#inputEnded) return;
       else throw new Error("the client has disconnected");
     }
@@ -154,10 +166,20 @@ export class HttpCall {
     this.#partBytes += end - start;
     const isGathered = this.#mustSend === undefined;
     const fits = !isGathered || this.#partBytes <= this.#bodyBytesMax;
-    if (fits && end > start && !this.#answered) this.#parts.push(bytes.slice(start, end));
+    if (fits && end > start && !this.#answered && !this.#isDiscarding) this.#parts.push(bytes.slice(start, end));
     if (ended) this.endInput();
-    else if (isGathered && fits) this.#connection.allow(this.stream, end - start);
+    else if (isGathered && fits) this.#allowMore();
     else this.#wake();
+  }
+
+  /** Opens the window again when half of it is used. It stays small while the handler may be waiting for memory. */
+  #allowMore(): void {
+    const { streamWindowBytes } = this.#connection;
+    const readBytes = this.#mustSend === undefined ? this.#partBytes : this.#readBytes;
+    const isWide = readBytes >= streamWindowBytes && !this.stream.hasAnswered;
+    const full = isWide ? WIDE_WINDOW_BYTES : streamWindowBytes;
+    const more = full - this.stream.receiveWindow - (this.#partBytes - readBytes);
+    if (more * 2 >= full) this.#connection.allow(this.stream, more);
   }
 
   endInput(): void {

@@ -408,16 +408,16 @@ test("large messages are granted one at a time if the budget has space for one; 
   for (const id of [1, 3, 5]) begin(id);
   raw.send(frame(FrameType.ping, 0, 0, new Uint8Array(8)));
   await raw.until(() => raw.answers.some(({ kind }) => kind === "ping"));
-  assert.deepEqual([allowed(1) > 360_000, allowed(3), allowed(5)], [true, 0, 0]);
+  assert.deepEqual([allowed(1) === 400_005 - 65_535, allowed(3), allowed(5)], [true, 0, 0]);
   raw.send(rstStream(1));
-  await raw.until(() => allowed(3) > 360_000);
+  await raw.until(() => allowed(3) === 400_005 - 65_535);
   assert.equal(allowed(5), 0);
   const rest = new Uint8Array(400_000 - 100);
   for (let at = 0; at < rest.length; at += 16_000) {
     const end = Math.min(rest.length, at + 16_000);
     raw.send(data(3, rest.subarray(at, end), end === rest.length ? Flag.endStream : 0));
   }
-  await raw.until(() => allowed(5) > 360_000);
+  await raw.until(() => allowed(5) === 400_005 - 65_535);
   raw.send(rstStream(5));
 });
 

@@ -174,11 +174,11 @@ export class Http2ClientConnection<User> {
 
   /**
    * Enlarges the server's window for a stream again, once half of it is used. @param unreadBytes data that the user
-   * has received but not consumed
+   * has received but not consumed; negative for data that it awaits in any case
    */
   refill(stream: Http2Stream<User>, unreadBytes: number): void {
     if (stream.closed || stream.remoteEnded) return;
-    const more = this.#limits.streamWindowBytes - stream.receiveWindow - unreadBytes;
+    const more = Math.min(WINDOW_BYTES_MAX, this.#limits.streamWindowBytes - unreadBytes) - stream.receiveWindow;
     if (more * 2 < this.#limits.streamWindowBytes) return;
     stream.receiveWindow += more;
     this.#sender.controlNumber(FrameType.windowUpdate, stream.id, more);

@@ -59,11 +59,11 @@ test("the server's SETTINGS contain its limits, and the connection's window is e
     entries: {
       [SettingId.headerTableSize]: 4_096,
       [SettingId.maxConcurrentStreams]: 100_000,
-      [SettingId.initialWindowSize]: 32_768,
+      [SettingId.initialWindowSize]: 65_535,
       [SettingId.maxHeaderListSize]: 2_097_152,
     },
   });
-  assert.deepEqual(window, { kind: "window", streamId: 0, increment: 4 * 1024 * 1024 - DEFAULT_WINDOW_BYTES });
+  assert.deepEqual(window, { kind: "window", streamId: 0, increment: 16 * 1024 * 1024 - DEFAULT_WINDOW_BYTES });
 });
 
 test("SETTINGS and PING are acknowledged in order", () => {
@@ -73,14 +73,15 @@ test("SETTINGS and PING are acknowledged in order", () => {
   assert.deepEqual(peer.events, ["ping"]);
 });
 
-test("the protocol's default window applies until the client has acknowledged the server's SETTINGS", () => {
-  const peer = new TestPeer();
+test("the protocol's default window applies to streams from before the acknowledgement of the server's SETTINGS", () => {
+  const peer = new TestPeer({ streamWindowBytes: 32_768 });
   peer.send(PREFACE, settings(), headers(1));
   assert.equal(peer.stream(1).receiveWindow, 65_535);
   for (let i = 0; i < 3; i++) peer.send(data(1, new Uint8Array(16_384), 0));
   peer.send(settingsAck, headers(3));
   assert.equal(peer.fault, undefined);
-  assert.equal(peer.stream(1).receiveWindow, 32_768 - 3 * 16_384);
+  assert.equal(peer.stream(1).receiveWindow, 65_535 - 3 * 16_384);
+  assert.deepEqual(peer.answers().at(-1), { kind: "window", streamId: 1, increment: 65_535 - 32_768 });
   assert.equal(peer.stream(3).receiveWindow, 32_768);
 });
 

@@ -12,6 +12,7 @@
  * - Each stream reported by `onRequest` is closed once: by the ends of both directions, by `reset`, or by `onReset`.
  * - Memory: one incomplete frame, one field block, and the limits in `limits.ts` for each stream. Large field lists
  *   use the shared `HeaderMemory` of all connections.
+ * - Only content uses up a stream's window, so the listener sees every event that can close it.
  * - Priorities are ignored (section 5.3). Server push is not used.
  */
 import { HeaderMemory } from "../../base/header-memory.js";
@@ -135,7 +136,8 @@ export class Http2Connection<User> {
   #receiveWindow = DEFAULT_WINDOW_BYTES;
   /** Received bytes that were not added to the window again. */
   #receivedBytes = 0;
-  #initialReceiveWindow = DEFAULT_WINDOW_BYTES;
+  /** Until it has read our SETTINGS, a client may use the default window. */
+  #initialReceiveWindow: number;
   /** Closed streams with work that is still running. */
   #heldStreams = 0;
   /** The number of streams for which the budgets are sized. */
@@ -167,6 +169,7 @@ export class Http2Connection<User> {
     this.#listener = listener;
     this.#fieldMemory = fieldMemory;
     this.#now = now;
+    this.#initialReceiveWindow = Math.max(DEFAULT_WINDOW_BYTES, limits.streamWindowBytes);
     this.#resets = new Budget(limits.resetsBurst, limits.resetsPerSecond, now);
     this.#controls = new Budget(limits.controlsBurst, limits.controlsPerSecond, now);
     this.#decoder = new HpackDecoder({
@@ -729,6 +732,10 @@ export class Http2Connection<User> {
       if (ended) this.#close(stream);
       return;
     }
+    if (content < size) {
+      this.allow(stream, size - content);
+      this.#spendControl(0); // padding is free while the client reads these updates
+    }
     this.#listener.onData(stream, bytes, start, end, ended);
   }
 
@@ -831,10 +838,13 @@ export class Http2Connection<User> {
     if (!this.#hasSettings) return this.fail(ErrorCode.protocolError, "the first frame must be SETTINGS");
     if (this.#settingsAcknowledged) return this.#spendControl(ControlCost.settings);
     this.#settingsAcknowledged = true;
-    // Section 6.9.2: from now on, the client uses our window size, for open streams as well.
-    const difference = this.#limits.streamWindowBytes - this.#initialReceiveWindow;
-    this.#initialReceiveWindow += difference;
-    for (const stream of this.#streams.values()) stream.receiveWindow += difference;
+    // Section 6.9.2: the client has shrunk the windows of its open streams, too. Give the difference back.
+    const lost = this.#initialReceiveWindow - this.#limits.streamWindowBytes;
+    this.#initialReceiveWindow -= lost;
+    for (const stream of this.#streams.values()) {
+      stream.receiveWindow -= lost;
+      this.allow(stream, lost);
+    }
   }
 
   #applySetting(id: number, value: number): void {

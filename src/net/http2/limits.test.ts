@@ -92,6 +92,8 @@ for (const [what, bytes] of [
         headers(id),
         data(id, new Uint8Array(16_384), 0),
         data(id, new Uint8Array(16_384), 0),
+        data(id, new Uint8Array(16_384), 0),
+        data(id, new Uint8Array(16_384), 0),
         data(id, ascii("a"), 0),
       ),
   ],

@@ -7,7 +7,7 @@
  */
 import { invariant } from "../../base/errors.js";
 import { kibibytes, mebibytes } from "../../base/units.js";
-import { DEFAULT_HEADER_TABLE_BYTES } from "./frames.js";
+import { DEFAULT_HEADER_TABLE_BYTES, DEFAULT_WINDOW_BYTES } from "./frames.js";
 
 /** Blocks and field lists up to these sizes are not counted in `HeaderMemory`. */
 export const BLOCK_BYTES_FREE = 65_536;
@@ -27,7 +27,7 @@ export interface Http2Limits {
   readonly streamWindowBytes: number;
   /**
    * Window of the connection. It only limits data in transit, because received bytes are added to it again
-   * immediately.
+   * immediately. That of grpc-go grows to the same size.
    */
   readonly connectionWindowBytes: number;
   /**
@@ -76,8 +76,8 @@ export interface Http2Limits {
 /** The default limits. */
 export const HTTP2_LIMITS: Http2Limits = {
   streamsMax: 100_000,
-  streamWindowBytes: kibibytes(32),
-  connectionWindowBytes: mebibytes(4),
+  streamWindowBytes: DEFAULT_WINDOW_BYTES,
+  connectionWindowBytes: mebibytes(16),
   headerBlockBytesMax: mebibytes(2),
   continuationsMax: 8,
   headerListBytesMax: mebibytes(2),
@@ -108,7 +108,7 @@ export type Http2ClientLimits = Pick<
 /** A client trusts its server more than a server its clients: large windows, so that large answers need few turns. */
 export const HTTP2_CLIENT_LIMITS: Http2ClientLimits = {
   streamWindowBytes: mebibytes(1),
-  connectionWindowBytes: mebibytes(8),
+  connectionWindowBytes: mebibytes(16),
   headerBlockBytesMax: mebibytes(1),
   headerListBytesMax: mebibytes(1),
   headerFieldsMax: 4_096,

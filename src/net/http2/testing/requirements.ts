@@ -431,7 +431,7 @@ export const REQUIREMENTS: readonly Requirement[] = [
   {
     section: "6.9.1",
     what: "DATA that exceeds a stream's window resets it",
-    bytes: [OPEN, ...Array.from({ length: 3 }, () => data(1, new Uint8Array(16_384), 0))],
+    bytes: [OPEN, ...Array.from({ length: 4 }, () => data(1, new Uint8Array(16_384), 0))],
     verdict: stream("flowControlError"),
   },
   {

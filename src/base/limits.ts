@@ -67,6 +67,15 @@ export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
 /** Maximum size of a client request, etcd's `--max-request-bytes`. */
 export const REQUEST_BYTES_MAX = mebibytes(1.5);
 
+/** The largest request that is logged, whatever that flag says. Node writes less than 2 GiB at once, and a save has other entries, too. */
+export const LOGGED_REQUEST_BYTES_MAX = gibibytes(1);
+
+/**
+ * What every reader of entries accepts at once: the most that gRPC and bbolt allow. It depends on no flag, because the entry may come from a member
+ * with other flags, or from etcd.
+ */
+export const ENTRIES_BYTES_MAX = gibibytes(2);
+
 /** Additional size allowed for the encoding of a request on the wire (as in etcd). */
 export const REQUEST_OVERHEAD_BYTES = kibibytes(512);
 
@@ -177,19 +186,13 @@ export const STREAM_WRITE_BYTES = kibibytes(256);
 /** Uncommitted entries that are sent to a follower in one turn. It is Linux's first receive buffer, which does not always grow. */
 export const STREAM_PART_BYTES = kibibytes(128);
 
-/**
- * Maximum size of a received raft message. A valid one has at most 512 KiB of entries, or one entry of the maximum request size; etcd
- * accepts 512 MiB, which is more memory than an unknown sender should be able to use.
- */
-export const PEER_MESSAGE_BYTES_MAX = mebibytes(64);
-
 /** Entries in one message: raft sends at most 512 KiB of them, and none is smaller than 6 bytes. */
 export const PEER_MESSAGE_ENTRIES_MAX = 131_072;
 
-/** Memory for all pipeline requests that are being received. */
+/** Memory for all pipeline requests that are being received, which anybody can send. A larger `--max-request-bytes` raises it. */
 export const PEER_REQUESTS_BYTES_MAX = mebibytes(256);
 
-/** Maximum size of the bodies of small requests (`/members/hashkv` and the like), and of the responses to this member's requests. */
+/** Maximum size of the bodies of small requests (`/members/hashkv` and the like), and of the responses to this member's requests, except the keys of a lease. */
 export const PEER_BODY_BYTES_MAX = kibibytes(64);
 export const PEER_RESPONSE_BYTES_MAX = mebibytes(4);
 
@@ -259,7 +262,7 @@ export const REQUEST_SLICE_MS = 1;
 invariant(SEGMENT_BYTES % SECTOR_BYTES === 0, "a segment ends on a sector boundary");
 invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
 invariant(CATCH_UP_THROTTLED_BYTES_MIN > MESSAGE_ENTRY_BYTES_MAX, "a single message is not delayed");
-invariant(PEER_MESSAGE_BYTES_MAX < PEER_REQUESTS_BYTES_MAX, "one message fits into the memory for all requests");
+invariant(LOGGED_REQUEST_BYTES_MAX + SEGMENT_BYTES < ENTRIES_BYTES_MAX, "what is logged can be read");
 invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a batch of a stream is smaller than its queue");
 invariant(BYTES_IN_FLIGHT_MAX + REQUEST_BYTES_MAX < STREAM_BYTES_MAX, "the entries in flight fit into that queue");
 

@@ -134,7 +134,7 @@ export class MemberResources {
         peerTimeouts,
         dialFromAdvertisedAddress,
         dataDir,
-        electionMs: options.member?.electionMs,
+        member: options.member,
       },
       options.member?.initialAdvertisePeerUrls,
       { ...platform, metrics },
@@ -295,7 +295,7 @@ export class MemberResources {
   /** Binds the peer port again after `disconnect`, at the same URLs. @throws PeerError */
   async reopenPeerPort(): Promise<void> {
     const { member } = this.#options;
-    const options = { ...this.#options, listenPeerUrls: this.peerUrls, electionMs: member?.electionMs };
+    const options = { ...this.#options, listenPeerUrls: this.peerUrls };
     const dependencies = { ...this.#platform, metrics: this.#metrics };
     this.#peerPort = await openPeerPort(options, member?.initialAdvertisePeerUrls, dependencies);
   }

@@ -1,6 +1,7 @@
 /**
  * The peer port of a member in this process: its URLs, certificates and timeouts. All options are checked before anything is opened.
  */
+import { PEER_REQUESTS_BYTES_MAX, REQUEST_OVERHEAD_BYTES } from "../base/limits.js";
 import { isIP } from "node:net";
 import { HttpPeers, isPeerUrl, type PeerMetrics, peerAddress } from "../server/peer/index.js";
 import type { Log, Platform } from "../base/platform/index.js";
@@ -44,7 +45,9 @@ export async function openPeerPort(
     readonly peerTimeouts?: PeerTimeouts | undefined;
     readonly dialFromAdvertisedAddress?: boolean | undefined;
     readonly dataDir: string;
-    readonly electionMs?: number | undefined;
+    readonly member?:
+      | { readonly electionMs?: number | undefined; readonly requestBytesMax?: number | undefined }
+      | undefined;
   },
   advertiseUrls: readonly string[] | undefined,
   dependencies: Platform & { readonly metrics: PeerMetrics },
@@ -62,7 +65,11 @@ export async function openPeerPort(
       ...(advertiseUrls === undefined ? {} : { advertiseUrls }),
       tls: tls ?? { client: loadClientTls(peerTrustSettings(options.peerTls), log) },
       localAddress,
-      electionMs: options.electionMs,
+      electionMs: options.member?.electionMs,
+      messageBytesMax: Math.max(
+        PEER_REQUESTS_BYTES_MAX,
+        (options.member?.requestBytesMax ?? 0) + REQUEST_OVERHEAD_BYTES,
+      ),
       ...(peerTimeouts === undefined ? {} : { timeouts: { connectionMs: peerTimeouts.readMs } }),
     },
     dependencies,

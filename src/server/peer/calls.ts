@@ -19,6 +19,7 @@ export interface Call extends Pick<DialOptions, "method" | "path" | "headers"> {
   readonly timeoutMs: number;
   /** The request must not be sent twice, so it gets a new connection. */
   readonly once?: boolean;
+  readonly answerBytesMax?: number;
 }
 
 export interface Answer {
@@ -119,7 +120,7 @@ class RunningCall {
       this.#mayRepeat = true;
       this.#after(this.#d.timeouts.dialMs / 2, () => this.#repeat());
     }
-    answerOf(request, this.#url).then(
+    answerOf(request, this.#url, this.#call.answerBytesMax).then(
       (answer) => {
         this.#unanswered.delete(request);
         this.#resolve(answer);
@@ -145,7 +146,7 @@ class RunningCall {
   }
 }
 
-function answerOf(request: ClientRequest, url: string): Promise<Answer> {
+function answerOf(request: ClientRequest, url: string, bytesMax?: number): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const onClose = (): void => reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`));
     request.on("error", reject);
@@ -160,7 +161,7 @@ function answerOf(request: ClientRequest, url: string): Promise<Answer> {
         },
         header: (name) => response.headers[name]?.toString(),
       });
-      readBody(response).then((bytes) => resolve(answerWith(bytes)), reject);
+      readBody(response, bytesMax).then((bytes) => resolve(answerWith(bytes)), reject);
     });
   });
 }

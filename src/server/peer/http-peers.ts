@@ -17,7 +17,7 @@
  */
 import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
 import { invariant } from "../../base/errors.js";
-import { PEER_CONNECTIONS_MAX, PEER_MESSAGE_BYTES_MAX, PEER_REMOTES_MAX } from "../../base/limits.js";
+import { PEER_CONNECTIONS_MAX, PEER_REQUESTS_BYTES_MAX, PEER_REMOTES_MAX } from "../../base/limits.js";
 import type { ResponseStream } from "../../net/http/index.js";
 import { memberIdText, type Member } from "../../storage/membership/index.js";
 import type { Clock, Log, Timer } from "../../base/platform/index.js";
@@ -65,7 +65,7 @@ export interface HttpPeersOptions {
   /** The election timeout of the member in milliseconds, on which the default timeouts depend; 1000 by default. */
   readonly electionMs?: number | undefined;
   readonly timeouts?: Partial<PeerTimeouts>;
-  /** Largest accepted raft message; must be larger than the largest request. */
+  /** Largest raft message in a request; must be larger than the largest entry. The streams that this member opens take any entry. */
   readonly messageBytesMax?: number;
   /** Maximum number of connections to the peer port; `PEER_CONNECTIONS_MAX` by default. */
   readonly connectionsMax?: number;
@@ -112,7 +112,7 @@ export class HttpPeers implements PeerTransport {
     this.#context = {
       advertiseUrls: options.advertiseUrls ?? port.urls,
       timeouts,
-      messageBytesMax: options.messageBytesMax ?? PEER_MESSAGE_BYTES_MAX,
+      messageBytesMax: options.messageBytesMax ?? PEER_REQUESTS_BYTES_MAX,
       clock,
       log,
       metrics,

@@ -1,5 +1,6 @@
 /** Small requests to other members, besides raft. URLs are tried in order; the result is undefined if none answers. */
 import { describeError } from "../../base/errors.js";
+import { ENTRIES_BYTES_MAX } from "../../base/limits.js";
 import { type Member, memberIdText } from "../../storage/membership/index.js";
 import type { Log } from "../../base/platform/index.js";
 import {
@@ -183,6 +184,7 @@ export class PeerClient {
       path,
       headers,
       body,
+      answerBytesMax: ENTRIES_BYTES_MAX, // a lease can have any number of keys
       timeoutMs: this.#d.timeouts.consensusMs,
     });
     if (answer.status !== 200) throw leaseError(answer.status, answer.text);

@@ -5,6 +5,7 @@
 import type { IncomingMessage } from "node:http";
 import { describeError } from "../../base/errors.js";
 import { PIPELINE_MESSAGES_MAX, PIPELINE_REQUESTS_MAX } from "../../base/limits.js";
+import { mebibytes } from "../../base/units.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import { encodeMessage, type Message, MessageType } from "../../base/proto/raft.js";
 import { readText } from "./read-body.js";
@@ -110,7 +111,7 @@ export class Pipeline {
         "Content-Length": String(bytes.length),
       },
     });
-    const limitMs = REQUEST_TIMEOUTS * timeouts.connectionMs;
+    const limitMs = (REQUEST_TIMEOUTS + Math.floor(bytes.length / mebibytes(1))) * timeouts.connectionMs;
     const timer = afterSilence(clock, limitMs, () => {
       request.destroy(new PeerError("PEER_TIMEOUT", `${url} does not answer within ${limitMs} ms`));
     });
@@ -128,7 +129,7 @@ export class Pipeline {
 }
 
 /**
- * Read timeouts that a request may take. etcd has no limit, so that a large message gets through a slow network;
+ * Read timeouts that a request may take, and one more for each MiB. etcd has no limit, so that a large message gets through a slow network;
  * without any, four lost connections would block the pipeline.
  */
 const REQUEST_TIMEOUTS = 6;

@@ -250,7 +250,7 @@ export class Routes {
         held += piece.length;
         this.#pendingBytes += piece.length;
         if (held > bytesMax) throw new RejectedRequest(413, "raft message too large");
-        if (this.#pendingBytes > PEER_REQUESTS_BYTES_MAX) {
+        if (this.#pendingBytes > Math.max(bytesMax, PEER_REQUESTS_BYTES_MAX)) {
           const cause = new PeerError("PEER_TOO_LARGE", "too many messages are being read at once");
           throw new RejectedRequest(413, "raft message too large", { cause });
         }

@@ -8,7 +8,7 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { plainBytes } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
-import { PEER_DIAL_PAUSE_MS } from "../../base/limits.js";
+import { ENTRIES_BYTES_MAX, PEER_DIAL_PAUSE_MS } from "../../base/limits.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Message } from "../../base/proto/raft.js";
 import { AppendDecoder } from "./append-stream.js";
@@ -206,9 +206,9 @@ export class StreamReader {
   }
 
   #decoder(): StreamDecoder {
-    const { local, messageBytesMax } = this.#context;
-    if (this.#kind === "message") return new MessageDecoder(messageBytesMax);
-    return new AppendDecoder({ local: local.memberId, remote: this.#peerId }, messageBytesMax);
+    const { local } = this.#context;
+    if (this.#kind === "message") return new MessageDecoder(ENTRIES_BYTES_MAX);
+    return new AppendDecoder({ local: local.memberId, remote: this.#peerId }, ENTRIES_BYTES_MAX);
   }
 
   /** Decodes a chunk and returns the error if it is invalid. Errors thrown by raft are not caught. */

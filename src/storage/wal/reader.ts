@@ -9,7 +9,7 @@
  * the log ends there, and `damagedTail` is set. etcd rejects everything else, and so does this reader.
  */
 import { describeError } from "../../base/errors.js";
-import { SEGMENT_BYTES } from "../../base/limits.js";
+import { ENTRIES_BYTES_MAX, SEGMENT_BYTES } from "../../base/limits.js";
 import { mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
@@ -129,8 +129,8 @@ export interface ReadOptions {
 /** Bytes that are checked before other work gets a turn: about 5 ms. */
 const BYTES_BETWEEN_YIELDS = mebibytes(3);
 
-/** Limit of the bytes after a damaged place that are examined. */
-const TAIL_BYTES_MAX = 256 * 1024 * 1024;
+/** Limit of the bytes after a damaged place that are examined. Evidence of a later save may follow the largest entry. */
+const TAIL_BYTES_MAX = ENTRIES_BYTES_MAX;
 
 /**
  * Reads all of `segments` (at least one).

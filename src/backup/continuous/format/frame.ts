@@ -11,7 +11,7 @@
  */
 import { concatBytes, equalBytes, readUint32BE, writeUint32BE } from "../../../base/bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
-import { mebibytes } from "../../../base/units.js";
+import { ENTRIES_BYTES_MAX } from "../../../base/limits.js";
 import { BackupError } from "../../service/index.js";
 import type { Digest } from "../../../recovery/restore/index.js";
 import { decodeFrameHeader, encodeRecord, RECORD_BYTES_MAX, type FrameHeader } from "./records.js";
@@ -20,7 +20,7 @@ const MAGIC = bytesFromLatin1("WLB1");
 const PREFIX_BYTES = 12;
 export const DIGEST_BYTES = 32;
 /** Limit of a payload, packed or unpacked. A writer ends a frame after a few megabytes, so only one huge entry comes near it. */
-export const PAYLOAD_BYTES_MAX = mebibytes(512);
+export const PAYLOAD_BYTES_MAX = ENTRIES_BYTES_MAX;
 
 export interface Frame {
   readonly header: FrameHeader;

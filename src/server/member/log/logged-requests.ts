@@ -1,6 +1,7 @@
 /**
  * Proposes requests: adds the caller, rejects requests that are too large or that the member cannot accept now, and completes the answer's header.
  */
+import { LOGGED_REQUEST_BYTES_MAX } from "../../../base/limits.js";
 import { type Caller, ANONYMOUS } from "../../auth/index.js";
 import { EMPTY_BYTES } from "../../../base/bytes.js";
 import type { Membership } from "../../../storage/membership/membership.js";
@@ -117,7 +118,7 @@ export class LoggedRequests {
   }
 
   #assertNotTooLarge({ length }: Uint8Array): void {
-    const { requestBytesMax } = this.#d.options;
+    const requestBytesMax = Math.min(this.#d.options.requestBytesMax, LOGGED_REQUEST_BYTES_MAX);
     if (length <= requestBytesMax) return;
     throw new RequestError("SERVER_REQUEST_TOO_LARGE", `${length} bytes, at most ${requestBytesMax}`);
   }

@@ -292,14 +292,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a transaction that reads a compacted revision is rejected after its first writes",
     changes: [
       change("src/storage/mvcc/txn.js", "throw compactedError(revision, view.compactRevision);", "return;"),
-      // Both variants: transactions in one turn of the event loop, and in steps.
-      ...["export function* inTransactionInSteps", "function bugOrFailure"].map((next) =>
-        change(
-          "src/storage/mvcc/requests.js",
-          `throw bugOrFailure(error); } txn.end(); return answer; } ${next}`,
-          `txn.end(); throw error; } txn.end(); return answer; } ${next}`,
-        ),
-      ),
+      change("src/storage/mvcc/requests.js", "throw bugOrFailure(error);", "txn.end(); throw error;"),
     ],
   },
   {
@@ -549,8 +542,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "for (const [i, key] of keys.entries()) { txn.deleteRange",
-        "for (const [i, key] of [].entries()) { txn.deleteRange",
+        "for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps",
+        "for (const [i, key] of [].entries()) { yield* txn.deleteRangeInSteps",
       ),
     ],
   },
@@ -560,8 +553,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "const txn = begin(); for (const [i, key] of keys.entries()) { txn.deleteRange({ key: latin1FromBytes(key), end: undefined });",
-        "let txn = begin(); for (const [i, key] of keys.entries()) { txn.deleteRange({ key: latin1FromBytes(key), end: undefined }); txn.end(); txn = begin();",
+        "const txn = store.write(); for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined });",
+        "let txn = store.write(); for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined }); txn.end(); txn = store.write();",
       ),
     ],
   },

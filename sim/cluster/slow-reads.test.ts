@@ -316,3 +316,20 @@ test("a health check and a write do not wait behind a crowd of gets, although th
   assert.deepEqual(valuesOf([(await write).prevKv]), [valueOf(20)]);
   assert.deepEqual((await during(Promise.all(crowd))).slice(0, 200), numbers(100, KEYS).map(valueOf).toReversed());
 });
+
+test("a write that is rejected reads no pair, and one that waits before its first change holds up no serializable read", async () => {
+  const { cluster, member, during, pass, now } = await coldCluster();
+  await pass(4_000);
+  for (const machine of cluster.machines) machine.readsHangUntil = now() + HANG_MS;
+  const deletion = deleteRequest(keyOf(0), { rangeEnd: bytesOf(keyOf(10)), prevKv: true });
+  const success: RequestOp[] = [
+    { request: { $case: "requestDeleteRange", value: deletion } },
+    { request: { $case: "requestPut", value: putRequest("new", "", { lease: 9_999n }) } },
+  ];
+  await assert.rejects(during(member.writes.txn(txnRequest({ success }))), { code: "LEASE_NOT_FOUND" });
+  const waiting = outcomeOf(member.writes.deleteRange(deletion));
+  await pass(100);
+  await during(member.reads.range(rangeRequest("new", { serializable: true })));
+  assert.ok(now() < cluster.machines[0]!.readsHangUntil);
+  assert.equal(waiting.value, "pending");
+});

@@ -5,7 +5,8 @@ import type { Compare, RequestOp, TxnRequest } from "../../base/proto/generated/
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
-import { applyTxn, MvccError, noLeases, type Store } from "../../storage/mvcc/index.js";
+import { applyTxn } from "../../storage/mvcc/testing/at-once.js";
+import { MvccError, noLeases, type Store } from "../../storage/mvcc/index.js";
 import { one, storeFixture } from "../../storage/mvcc/testing/fixture.js";
 import { compare, op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import {

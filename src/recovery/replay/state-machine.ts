@@ -14,7 +14,6 @@ import { confStateOfMembers, readMembership } from "../../storage/membership/sto
 import { Backend, makeBoltEngine, OperationCounts } from "../../storage/mvcc/index.js";
 import type { FileMemory } from "../../base/platform/file-memory.js";
 import { silentLog, type Clock, type Disk } from "../../base/platform/index.js";
-import { runInSlices } from "../../base/platform/slices.js";
 import { type ConfChange, type ConfState, type Entry } from "../../base/proto/raft.js";
 import { noMetrics } from "../../server/member/metrics.js";
 import { defaultOptions } from "../../server/member/options.js";
@@ -22,6 +21,8 @@ import { AppliedRequests } from "../../server/member/tables/applied-requests.js"
 import { Applier } from "../../server/member/tables/applier.js";
 import { loadProgress } from "../../storage/data-directory/index.js";
 import { AuthApplier } from "../../server/member/tables/auth-applier.js";
+import { EntryRun } from "../../server/member/tables/entry-run.js";
+import { ReadGate } from "../../server/member/tables/read-gate.js";
 import type { Outcome } from "../../server/member/tables/outcome.js";
 import { openTables, type Tables } from "../../server/member/tables/tables.js";
 
@@ -109,7 +110,7 @@ export class StateMachine {
         confState: progress.confState ?? confStateOfMembers(membership.members()), // none before etcd 3.5
         progress,
       },
-      { quotaBytes: undefined, keysPerTurnMax: KEYS_PER_TURN_MAX, forcedAt: Infinity }, // the keys matter, not the voters
+      { quotaBytes: undefined, forcedAt: Infinity }, // the keys matter, not the voters
     );
     backend.setBeforeCommit((table) => this.#applier.saveProgress(table));
   }
@@ -176,23 +177,15 @@ export class StateMachine {
   apply(entry: Entry): Promise<void> | undefined {
     this.#outcome = undefined;
     const steps = this.#applier.apply(entry);
-    if (steps !== undefined) return this.#applyInTurns(steps);
+    const d = { tables: this.tables, gate: new ReadGate(), clock: this.#clock, workMax: KEYS_PER_TURN_MAX };
+    const rest = steps && new EntryRun(steps, d).begin(Infinity);
+    if (rest !== undefined) return rest.then(() => this.tables.backend.whenWritable());
     const { outcome } = this;
     // Waiting for a compaction keeps the file small, and the result the same in each run.
     if (outcome?.kind === "answer" && outcome.finished !== undefined && this.#releaseHistory === undefined) {
       return outcome.finished;
     }
     return this.tables.backend.whenWritable();
-  }
-
-  async #applyInTurns(steps: Parameters<typeof runInSlices<void>>[0]): Promise<void> {
-    const { backend } = this.tables;
-    const end = await backend.beginLongChange();
-    try {
-      await runInSlices(steps, this.#clock);
-    } finally {
-      end();
-    }
   }
 
   /** From now on compactions remove nothing that was there before a revision, by default the last one. */

@@ -81,13 +81,6 @@ export class Attachments {
     return keys;
   }
 
-  /** Whether a lease has more than `keysMax` keys. */
-  hasMore(lease: number, keysMax: number): boolean {
-    let row = this.#firsts.firstOf(lease);
-    for (let count = 0; count < keysMax && row !== NONE; count++) row = this.#rows.word(row, NEXT);
-    return row !== NONE;
-  }
-
   /** Checks the invariants of this module; for tests. */
   check(): void {
     this.#rows.check();

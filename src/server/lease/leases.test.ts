@@ -52,9 +52,10 @@ class LeasesFixture {
   revoke(id: bigint): string[] {
     const deleted: string[] = [];
     const txn = {
-      deleteRange: ({ key }: { key: string }) => {
+      deleteRangeInSteps: ({ key }: { key: string }) => {
         deleted.push(key);
         this.leases.detach(bytes(key));
+        return [];
       },
       end: () => undefined,
     };

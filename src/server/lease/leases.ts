@@ -13,7 +13,7 @@ import { NONE } from "./number-rows.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { LeaseAttacher } from "../../storage/mvcc/lease-attacher.js";
-import type { Store, WriteTxn } from "../../storage/mvcc/store.js";
+import type { Store } from "../../storage/mvcc/store.js";
 import type { LeaseCheckpoint } from "../../base/proto/generated/etcdserverpb/lease.js";
 import { Lease } from "../../base/proto/generated/leasepb/lease.js";
 import { Attachments } from "./attachments.js";
@@ -115,12 +115,6 @@ export class Leases implements LeaseAttacher {
     return yield* sorted(keys);
   }
 
-  /** Whether a lease has more than `keysMax` keys. */
-  hasMoreKeysThan(id: bigint, keysMax: number): boolean {
-    const row = this.#rows.find(id);
-    return row !== NONE && this.#attachments.hasMore(row, keysMax);
-  }
-
   /**
    * @returns the granted TTL in seconds
    * @throws LeaseError
@@ -147,21 +141,17 @@ export class Leases implements LeaseAttacher {
    * @throws LeaseError `LEASE_NOT_FOUND`
    */
   revoke(id: bigint, store: Store): void {
-    runToCompletion(this.#revoke(id, () => store.write()));
+    runToCompletion(this.revokeInSteps(id, store));
   }
 
-  /** The same in steps, for a lease that `isLong`. Nothing else may be written between the first step and the last. */
-  revokeInSteps(id: bigint, store: Store): Steps<void> {
-    return this.#revoke(id, () => store.writeLong());
-  }
-
-  *#revoke(id: bigint, begin: () => WriteTxn): Steps<void> {
+  /** The same in steps. Nothing else may be written between the first step and the last. */
+  *revokeInSteps(id: bigint, store: Store): Steps<void> {
     const row = this.#rows.find(id);
     if (row === NONE) throw notFound(id);
     const keys = yield* sorted(yield* this.#attachments.keysOf(row));
-    const txn = begin();
+    const txn = store.write();
     for (const [i, key] of keys.entries()) {
-      txn.deleteRange({ key: latin1FromBytes(key), end: undefined });
+      yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined });
       if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
     }
     txn.end();

@@ -88,7 +88,7 @@ export interface MemberOptions {
   readonly applyBacklogMax: number;
   /** Accept revocations of leases up to twice that backlog (etcd's feature gate `PriorityRequest`). */
   readonly prioritizeRevocations: boolean;
-  /** Keys that an entry may delete, read or compare in one turn of the event loop. Larger entries are applied in steps of at most this many. */
+  /** Keys that an entry may change, and steps that it may take, before the event loop runs again. */
   readonly appliedKeysPerTurnMax: number;
   /** Writes to `db` are committed after this time (by default 100 ms, and 1 s under steady writes), or after this number of writes. */
   readonly batchIntervalMs: number | undefined;

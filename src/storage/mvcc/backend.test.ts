@@ -317,6 +317,23 @@ test("a defragmentation ends even under a load that is faster than it", async (t
   );
 });
 
+test("a defragmentation that holds commits back does not end in the middle of a long change", async (t) => {
+  const defragmentation = { appliedInBackgroundMax: 0, appliedBeforeHoldMax: 0 };
+  const b = await backendFixture(t, { engine: SMALL_PAGES, defragmentation });
+  const isCommittedWhole: boolean[] = [];
+  b.backend.setBeforeCommit(() => void isCommittedWhole.push(b.get("first") === b.get("last")));
+  b.clock.yield = () => Promise.resolve();
+  const work = b.backend.defragment();
+  for (let ticks = 1; b.backend.diskWrite !== -1; ticks++) await (ticks % 10_000 === 0 ? settle() : undefined);
+  b.put("first");
+  const end = b.backend.beginLongChange();
+  await b.clock.run(1_000);
+  b.put("last");
+  end();
+  await work;
+  assert.deepEqual(new Set(isCommittedWhole), new Set([true]));
+});
+
 test("commits go on while a defragmentation closes the old file", async (t) => {
   const old = { isClosing: false, release: (): void => undefined };
   const released = new Promise<void>((resolve) => (old.release = resolve));

@@ -403,12 +403,10 @@ export class Backend implements BucketWriter {
   }
 
   /**
-   * Keeps everything written from now on in one commit, which starts only after the returned function was called.
-   *
-   * @returns resolves when the change may begin; only one at a time is allowed
+   * Keeps everything written in this turn and from now on in one commit, which starts only after the returned function was called. Only one
+   * such change at a time is allowed.
    */
-  async beginLongChange(): Promise<() => void> {
-    while (this.#held !== undefined) await this.#held;
+  beginLongChange(): () => void {
     invariant(this.#longChange === undefined, "one long change at a time");
     let release = (): void => undefined;
     this.#longChange = new Promise((resolve) => (release = resolve));
@@ -530,6 +528,7 @@ export class Backend implements BucketWriter {
         this.#assertUsable();
         this.#held = new Promise((resolve) => (release = resolve));
       },
+      longChange: () => this.#longChange,
       beforeCommit: () => this.#beforeCommit(this),
       switchTo: (database, missed) => {
         const old = this.#switchTo(database, missed);

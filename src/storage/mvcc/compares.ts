@@ -1,42 +1,34 @@
 /** The compares of a transaction, which decide between its `success` and its `failure` operations. */
 import { compareBytes, EMPTY_BYTES } from "../../base/bytes.js";
-import { runToCompletion, type Steps } from "../../base/steps.js";
+import type { Steps } from "../../base/steps.js";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type Compare,
-  type RangeRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { allPairs, spanOf } from "./requests.js";
 import type { ReadView, Store } from "./store.js";
 import { pairsIn } from "./deferred-pairs.js";
 
-/**
- * Whether a compare is true for every key of its span. For a span without keys it is evaluated on a pair of zeros; a compare of values is
- * false there.
- */
-export function evaluateCompare(store: Store, compare: Compare): boolean {
-  if (!isInIndex(compare)) return runToCompletion(evaluateCompareInSteps(store, compare));
+/** Evaluates a compare that `isInIndex`. */
+export function isTrueInIndex(store: Store, compare: Compare): boolean {
   store.counts.ranges++;
-  return isTrueInIndex(store, compare);
-}
-
-function isTrueInIndex(store: Store, compare: Compare): boolean {
   const found = store.keyRevisionsOf(compare.key);
   if (found === undefined) return isTrueFor(compare, NO_PAIR);
   const { createRevision, modRevision, version } = found;
   return isTrueFor(compare, { key: EMPTY_BYTES, createRevision, modRevision, version, value: EMPTY_BYTES, lease: 0n });
 }
 
-/** What a compare reads. */
-export function rangeOfCompare(compare: Compare): RangeRequest {
-  return allPairs(compare, compare.target !== Compare_CompareTarget.VALUE);
-}
-
-/** The same in steps, on `view`. */
+/**
+ * Whether a compare is true for every key of its span. For a span without keys it is evaluated on a pair of zeros; a compare of values is
+ * false there.
+ */
 export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: Compare): Steps<boolean> {
-  const { pairs } = yield* view.read(spanOf(compare.key, compare.rangeEnd), rangeOfCompare(compare));
+  const { pairs } = yield* view.read(
+    spanOf(compare.key, compare.rangeEnd),
+    allPairs(compare, compare.target !== Compare_CompareTarget.VALUE),
+  );
   for (const part of pairs.parts()) {
     for (const kv of pairsIn(part)) if (!isTrueFor(compare, kv)) return false;
     yield;

@@ -4,9 +4,8 @@ import { deleteRangeMessage } from "../../base/proto/fast/large-responses.js";
 import { Compare, DeleteRangeResponse } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { runToCompletion } from "../../base/steps.js";
 import { makeBoltEngine } from "./bolt-engine.js";
-import { evaluateCompare } from "./compares.js";
 import { DeferredPairs } from "./deferred-pairs.js";
-import { applyDeleteRange } from "./requests.js";
+import { applyDeleteRange, evaluateCompare } from "./testing/at-once.js";
 import { ALL, storeFixture, type StoreFixture } from "./testing/fixture.js";
 import { rangeRequest } from "./testing/requests.js";
 

@@ -39,6 +39,8 @@ export interface DefragmentedBackend {
   readonly writes: () => number;
   /** Called when few changes are left: resolves when no commit is running and none will start. */
   holdCommits(): Promise<void>;
+  /** Resolves when the change that takes several turns has ended; undefined if there is none. */
+  longChange(): Promise<void> | undefined;
   /** Calls `copy.repeatAll` within one turn, with everything that belongs to the last commit. */
   finish(copy: CopyUpdater): void;
 }
@@ -64,8 +66,10 @@ export async function writeDefragmentedCopy(
     await catchUp(copy, d.clock, limits);
     await backend.holdCommits();
     // The changes made during the last commit; if the limits were reached, all that are left.
-    do await applySlice(copy, d.clock);
-    while (!copy.hasCaughtUp);
+    do {
+      await backend.longChange(); // the copy must not end with half of one
+      await applySlice(copy, d.clock);
+    } while (!copy.hasCaughtUp || backend.longChange() !== undefined);
     backend.finish(copy);
     await copy.commit({ freeList: true }); // the file is opened again immediately, while commits wait
     // The transaction before has only some of the changes. A start must not go back to it if the newest one is damaged.

@@ -22,6 +22,8 @@ export interface BatchControl {
   pinAndRecord(): Promise<{ readonly read: BoltRead; readonly missed: MissedChanges }>;
   /** Resolves when no commit is running and none will start. */
   holdCommits(): Promise<void>;
+  /** Resolves when the change that takes several turns has ended; undefined if there is none. */
+  longChange(): Promise<void> | undefined;
   /** Writes what belongs to every commit: the consistent index. */
   beforeCommit(): void;
   /** Continues the open batch in the new file, lets commits go on, and closes the old file. */
@@ -98,7 +100,14 @@ export class Defragmenter {
     try {
       const { read, missed } = await batches.pinAndRecord();
       const writes = (): number => backend.puts;
-      const source = { missed, current: backend, writes, holdCommits: () => batches.holdCommits(), finish };
+      const source = {
+        missed,
+        current: backend,
+        writes,
+        holdCommits: () => batches.holdCommits(),
+        longChange: () => batches.longChange(),
+        finish,
+      };
       await writeDefragmentedCopy(this.#d, engine, temporary, read, source, limits);
       await this.#d.disk.rename(temporary, backend.path);
       await this.#useCopy(backend.path, batches, missed);

@@ -22,11 +22,11 @@ export * from "./operation-counts.js";
 export type { EncodedPairs, EncodedRange } from "./range-reader.js";
 export {
   applyCompaction,
-  applyDeleteRange,
   applyPut,
   applyRange,
   applyRangeInSlices,
-  isLongDeleteRange,
+  applyRangeInSteps,
+  readsPreviousPair,
   isOneKey,
   applyDeleteRangeInSteps,
   readRangeInSlices,
@@ -37,19 +37,10 @@ export { rangeReadOf, type RequestRules } from "./request-rules.js";
 export { isTombstoneKey, mainOf, revisionBytes, subOf, tombstoneBytes, type Revision } from "./revision.js";
 export * from "./store.js";
 export { readStoredRevision } from "./stored-revision.js";
-export {
-  applyTxn,
-  type EncodedTxn,
-  isLongTxn,
-  isReadOnlyTxn,
-  readTxnInSlices,
-  scannedKeysOfTxn,
-  applyTxnInSteps,
-} from "./txn.js";
+export { type EncodedTxn, isReadOnlyTxn, readTxnInSlices, scannedKeysOfTxn, applyTxnInSteps } from "./txn.js";
 export type { WatchLimits } from "./history-scan.js";
 export { PackedEvents, type RevisionRange, revisionsOf, type WatchEvents } from "./packed-events.js";
 export type { WatchEvent } from "./watch-event.js";
 export { Watcher, type WatcherOptions, type WatchReceiver } from "./watcher.js";
-export { readsOfDeletion, readsOfPut, rehearse, rehearseTxn } from "./write-reads.js";
 export { Watchers } from "./watchers.js";
 export { BYTES_PER_SCANNED_KEY } from "./range-reader.js";

@@ -96,8 +96,6 @@ export interface RangeQuery extends ReadOptions {
   readonly current: number;
   /** Of this, sort, filters, limit, `countOnly`, `keysOnly` and `withoutLeases` are used. */
   readonly request: RangeRead;
-  /** Whether the pairs will not be used, so that they need not be kept for later. */
-  readonly isRehearsal?: boolean;
 }
 
 /** The pairs of a response, encoded. Can be read only once, with either of the two methods. */
@@ -321,9 +319,7 @@ class RangeReader {
     this.#isSending = true;
     const read = (from: number, to: number): EncodedPairs =>
       runToCompletion(this.#read(found, order.subarray(from, to), request.keysOnly));
-    const loan = this.#source.lend(at);
-    if (this.#query.isRehearsal === true) loan.end();
-    return new DeferredPairs(sizes, bytes, read, loan);
+    return new DeferredPairs(sizes, bytes, read, this.#source.lend(at));
   }
 
   /** Asks the room for what the blocks have grown by, and discards them if it has no more. */

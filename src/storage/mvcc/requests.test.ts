@@ -8,8 +8,9 @@ import {
   type RangeResponse,
   type TxnResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
-import { applyCompaction, applyDeleteRange, applyPut, applyRange } from "./requests.js";
-import { applyTxn, isReadOnlyTxn } from "./txn.js";
+import { applyCompaction, applyPut, applyRange } from "./requests.js";
+import { applyDeleteRange, applyTxn } from "./testing/at-once.js";
+import { isReadOnlyTxn } from "./txn.js";
 import { showKeyValue, storeFixture, type StoreFixture } from "./testing/fixture.js";
 import { compare, deleteRequest, op, putRequest, rangeRequest, txnRequest } from "./testing/requests.js";
 

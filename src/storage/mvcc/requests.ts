@@ -29,7 +29,10 @@ import type { KeySpan } from "./key-index.js";
 import { type EncodedRange, type ReadOptions, scannedKeysMax } from "./range-reader.js";
 import type { RangeRead } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
-import { DeferredPairs } from "./deferred-pairs.js";
+import { untilRead } from "../bolt/page-miss.js";
+
+/** Larger results of a write stay encoded: all members but one drop them unread. */
+const DECODED_BYTES_MAX = 1024;
 
 /** The span of a request's key and range end: the range end `\0` means "from the key on", an empty one means the single key. */
 export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
@@ -40,12 +43,7 @@ export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
 
 /** @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION` */
 export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
-  if (!isOneKey(request)) {
-    const { pairs, more, count, revision } = runToCompletion(view.read(spanOf(request.key, request.rangeEnd), request));
-    const header = headerOf(revision);
-    if (pairs instanceof DeferredPairs) return withPackedPairs({ header, kvs: [], more, count }, "kvs", pairs);
-    return { header, kvs: runToCompletion(pairs.decode()), more, count };
-  }
+  if (!isOneKey(request)) return runToCompletion(applyRangeInSteps(view, request));
   const { kvs, count, revision } = view.range(spanOf(request.key, request.rangeEnd), request);
   if (request.keysOnly) for (const kv of kvs) kv.value = EMPTY_BYTES;
   if (request.withoutLeases === true) for (const kv of kvs) kv.lease = 0n;
@@ -75,10 +73,13 @@ function* rangeInSteps(view: Pick<ReadView, "read">, request: RangeRequest): Ste
   return { header: headerOf(revision), kvs: yield* pairs.decode(), more, count };
 }
 
-/** The same, with pairs that stay encoded until `kvs` is read. */
-export function* packedRangeInSteps(view: Pick<ReadView, "read">, request: RangeRequest): Steps<RangeResponse> {
+/** `applyRange` in steps. Many pairs stay encoded until `kvs` is read. */
+export function* applyRangeInSteps(view: ReadView, request: RangeRead): Steps<RangeResponse> {
+  if (isOneKey(request)) return yield* untilRead(() => applyRange(view, request));
   const { pairs, more, count, revision } = yield* view.read(spanOf(request.key, request.rangeEnd), request);
-  return withPackedPairs({ header: headerOf(revision), kvs: [], more, count }, "kvs", pairs);
+  const header = headerOf(revision);
+  if (pairs.bytes > DECODED_BYTES_MAX) return withPackedPairs({ header, kvs: [], more, count }, "kvs", pairs);
+  return { header, kvs: yield* pairs.decode(), more, count };
 }
 
 /**
@@ -88,7 +89,7 @@ export function* packedRangeInSteps(view: Pick<ReadView, "read">, request: Range
  * @throws MvccError as `applyRange`; as a rejection
  */
 export async function applyRangeInSlices(store: Store, request: RangeRequest, pace: Pace): Promise<RangeResponse> {
-  return withCompactionsPaused(store, [request.revision], () => runAtPace(rangeInSteps(store, request), pace));
+  return withCompactionsPaused(store, request.revision, () => runAtPace(rangeInSteps(store, request), pace));
 }
 
 /** The same as encoded bytes, for callers that need no objects. */
@@ -99,7 +100,7 @@ export async function readRangeInSlices(
   options?: ReadOptions,
 ): Promise<EncodedRange> {
   const span = spanOf(request.key, request.rangeEnd);
-  return withCompactionsPaused(store, [request.revision], () => runAtPace(store.read(span, request, options), pace));
+  return withCompactionsPaused(store, request.revision, () => runAtPace(store.read(span, request, options), pace));
 }
 
 /** An estimate of the keys that a range collects, which is never too low. */
@@ -110,10 +111,10 @@ export function scannedKeysOf(store: Store, request: RangeRequest): number {
 
 export async function withCompactionsPaused<Answer>(
   store: Store,
-  revisions: readonly number[],
+  revision: number,
   read: () => Promise<Answer>,
 ): Promise<Answer> {
-  const release = store.hold(...revisions);
+  const release = store.hold(revision);
   try {
     return await read();
   } finally {
@@ -127,21 +128,20 @@ export function applyPut(store: Store, request: PutRequest): PutResponse {
   if (!request.prevKv && !request.ignoreValue && !request.ignoreLease) {
     return { header: headerOf(store.putSingle(request.key, request.value, request.lease)), prevKv: undefined };
   }
-  return inTransaction(store, (txn) => put(txn, request));
+  const txn = store.write();
+  const response = put(txn, request);
+  txn.end();
+  return response;
 }
 
-export function applyDeleteRange(store: Store, request: DeleteRangeRequest): DeleteRangeResponse {
-  return inTransaction(store, (txn) => deleteRange(txn, request));
+/** Whether a put, or a watcher of its key, reads the pair that it replaces. `Store.fetchPair` then comes first. */
+export function readsPreviousPair(store: Store, { key, prevKv, ignoreValue, ignoreLease }: PutRequest): boolean {
+  return prevKv || ignoreValue || ignoreLease || store.isPreviousObserved(key);
 }
 
-/** The same in steps, for a span of many keys. Nothing else may be written between the first step and the last. */
+/** Nothing else may be written between the first step and the last. */
 export function applyDeleteRangeInSteps(store: Store, request: DeleteRangeRequest): Steps<DeleteRangeResponse> {
   return inTransactionInSteps(store, (txn) => deleteRangeInSteps(txn, request));
-}
-
-/** Whether a deletion covers a span of more than `keysMax` keys. */
-export function isLongDeleteRange(store: Store, { key, rangeEnd }: DeleteRangeRequest, keysMax: number): boolean {
-  return rangeEnd.length > 0 && store.estimateCount(spanOf(key, rangeEnd)) > keysMax;
 }
 
 /**
@@ -164,20 +164,8 @@ export function headerOf(revision: number): ResponseHeader {
  * A failure after the first change would leave half a transaction, so the member stops. Requests are rejected before that point: a
  * rejection here is a bug (`InvariantError`). Errors of the disk or of `db` are thrown unchanged.
  */
-export function inTransaction<Answer>(store: Store, work: (txn: WriteTxn) => Answer): Answer {
-  const txn = store.write();
-  let answer: Answer;
-  try {
-    answer = work(txn);
-  } catch (error) {
-    throw bugOrFailure(error);
-  }
-  txn.end();
-  return answer;
-}
-
 export function* inTransactionInSteps<Answer>(store: Store, work: (txn: WriteTxn) => Steps<Answer>): Steps<Answer> {
-  const txn = store.writeLong();
+  const txn = store.write();
   let answer: Answer;
   try {
     answer = yield* work(txn);
@@ -205,21 +193,14 @@ export function put(txn: WriteTxn, request: PutRequest): PutResponse {
   return { header: headerOf(revision), prevKv: request.prevKv ? previous : undefined };
 }
 
-export function deleteRange(txn: WriteTxn, request: DeleteRangeRequest): DeleteRangeResponse {
-  const span = spanOf(request.key, request.rangeEnd);
-  const previous = request.prevKv ? runToCompletion(txn.read(span, allPairs(request))).pairs : undefined;
-  const { deleted, revision } = txn.deleteRange(span);
-  const header = headerOf(revision);
-  if (previous instanceof DeferredPairs) return withPackedPairs({ header, deleted, prevKvs: [] }, "prevKvs", previous);
-  return { header, deleted, prevKvs: previous === undefined ? [] : runToCompletion(previous.decode()) };
-}
-
 export function* deleteRangeInSteps(txn: WriteTxn, request: DeleteRangeRequest): Steps<DeleteRangeResponse> {
   const span = spanOf(request.key, request.rangeEnd);
   const previous = request.prevKv ? (yield* txn.read(span, allPairs(request))).pairs : undefined;
   const { deleted, revision } = yield* txn.deleteRangeInSteps(span);
   const response = { header: headerOf(revision), deleted, prevKvs: [] };
-  return previous === undefined ? response : withPackedPairs(response, "prevKvs", previous);
+  if (previous === undefined) return response;
+  if (previous.bytes > DECODED_BYTES_MAX) return withPackedPairs(response, "prevKvs", previous);
+  return { ...response, prevKvs: runToCompletion(previous.decode()) };
 }
 
 function checkPut(store: Store, request: PutRequest): void {

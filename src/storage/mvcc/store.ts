@@ -7,7 +7,7 @@
  * Invariants:
  * - `compactRevision <= revision`; both only grow;
  * - the index knows exactly the revisions that `db` holds, except for those that a running compaction has still to delete;
- * - there is one write transaction at a time. It begins and ends within one synchronous turn, or its owner prevents commits and new reads
+ * - there is one write transaction at a time. It ends in the turn of its first change, or its owner prevents commits and new reads
  *   meanwhile (`Backend.beginLongChange`); reads in steps that began before it continue and do not see its changes;
  * - reads are synchronous and see every transaction that ended before them. Within an attempt they may end with a `PageMiss`.
  *
@@ -15,11 +15,11 @@
  */
 import type { Allocate } from "../../base/allocate.js";
 import { invariant } from "../../base/errors.js";
-import { SLICE_MS_MAX } from "../../base/limits.js";
+import { SLICE_MS_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import { KeyPositionCache } from "../bolt/key-position-cache.js";
-import type { Steps } from "../../base/steps.js";
+import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
-import type { Clock, Log } from "../../base/platform/index.js";
+import { type Clock, DiskError, type Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { decodeKeyValue, encodeKeyValue, KEY_VALUE_CODEC } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
@@ -179,6 +179,8 @@ const KEYS_PER_CLOCK_CHECK = 2;
 const SAMPLE_KEYS = 16;
 /** Keys that a long deletion deletes in one step, at some 5 us each. */
 const DELETED_PER_STEP = 64;
+/** Watchers read a larger transaction from the history, and so many objects would cause long pauses for garbage collection. */
+const KEPT_CHANGES_MAX = WATCH_SCAN_ROWS_MAX;
 /** The revision of a new store, as in etcd. */
 const FIRST_REVISION = 1;
 
@@ -203,8 +205,7 @@ export class Store implements ReadView {
     readAt: (span, request, current) => this.#readAt(span, request, current),
     compactRevision: () => this.#compactor.revision,
     put: (key, value, lease, main, sub) => this.#put(key, value, lease, main, sub),
-    deleteSpan: (span, at, main, sub) => this.#deleteSpan(span, at, main, sub),
-    deleteInSteps: (span, at, main, sub) => this.#deleteInSteps(span, at, main, sub),
+    deleteInSteps: (txn, span, at, onDeleted) => this.#deleteInSteps(txn, span, at, onDeleted),
     end: (count, changes) => this.#end(count, changes),
   };
   #observer: Observer | undefined;
@@ -388,25 +389,18 @@ export class Store implements ReadView {
     return this.#observer?.needsPrevious?.(key) === true;
   }
 
-  /** Reads what a range would read, without a result and without counting it: the pages are then at hand for a write that cannot wait. */
-  *rehearse(span: KeySpan, request: RangeRequest): Steps<void> {
-    const current = this.#revision;
-    const at = request.revision > 0 ? request.revision : current;
-    if (request.countOnly || at > current || at < this.#compactor.revision) return;
-    if (span.end === undefined)
-      yield* untilRead(() =>
-        this.#index.visitAt(span, at, (_, main, sub) => (this.#storedAt(main, sub, undefined, true), false)),
-      );
-    else
-      yield* readRange(this.#source, {
-        span,
-        at,
-        isNewest: at === current,
-        current,
-        request,
-        room: this.#defaultRoom,
-        isRehearsal: true,
-      });
+  /** Waits until the newest pair of a key can be read without the disk. @throws DiskError, which a second read could hide */
+  *fetchPair(key: Uint8Array): Steps<void> {
+    const index = this.#index;
+    const row = index.find(key);
+    if (row === NO_ROW || !index.isLive(row)) return;
+    const [main, sub] = [index.mainOf(row), index.subOf(row)];
+    try {
+      yield* untilRead(() => this.#storedAt(main, sub, undefined, true));
+    } catch (error) {
+      if (error instanceof DiskError) throw error; // damage is reported to whoever reads the pair
+    }
+    yield;
   }
 
   /**
@@ -447,25 +441,21 @@ export class Store implements ReadView {
   /**
    * Until released, keeps compactions from removing what reads in steps still need.
    *
-   * @param revisions of the reads; 0 or less means the current one
+   * @param revision the oldest one that is read; 0 or less means the current one
    */
-  hold(...revisions: readonly number[]): () => void {
-    return this.#compactor.hold(Math.min(...revisions.map((revision) => (revision > 0 ? revision : this.#revision))));
+  hold(revision: number): () => void {
+    return this.#compactor.hold(revision > 0 ? revision : this.#revision);
   }
 
-  /** Begins a write transaction. `end` must be called in the same turn. */
+  /** Changes of the write transaction that has not ended. */
+  get pendingChanges(): number {
+    return this.#transaction?.changeCount ?? 0;
+  }
+
+  /** Begins a write transaction. While it has `pendingChanges`, the caller prevents commits and new reads. */
   write(): WriteTxn {
-    return this.#begin(false);
-  }
-
-  /** Begins a write transaction that may take many turns and change many keys. The caller prevents all other access until its end. */
-  writeLong(): WriteTxn {
-    return this.#begin(true);
-  }
-
-  #begin(isLong: boolean): WriteTxn {
     invariant(this.#transaction === undefined, "one write transaction at a time");
-    return (this.#transaction = new WriteTxn(this.#revision, this.#operations, this.counts, isLong));
+    return (this.#transaction = new WriteTxn(this.#revision, this.#operations, this.counts));
   }
 
   /** A write transaction with a single put, the most frequent case, without the overhead of a `WriteTxn`. The same rules apply. */
@@ -636,33 +626,29 @@ export class Store implements ReadView {
     return kv;
   }
 
-  /** Deletes the keys that exist at `at`; returns them in the order of their sub revisions. */
-  #deleteSpan(span: KeySpan, at: number, main: number, firstSub: number): Uint8Array[] {
-    const rows: number[] = [];
-    this.#index.visitAt(span, at, (row) => rows.push(row) > 0);
-    return rows.map((row, i) => this.#delete(row, main, firstSub + i));
-  }
-
-  /** The same in steps; returns the number of deleted keys. */
-  *#deleteInSteps(span: KeySpan, at: number, main: number, firstSub: number): Steps<number> {
-    if (span.end === undefined) return this.#deleteSpan(span, at, main, firstSub).length;
-    let sub = firstSub;
-    for (let low: string | undefined = span.key; low !== undefined;) {
+  /** Deletes the keys that exist at `at`. */
+  *#deleteInSteps(txn: WriteTxn, span: KeySpan, at: number, onDeleted: (key: Uint8Array) => void): Steps<void> {
+    for (let low = span.key; ; yield) {
       const rows: number[] = [];
-      low = this.#index.visitSliceAt(low, span, at, DELETED_PER_STEP, (row) => void rows.push(row));
-      for (const row of rows) this.#delete(row, main, sub++);
-      yield;
+      let next: string | undefined;
+      if (span.end === undefined) this.#index.visitAt(span, at, (row) => rows.push(row) > 0);
+      else next = this.#index.visitSliceAt(low, span, at, DELETED_PER_STEP, (row) => void rows.push(row));
+      for (const row of rows) {
+        const key = this.#index.keyOf(row);
+        if (txn.changeCount < KEPT_CHANGES_MAX && this.isPreviousObserved(key)) yield* this.fetchPair(key);
+        this.#delete(row, key, txn.revision + 1, txn.changeCount);
+        onDeleted(key);
+      }
+      if (next === undefined) return;
+      low = next;
     }
-    return sub - firstSub;
   }
 
-  #delete(row: number, main: number, sub: number): Uint8Array {
-    const key = this.#index.keyOf(row);
+  #delete(row: number, key: Uint8Array, main: number, sub: number): void {
     this.#backend.put(BUCKETS.key, tombstoneBytes(main, sub), encodeKeyValue(tombstoneOf(key, 0)));
     this.#index.tombstone(row, main, sub, key);
     this.#sizes?.set(row, key, 0);
     if (this.#leases.hasAttachedKeys) this.#leases.detach(key);
-    return key;
   }
 
   /** @param changes undefined for a long transaction */
@@ -753,8 +739,7 @@ interface StoreOperations {
   readAt(span: KeySpan, request: RangeRequest, current: number): Steps<EncodedRange>;
   compactRevision(): number;
   put(key: Uint8Array, value: Uint8Array, lease: bigint, main: number, sub: number): KeyValue;
-  deleteSpan(span: KeySpan, at: number, main: number, sub: number): Uint8Array[];
-  deleteInSteps(span: KeySpan, at: number, main: number, sub: number): Steps<number>;
+  deleteInSteps(txn: WriteTxn, span: KeySpan, at: number, onDeleted: (key: Uint8Array) => void): Steps<void>;
   end(count: number, changes: readonly Change[] | undefined): number;
 }
 
@@ -765,13 +750,12 @@ export class WriteTxn implements ReadView {
   readonly #counts: OperationCounts;
   readonly #operationsBefore: number;
   readonly #operations: StoreOperations;
-  /** Undefined for a long transaction: hundreds of thousands of objects would cause long pauses for garbage collection. */
-  readonly #changes: Change[] | undefined;
+  /** Undefined above `KEPT_CHANGES_MAX`. */
+  #changes: Change[] | undefined = [];
   #changeCount = 0;
   #ended = false;
 
-  constructor(revision: number, operations: StoreOperations, counts: OperationCounts, isLong: boolean) {
-    this.#changes = isLong ? undefined : [];
+  constructor(revision: number, operations: StoreOperations, counts: OperationCounts) {
     this.revision = revision;
     this.#counts = counts;
     this.#operationsBefore = counts.operations;
@@ -806,30 +790,30 @@ export class WriteTxn implements ReadView {
   put(key: Uint8Array, value: Uint8Array, lease: bigint): number {
     this.#assertOpen();
     this.#counts.addPut(key, value);
-    const kv = this.#operations.put(key, value, lease, this.revision + 1, this.#changeCount++);
-    this.#changes?.push({ deleted: false, kv });
+    const kv = this.#operations.put(key, value, lease, this.revision + 1, this.#changeCount);
+    this.#add({ deleted: false, kv });
     return this.revision + 1;
   }
 
   /** Deletes the keys of a span. `revision` is the transaction's main revision if it has changed anything. */
   deleteRange(span: KeySpan): { readonly deleted: number; readonly revision: number } {
-    this.#assertOpen();
-    this.#counts.deletes++;
-    const keys = this.#operations.deleteSpan(span, this.#current, this.revision + 1, this.#changeCount);
-    this.#changeCount += keys.length;
-    if (this.#changes !== undefined) {
-      for (const key of keys) this.#changes.push({ deleted: true, kv: tombstoneOf(key, this.revision + 1) });
-    }
-    return { deleted: keys.length, revision: this.#current };
+    return runToCompletion(this.deleteRangeInSteps(span));
   }
 
-  /** The same in steps, for a span of many keys in a long transaction. */
+  /** The same in steps. */
   *deleteRangeInSteps(span: KeySpan): Steps<{ readonly deleted: number; readonly revision: number }> {
     this.#assertOpen();
     this.#counts.deletes++;
-    const deleted = yield* this.#operations.deleteInSteps(span, this.#current, this.revision + 1, this.#changeCount);
-    this.#changeCount += deleted;
-    return { deleted, revision: this.#current };
+    const before = this.#changeCount;
+    yield* this.#operations.deleteInSteps(this, span, this.#current, (key) =>
+      this.#add({ deleted: true, kv: tombstoneOf(key, this.revision + 1) }),
+    );
+    return { deleted: this.#changeCount - before, revision: this.#current };
+  }
+
+  #add(change: Change): void {
+    if (++this.#changeCount > KEPT_CHANGES_MAX) this.#changes = undefined;
+    this.#changes?.push(change);
   }
 
   /** Ends the transaction; returns the store's new revision. */

@@ -71,7 +71,7 @@ class Fixture {
   async apply(): Promise<bigint[]> {
     const applied = this.proposed.splice(0);
     for (const { id, settle: done } of applied) {
-      this.leases.revoke(id, { write: () => ({ deleteRange: () => 0, end: () => 0 }) } as never);
+      this.leases.revoke(id, { write: () => ({ deleteRangeInSteps: () => [], end: () => 0 }) } as never);
       this.expirer.onRevoked(id);
       done();
     }

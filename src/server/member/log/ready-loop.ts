@@ -22,7 +22,6 @@ import {
   type Snapshot,
 } from "../../../base/proto/raft.js";
 import { RaftError, type MemoryStorage, type RawNode } from "../../../raft/index.js";
-import { PageMiss } from "../../../storage/mvcc/index.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { WalWriter } from "../../../storage/wal/index.js";
 import { logReceivedSnapshot } from "./received-snapshot.js";
@@ -312,14 +311,11 @@ export class ReadyLoop implements ReadyScheduler {
             this.#continueAfter(this.#syncCommit(entry.index));
             return;
           }
-          const rest = current.apply(entry);
+          const rest = current.apply(entry, until + SLICE_MS_MAX / 2, this.#fetchAhead); // later, so that few entries are cut
           if (rest === undefined) continue;
           if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
-          const isMiss = rest instanceof PageMiss;
-          this.#applyFrom = isMiss ? position : position + 1;
-          this.#continueAfter(
-            isMiss ? this.#awaitPages(rest, position) : this.#finishLongEntry(rest, message.entries, position),
-          );
+          this.#applyFrom = position + 1;
+          this.#continueAfter(this.#finishLongEntry(rest, message.entries, position));
           return;
         }
         this.#applyFrom = to;
@@ -366,13 +362,21 @@ export class ReadyLoop implements ReadyScheduler {
     this.#parts.slow.onApplied(entries, from, to, tookMs);
   }
 
-  /** A wait takes a turn of the event loop at least, so the entries that follow share it. */
-  async #awaitPages(miss: PageMiss, position: number): Promise<void> {
-    const next = this.#applyQueue[0]!.entries.slice(position + 1, position + ENTRIES_FETCHED_AHEAD);
+  /** Index of the last entry that has waited for a page. */
+  #missedIndex = 0;
+
+  /** A wait takes a turn of the event loop at least, so the entries that follow share the first one of the current entry. */
+  readonly #fetchAhead = async (): Promise<void> => {
+    const index = this.#parts.current.appliedIndex + 1;
+    if (this.#missedIndex === index) return;
+    this.#missedIndex = index;
+    const first = this.#applyQueue[0]!.entries;
+    const position = index - first[0]!.index;
+    const next = first.slice(position + 1, position + ENTRIES_FETCHED_AHEAD);
     for (const { entries } of this.#applyQueue.slice(1, ENTRIES_FETCHED_AHEAD))
       next.push(...entries.slice(0, ENTRIES_FETCHED_AHEAD - next.length));
-    await Promise.all([miss.fetched, this.#parts.current.fetchAhead(next)]);
-  }
+    await this.#parts.current.fetchAhead(next);
+  };
 
   /** Number of applied entries of the first queued message. */
   #applyFrom = 0;
@@ -383,7 +387,7 @@ export class ReadyLoop implements ReadyScheduler {
     const { clock } = this.#dependencies;
     const began = clock.now();
     const { recorder, ids } = this.#parts;
-    const { data } = entries[position]!;
+    const { data, index } = entries[position]!;
     // Every member applies the entry, but only the one that received the request reports it.
     const onEnd = recorder?.beginLongEntry(() => (ids.isOwn(data) ? callText(data) : undefined));
     this.#longEntry = longEntry;
@@ -392,7 +396,7 @@ export class ReadyLoop implements ReadyScheduler {
     } finally {
       this.#longEntry = undefined;
     }
-    onEnd?.();
+    if (this.#missedIndex !== index) onEnd?.(); // otherwise the disk was slow, not the request
     this.#recordTime(entries, position, position + 1, clock.now() - began);
   }
 

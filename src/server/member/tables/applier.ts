@@ -1,7 +1,7 @@
 /**
- * The state machine: applies committed entries to the tables in log order. It is deterministic, so every member gets the same result. An entry is
- * applied at once or, if it affects more keys than one turn may change (`keysPerTurnMax`), in steps; the caller runs the steps and blocks reads
- * and commits until they are done.
+ * The state machine: applies committed entries to the tables in log order. It is deterministic, so every member gets the same result. An entry that
+ * reads `db` or may affect many keys is applied in steps, which begin with its permission checks. The caller runs the steps, and blocks reads
+ * and commits while the store has `pendingChanges`.
  *
  * Invariants:
  * - entries arrive without gaps: the next index is `appliedIndex + 1`;
@@ -15,7 +15,8 @@ import { writeUint64BE } from "../../../base/bytes.js";
 import { CodedError, invariant } from "../../../base/errors.js";
 import type { Steps } from "../../../base/steps.js";
 import { ANONYMOUS, type Caller } from "../../auth/index.js";
-import type { Leases } from "../../lease/leases.js";
+import { leaseKey } from "../../lease/lease-rows.js";
+import { LEASE_BUCKET, type Leases } from "../../lease/leases.js";
 import type { Alarms } from "../../alarm/alarms.js";
 import { encodeConfStateJson } from "../../../storage/membership/conf-state-json.js";
 import {
@@ -29,17 +30,13 @@ import { removesLastVoter } from "../../../storage/membership/forced-voter.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import {
   applyCompaction,
-  applyDeleteRange,
   applyDeleteRangeInSteps,
   applyPut,
-  applyRange,
-  applyTxn,
+  applyRangeInSteps,
   applyTxnInSteps,
-  isLongDeleteRange,
-  isLongTxn,
-  readsOfPut,
-  rehearse,
-  rehearseTxn,
+  readsPreviousPair,
+  untilRead,
+  type Backend,
   type Store,
 } from "../../../storage/mvcc/index.js";
 import type { Log } from "../../../base/platform/log.js";
@@ -56,7 +53,13 @@ import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
 import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.js";
 import { decodePutEntry } from "../../../base/proto/fast/put.js";
 import { decodeTxnEntry } from "../../../base/proto/fast/txn.js";
-import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type {
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  TxnRequest,
+} from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { LeaseCheckpoint } from "../../../base/proto/generated/etcdserverpb/lease.js";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import {
   ConfChangeType,
@@ -68,7 +71,6 @@ import {
 } from "../../../base/proto/raft.js";
 import type { V2Request } from "../../../base/proto/v2-request.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
-import type { EntryReads } from "./entry-reads.js";
 import type { Outcome, OutcomeReceiver } from "./outcome.js";
 import { ATTRIBUTES_PATH, CLUSTER_VERSION_PATH } from "../../../storage/membership/logged-members.js";
 import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
@@ -88,9 +90,7 @@ export interface ApplierDependencies {
   /** Keeps the keys of the v2 API; undefined where only `db` is wanted. */
   readonly snapshotData?: SnapshotData;
   /** The buckets of `db`, in the open transaction. */
-  readonly table: BucketTable & { readonly sizeBytes: number };
-  /** Undefined where an entry may block until it has its pages. */
-  readonly reads?: EntryReads;
+  readonly table: BucketTable & Pick<Backend, "sizeBytes" | "prepare">;
   readonly outcomes: OutcomeReceiver;
   /** Decides the answers; default: those of 3.5. They never change the tables, so members may differ in them. */
   readonly own?: Pick<OwnVersion, "answers">;
@@ -123,7 +123,6 @@ export interface ApplierOptions {
   readonly quotaBytes: number | undefined;
   /** See `QuotaGuard`. Like the quota itself, it never changes what is applied. */
   readonly allowsOverrun?: (dbBytes: number) => boolean;
-  readonly keysPerTurnMax: number;
   /** Index of the entry that forces this member to be a voter (`storage/membership/forced-voter.ts`), or 0. Before it, no removal stops the member. */
   readonly forcedAt: number;
 }
@@ -133,7 +132,6 @@ export class Applier {
   readonly #events: ApplierEvents;
   readonly #quotaBytes: number | undefined;
   readonly #allowsOverrun: ApplierOptions["allowsOverrun"];
-  readonly #keysPerTurnMax: number;
   readonly #forcedAt: number;
   #appliedIndex: number;
   #appliedTerm: number;
@@ -155,13 +153,12 @@ export class Applier {
       readonly confState: ConfState;
       readonly progress: Progress;
     },
-    { quotaBytes, allowsOverrun, keysPerTurnMax, forcedAt }: ApplierOptions,
+    { quotaBytes, allowsOverrun, forcedAt }: ApplierOptions,
   ) {
     this.#dependencies = dependencies;
     this.#events = events;
     this.#quotaBytes = quotaBytes;
     this.#allowsOverrun = allowsOverrun;
-    this.#keysPerTurnMax = keysPerTurnMax;
     this.#forcedAt = forcedAt;
     this.#appliedIndex = start.index;
     this.#appliedTerm = start.term;
@@ -202,7 +199,6 @@ export class Applier {
 
   /**
    * @returns the remaining steps of the entry, which must run before the next entry; undefined if it is applied
-   * @throws PageMiss of `reads`: nothing has happened, and the entry is to be applied later
    */
   apply(entry: Entry): Steps<void> | undefined {
     invariant(
@@ -212,28 +208,22 @@ export class Applier {
     const fresh = entry.index > this.#consistentIndex;
     if (entry.type === EntryType.normal) {
       const steps = this.#applyNormal(entry, fresh);
-      if (steps !== undefined) return this.#finish(steps, entry, fresh);
+      if (steps !== undefined) return steps;
     } else this.#applyConfiguration(entry, fresh);
     this.#onApplied(entry, fresh);
     return undefined;
   }
 
-  /** Fetches a missing page of each of these later puts and transactions, so that they do not wait one after the other. Never rejects. */
+  /** Fetches the pair that the first put of each of these later entries replaces, so that they do not wait one after the other. Never rejects. */
   async fetchAhead(entries: readonly Entry[]): Promise<void> {
     const { store } = this.#dependencies;
     const fetches = entries.map(async ({ type, data }) => {
       if (type !== EntryType.normal || data.length === 0) return;
-      const put = decodePutEntry(data)?.put;
-      const txn = put === undefined ? decodeTxnEntry(data)?.txn : undefined;
-      if (put !== undefined) await rehearse(store, readsOfPut(store, put)).next().value;
-      else if (txn !== undefined) await rehearseTxn(store, txn).next().value;
+      const first = decodeTxnEntry(data)?.txn.success[0]?.request;
+      const put = first?.$case === "requestPut" ? first.value : decodePutEntry(data)?.put;
+      if (put !== undefined && readsPreviousPair(store, put)) await store.fetchPair(put.key).next().value;
     });
     await Promise.allSettled(fetches);
-  }
-
-  *#finish(steps: Steps<void>, entry: Entry, fresh: boolean): Steps<void> {
-    yield* steps;
-    this.#onApplied(entry, fresh);
   }
 
   #onApplied(entry: Entry, fresh: boolean): void {
@@ -284,7 +274,7 @@ export class Applier {
       this.#events.onTermBegun(entry.term);
       return undefined;
     }
-    const { applied, reads, store } = this.#dependencies;
+    const { applied, store } = this.#dependencies;
     // A start applies thousands of entries whose effects `db` has. Those that change only keys need no decoding.
     if (!fresh && isPutOrTxnEntry(entry.data)) {
       applied.onApplied(undefined, undefined);
@@ -292,23 +282,15 @@ export class Applier {
     }
     const put = fresh ? decodePutEntry(entry.data) : undefined;
     if (put !== undefined) {
-      reads?.beforeRanges(readsOfPut(store, put.put));
+      if (readsPreviousPair(store, put.put))
+        return this.#applyInSteps(entry, "Put", put.id, this.#put(put.put, put.caller ?? ANONYMOUS));
       const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
       applied.onApplied("Put", outcome);
       this.#dependencies.outcomes.onOutcome(put.id, outcome);
       return undefined;
     }
     const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
-    if (txn !== undefined) {
-      if (isLongTxn(store, txn.txn, this.#keysPerTurnMax)) {
-        return this.#applyLong("Txn", txn.id, () => this.#longTxn(txn.txn, txn.caller ?? ANONYMOUS));
-      }
-      reads?.beforeTxn(txn.txn);
-      const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
-      applied.onApplied("Txn", outcome);
-      this.#dependencies.outcomes.onOutcome(txn.id, outcome);
-      return undefined;
-    }
+    if (txn !== undefined) return this.#applyInSteps(entry, "Txn", txn.id, this.#txn(txn.txn, txn.caller ?? ANONYMOUS));
     const decoded = decodeRaftRequest(entry.data);
     if (decoded.kind === "v2") {
       this.#applyV2(decoded.request, fresh, entry);
@@ -319,9 +301,8 @@ export class Applier {
     }
     const request = decoded.request;
     const id = requestIdOf(request.ID === 0n ? (request.header?.ID ?? 0n) : request.ID);
-    const long = fresh ? this.#longWork(request) : undefined;
-    if (fresh) reads?.beforeRequest(request, long !== undefined);
-    if (long !== undefined) return this.#applyLong(operationOf(request)!, id, long);
+    const steps = fresh ? this.#maybeSteps(request) : undefined;
+    if (steps !== undefined) return this.#applyInSteps(entry, operationOf(request)!, id, steps);
     const isOfMembers = this.#applyMembershipRequest(request, fresh);
     const outcome = isOfMembers || !fresh ? undefined : this.#applyRequest(request, entry);
     if (outcome === undefined) applied.onApplied(isOfMembers ? operationOf(request) : undefined, undefined);
@@ -331,49 +312,86 @@ export class Applier {
 
   // ---- requests applied in steps -----------------------------------------------------------------------------------
 
-  *#applyLong(operation: string, id: RequestId, work: () => Steps<Outcome>): Steps<void> {
+  *#applyInSteps(entry: Entry, operation: string, id: RequestId, steps: Steps<Outcome>): Steps<void> {
     let outcome: Outcome;
     try {
       this.#assertNotCorrupt();
-      outcome = yield* work();
+      outcome = yield* steps;
     } catch (error) {
       outcome = refusalOrThrow(error);
     }
     this.#dependencies.applied.onApplied(operation, outcome);
     this.#dependencies.outcomes.onOutcome(id, outcome);
+    this.#onApplied(entry, true);
   }
 
-  /** The steps of a request that affects more keys than one turn may change; undefined for any other. */
-  #longWork(request: InternalRaftRequest): (() => Steps<Outcome>) | undefined {
-    const { store, leases, auth } = this.#dependencies;
-    const { deleteRange, txn, leaseRevoke } = request;
+  /** The steps of a request for keys or leases. */
+  #maybeSteps(request: InternalRaftRequest): Steps<Outcome> | undefined {
+    const { put, range, deleteRange, txn, leaseGrant, leaseRevoke, leaseCheckpoint } = request;
     const caller = callerOf(request);
-    if (deleteRange !== undefined && isLongDeleteRange(store, deleteRange, this.#keysPerTurnMax)) {
-      return function* (): Steps<Outcome> {
-        auth.checks?.deleteRange(caller, deleteRange);
-        return { kind: "answer", response: yield* applyDeleteRangeInSteps(store, deleteRange) };
-      };
-    }
-    if (txn !== undefined && isLongTxn(store, txn, this.#keysPerTurnMax)) return () => this.#longTxn(txn, caller);
-    if (leaseRevoke !== undefined && leases.hasMoreKeysThan(leaseRevoke.ID, this.#keysPerTurnMax)) {
-      const events = this.#events;
-      return function* (): Steps<Outcome> {
-        if (auth.checks !== undefined) yield* auth.checks.leaseWriteInSteps(caller, leaseRevoke.ID);
-        yield* leases.revokeInSteps(leaseRevoke.ID, store);
-        events.onLeaseRevoked(leaseRevoke.ID);
-        return { kind: "answer", response: { header: headerOf(store.revision) } };
-      };
-    }
-    return undefined;
+    if (put !== undefined) return this.#put(put, caller);
+    if (range !== undefined) return this.#range(range, caller);
+    if (deleteRange !== undefined) return this.#deleteRange(deleteRange, caller);
+    if (txn !== undefined) return this.#txn(txn, caller);
+    if (leaseGrant !== undefined) return this.#grant(leaseGrant.ID, leaseGrant.TTL);
+    if (leaseRevoke !== undefined) return this.#revoke(leaseRevoke.ID, caller);
+    return leaseCheckpoint && this.#checkpoint(leaseCheckpoint.checkpoints);
   }
 
-  *#longTxn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
+  *#put(put: PutRequest, caller: Caller): Steps<Outcome> {
+    const { store } = this.#dependencies;
+    const fits = this.#checkPut(put, caller);
+    if (readsPreviousPair(store, put)) yield* store.fetchPair(put.key);
+    return this.#unlessOverQuota(applyPut(store, put), fits);
+  }
+
+  *#range(range: RangeRequest, caller: Caller): Steps<Outcome> {
+    const { store, auth } = this.#dependencies;
+    auth.checks?.range(caller, range);
+    return { kind: "answer", response: yield* applyRangeInSteps(store, range) };
+  }
+
+  *#deleteRange(request: DeleteRangeRequest, caller: Caller): Steps<Outcome> {
+    const { store, auth } = this.#dependencies;
+    auth.checks?.deleteRange(caller, request);
+    return { kind: "answer", response: yield* applyDeleteRangeInSteps(store, request) };
+  }
+
+  *#txn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
     this.#dependencies.auth.checks?.txn(caller, txn);
     return this.#unlessOverQuota(
       yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.own?.answers),
       fits,
     );
+  }
+
+  *#grant(ID: bigint, seconds: number): Steps<Outcome> {
+    const { store, leases } = this.#dependencies;
+    const fits = this.#checkQuota(COST_OF_LEASE);
+    yield* this.#fetchLease(ID);
+    const TTL = leases.grant(ID, seconds);
+    this.#events.onLeaseGranted(TTL);
+    return this.#unlessOverQuota({ header: headerOf(store.revision), ID, TTL, error: "" }, fits);
+  }
+
+  *#revoke(id: bigint, caller: Caller): Steps<Outcome> {
+    const { store, leases, auth } = this.#dependencies;
+    if (auth.checks !== undefined) yield* auth.checks.leaseWriteInSteps(caller, id);
+    yield* this.#fetchLease(id);
+    yield* leases.revokeInSteps(id, store);
+    this.#events.onLeaseRevoked(id);
+    return { kind: "answer", response: { header: headerOf(store.revision) } };
+  }
+
+  *#checkpoint(checkpoints: readonly LeaseCheckpoint[]): Steps<Outcome> {
+    for (const { ID } of checkpoints) yield* this.#fetchLease(ID);
+    for (const { ID, remainingTTL } of checkpoints) this.#dependencies.leases.checkpoint(ID, remainingTTL);
+    return { kind: "answer", response: { header: headerOf(0) } };
+  }
+
+  #fetchLease(id: bigint): Steps<void> {
+    return untilRead(() => this.#dependencies.table.prepare(LEASE_BUCKET, leaseKey(id)));
   }
 
   // ---- requests applied at once -------------------------------------------------------------------------------------
@@ -456,31 +474,18 @@ export class Applier {
   #applyPut(put: PutRequest, caller: Caller): Outcome {
     try {
       this.#assertNotCorrupt();
-      return this.#mustApplyPut(put, caller);
+      const fits = this.#checkPut(put, caller);
+      return this.#unlessOverQuota(applyPut(this.#dependencies.store, put), fits);
     } catch (error) {
       return refusalOrThrow(error);
     }
   }
 
-  #mustApplyPut(put: PutRequest, caller: Caller): Outcome {
+  /** @returns as `#checkQuota` */
+  #checkPut(put: PutRequest, caller: Caller): boolean {
     const fits = this.#checkQuota(costOfPut(put));
     this.#dependencies.auth.checks?.put(caller, put);
-    return this.#unlessOverQuota(applyPut(this.#dependencies.store, put), fits);
-  }
-
-  #applyTxn(txn: TxnRequest, caller: Caller): Outcome {
-    try {
-      this.#assertNotCorrupt();
-      return this.#mustApplyTxn(txn, caller);
-    } catch (error) {
-      return refusalOrThrow(error);
-    }
-  }
-
-  #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
-    const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
-    this.#dependencies.auth.checks?.txn(caller, txn);
-    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.own?.answers), fits);
+    return fits;
   }
 
   #assertNotCorrupt(): void {
@@ -496,47 +501,12 @@ export class Applier {
     if (request.authUserDelete !== undefined) this.#events.onUserDeleted?.();
     if (answer !== undefined) return { kind: "answer", response: answer };
     this.#assertNotCorrupt();
-    if (request.put !== undefined) return this.#mustApplyPut(request.put, caller);
-    if (request.range !== undefined) {
-      auth.checks?.range(caller, request.range);
-      return { kind: "answer", response: applyRange(store, request.range) };
-    }
-    if (request.deleteRange !== undefined) {
-      auth.checks?.deleteRange(caller, request.deleteRange);
-      return { kind: "answer", response: applyDeleteRange(store, request.deleteRange) };
-    }
-    if (request.txn !== undefined) return this.#mustApplyTxn(request.txn, caller);
     if (request.compaction !== undefined) {
       const { response, finished } = applyCompaction(store, request.compaction);
       if (request.ID !== 0n) this.#events.onAutopilotCompaction?.(request.compaction.revision);
       return { kind: "answer", response, finished };
     }
-    if (request.leaseRevoke !== undefined) auth.checks?.leaseWrite(caller, request.leaseRevoke.ID);
-    const lease = this.#applyLeaseRequest(request);
-    if (lease !== undefined) return lease;
     throw unknownEntry(entry, `contains a request type that this version does not support (${kindOf(request)})`);
-  }
-
-  #applyLeaseRequest(request: InternalRaftRequest): Outcome | undefined {
-    const { store, leases } = this.#dependencies;
-    if (request.leaseGrant !== undefined) {
-      const { ID, TTL } = request.leaseGrant;
-      const fits = this.#checkQuota(COST_OF_LEASE);
-      const granted = leases.grant(ID, TTL);
-      this.#events.onLeaseGranted(granted);
-      const response = { header: headerOf(store.revision), ID, TTL: granted, error: "" };
-      return this.#unlessOverQuota(response, fits);
-    }
-    if (request.leaseRevoke !== undefined) {
-      leases.revoke(request.leaseRevoke.ID, store);
-      this.#events.onLeaseRevoked(request.leaseRevoke.ID);
-      return { kind: "answer", response: { header: headerOf(store.revision) } };
-    }
-    if (request.leaseCheckpoint !== undefined) {
-      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) leases.checkpoint(ID, remainingTTL);
-      return { kind: "answer", response: { header: headerOf(0) } };
-    }
-    return undefined;
   }
 
   /**

@@ -4,9 +4,7 @@
  */
 import type { Credentials } from "../../auth/index.js";
 import { SNAPSHOT_PAUSES_MS_MAX } from "../../../base/limits.js";
-import type { Steps } from "../../../base/steps.js";
 import { PausingClock, type Platform } from "../../../base/platform/index.js";
-import { runInSlices } from "../../../base/platform/slices.js";
 import { EMPTY_CONF_STATE, type ConfState, type Entry, type Snapshot } from "../../../base/proto/raft.js";
 import type { AppliedRequests } from "./applied-requests.js";
 import { Applier, type ApplierEvents } from "./applier.js";
@@ -19,7 +17,7 @@ import type { Lifecycle } from "../lifecycle.js";
 import type { Metrics } from "../metrics.js";
 import { effectiveQuota, type MemberOptions } from "../options.js";
 import { fitsQuota, type QuotaGuard } from "./quota.js";
-import { EntryReads } from "./entry-reads.js";
+import { EntryRun } from "./entry-run.js";
 import { attempt, PageMiss, urgently } from "../../../storage/mvcc/index.js";
 import { ReadGate } from "./read-gate.js";
 import { recordCompaction } from "../start/storage-timings.js";
@@ -128,35 +126,18 @@ export class CurrentTables {
     this.#commitIndex = Math.max(this.#commitIndex, index);
   }
 
-  /** Applies an entry: in this turn, or over several turns until the promise resolves. After a miss, nothing of it is applied. */
-  apply(entry: Entry): Promise<void> | PageMiss | undefined {
-    let steps: Steps<void> | undefined;
-    try {
-      steps = this.#applier.apply(entry);
-    } catch (error) {
-      if (error instanceof PageMiss) return error;
-      throw error;
-    }
-    return steps === undefined ? undefined : this.#gate.whileClosed(() => this.#applyInTurns(steps));
+  /** Applies an entry: in this turn, or over several turns until the promise resolves. See `EntryRun`. */
+  apply(entry: Entry, until: number, onMiss: () => Promise<void>): Promise<void> | undefined {
+    const steps = this.#applier.apply(entry);
+    if (steps === undefined) return undefined;
+    const { clock } = this.#d.platform;
+    const workMax = this.#d.options.appliedKeysPerTurnMax;
+    return new EntryRun(steps, { tables: this.#tables, gate: this.#gate, clock, workMax, onMiss }).begin(until);
   }
 
   /** See `Applier.fetchAhead`. */
   fetchAhead(entries: readonly Entry[]): Promise<void> {
     return urgently(() => this.#applier.fetchAhead(entries));
-  }
-
-  /** Applies the remaining steps of an entry that affects very many keys. All of its changes are written to `db` in one commit. */
-  async #applyInTurns(steps: Steps<void>): Promise<void> {
-    const { backend } = this.#tables;
-    const end = await backend.beginLongChange();
-    try {
-      await runInSlices(steps, this.#d.platform.clock, this.#d.options.appliedKeysPerTurnMax);
-    } catch (error) {
-      backend.abandon(); // before commits resume, because the entry is half applied
-      throw error;
-    } finally {
-      end();
-    }
   }
 
   /**
@@ -165,7 +146,7 @@ export class CurrentTables {
    */
   async read<Result>(read: (tables: Tables) => Result | Promise<Result>): Promise<Result> {
     for (;;) {
-      if (this.#gate.opened !== undefined) await this.#gate.opened;
+      while (this.#gate.opened !== undefined) await this.#gate.opened;
       const tables = this.#tables;
       try {
         return await read(tables);
@@ -261,7 +242,7 @@ export class CurrentTables {
       readonly progress: Progress;
     },
   ): Applier {
-    const { platform, options, booted, credentials, appliedRequests, own } = this.#d;
+    const { platform, booted, credentials, appliedRequests, own } = this.#d;
     const applier = new Applier(
       {
         store,
@@ -272,7 +253,6 @@ export class CurrentTables {
         membership: booted.membership,
         snapshotData: booted.snapshotData,
         table: backend,
-        reads: new EntryReads(store, leases, backend, platform.clock),
         outcomes: this.#observers.outcomes,
         own,
         log: platform.log,
@@ -282,7 +262,6 @@ export class CurrentTables {
       {
         quotaBytes: this.quotaBytes,
         allowsOverrun: (dbBytes) => this.#allowsOverrun(dbBytes),
-        keysPerTurnMax: options.appliedKeysPerTurnMax,
         forcedAt: booted.forcedAt,
       },
     );

@@ -144,6 +144,14 @@ export class ByteHeap {
     return block.bytes.slice(from, from + block.words[word + 1]!);
   }
 
+  /** Whether a set has these bytes. They are not copied. */
+  isIn(address: number, set: KeySet): boolean {
+    const block = this.#blocks[address >>> 16]!;
+    const word = address & 0xffff;
+    const from = (word + HEADER_WORDS) * 4;
+    return set.hasKeyIn(block.bytes, from, from + block.words[word + 1]!);
+  }
+
   /** Checks the invariants of this module, and that each owner has the address of its span; for tests. */
   check(addressOf: (owner: number) => number): void {
     let size = 0;
@@ -226,3 +234,8 @@ function wordsOf(size: number): number {
 
 // A full block is at least half in use, and spans that move out of one fit into the next one together with the largest span.
 invariant(wordsOf(SHARED_BYTES_MAX) < BLOCK_WORDS / 2, "the largest span in a shared block takes less than half of it");
+
+/** A set of keys that never changes. */
+export interface KeySet {
+  hasKeyIn(bytes: Uint8Array, start: number, end: number): boolean;
+}

@@ -291,6 +291,12 @@ export class AuthTables {
     throw new DeniedError(caller.username, [{ access, key, rangeEnd }]);
   }
 
+  /** The keys for which `assertPermission` accepts a caller that is no administrator. The same object until users or roles change. */
+  permittedKeys(access: Need["access"], { username, revision }: Caller): PermittedRanges {
+    const rights = revision < this.#revision ? undefined : this.#rightsOf(username);
+    return rights?.[access] ?? new PermittedRanges([]);
+  }
+
   /** Whether the roles of a user have a permission now. For reports: it does not check the caller's revision. */
   permits(username: string, { access, key, rangeEnd }: Need): boolean {
     const rights = this.#rightsOf(username);

@@ -47,11 +47,7 @@ function checksFixture(): (
   ]);
   const keysOf = (lease: bigint): Uint8Array[] => (leases.get(lease) ?? []).map((key) => bytes(key));
   const checks = new RequestChecks(tables, {
-    keysOf,
-    *keysInSteps(lease) {
-      yield;
-      return keysOf(lease);
-    },
+    maybeKeyOutside: (lease, set) => keysOf(lease).find((key) => !set.hasKeyIn(key, 0, key.length)),
   });
   return (run) => {
     try {

@@ -8,7 +8,7 @@
  *   transaction as well (3.5.30).
  */
 import { EMPTY_BYTES } from "../../base/bytes.js";
-import type { Steps } from "../../base/steps.js";
+import type { KeySet } from "../../base/byte-heap.js";
 import { latin1FromBytes } from "../../base/text.js";
 import {
   Compare_CompareResult,
@@ -25,15 +25,11 @@ import { DeniedError, type Need } from "./errors.js";
 
 /** The keys attached to leases. */
 export interface LeaseKeys {
-  /** Empty for a missing lease. */
-  keysOf(lease: bigint): Iterable<Uint8Array>;
-  keysInSteps(lease: bigint): Steps<Iterable<Uint8Array>>;
+  /** A key of the lease that the set lacks; none for a missing lease. */
+  maybeKeyOutside(lease: bigint, set: KeySet): Uint8Array | undefined;
 }
 
-/** Keys whose permissions are checked in one step. */
-const KEYS_PER_STEP = 256;
-
-type Tables = Pick<AuthTables, "assertPermission" | "isAdmin">;
+type Tables = Pick<AuthTables, "assertPermission" | "isAdmin" | "permittedKeys">;
 
 /** Each method throws AuthError when the caller does not have the permissions that the request needs. */
 export class RequestChecks {
@@ -70,8 +66,9 @@ export class RequestChecks {
       const needs = [...error.needs];
       const assertPermission: Tables["assertPermission"] = (access, _, key, rangeEnd) =>
         void needs.push({ access, key: latin1FromBytes(key), rangeEnd: latin1FromBytes(rangeEnd) });
+      const permittedKeys = this.#tables.permittedKeys.bind(this.#tables);
       // As an administrator, it skips the keys of leases, which may be millions.
-      check(new RequestChecks({ assertPermission, isAdmin: () => true }, this.#leases));
+      check(new RequestChecks({ assertPermission, permittedKeys, isAdmin: () => true }, this.#leases));
       const prefix = txn && maybeLockPrefix(txn);
       throw new DeniedError(error.user, prefix === undefined ? needs : needs.map((need) => forLock(need, prefix)));
     }
@@ -114,24 +111,18 @@ export class RequestChecks {
 
   /** For callers that revoke a lease, renew it, or attach a key to it. */
   leaseWrite(caller: Caller, lease: bigint): void {
-    if (this.#tables.isAdmin(caller)) return;
-    for (const key of this.#leases.keysOf(lease)) this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
-  }
-
-  /** The same in steps, for a lease with very many keys. */
-  *leaseWriteInSteps(caller: Caller, lease: bigint): Steps<void> {
-    if (this.#tables.isAdmin(caller)) return;
-    let count = 0;
-    for (const key of yield* this.#leases.keysInSteps(lease)) {
-      this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
-      if (++count % KEYS_PER_STEP === 0) yield;
-    }
+    this.#lease("write", caller, lease);
   }
 
   /** For callers that request the keys of a lease, or whether it exists. */
   leaseRead(caller: Caller, lease: bigint): void {
+    this.#lease("read", caller, lease);
+  }
+
+  #lease(access: Need["access"], caller: Caller, lease: bigint): void {
     if (this.#tables.isAdmin(caller)) return;
-    for (const key of this.#leases.keysOf(lease)) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
+    const key = this.#leases.maybeKeyOutside(lease, this.#tables.permittedKeys(access, caller));
+    if (key !== undefined) this.#tables.assertPermission(access, caller, key, EMPTY_BYTES);
   }
 }
 

@@ -6,7 +6,7 @@
  *
  * Invariants: a key has at most one row; the rows of a lease form a doubly linked list that begins at its first row.
  */
-import { ByteHeap } from "../../base/byte-heap.js";
+import { ByteHeap, type KeySet } from "../../base/byte-heap.js";
 import { invariant } from "../../base/errors.js";
 import { NONE, NumberRows } from "./number-rows.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
@@ -21,6 +21,10 @@ const WORDS = 4;
 /** Keys copied in a step. */
 const KEYS_PER_STEP = 1_000;
 
+/** A search that has visited more keys is remembered, for so many sets of each lease. */
+const SEARCHED_KEYS_MAX = 64;
+const SETS_MAX = 8;
+
 /** Stores the first row of each lease. */
 export interface FirstRows {
   firstOf(lease: number): number;
@@ -34,6 +38,8 @@ export class Attachments {
     this.#keys.equals(this.#rows.word(row, KEY), bytes, start, end),
   );
   readonly #firsts: FirstRows;
+  /** By lease and set: the row of a key that the set lacks, or `NONE`. Each change of the lease keeps it true. */
+  readonly #outside = new Map<number, Map<KeySet, number>>();
 
   constructor(firsts: FirstRows) {
     this.#firsts = firsts;
@@ -81,6 +87,27 @@ export class Attachments {
     return keys;
   }
 
+  /** A key of a lease that a set lacks. Each put and each renewal asks, so a lease with many keys is searched only once. */
+  maybeKeyOutside(lease: number, set: KeySet): Uint8Array | undefined {
+    const row = this.#outside.get(lease)?.get(set) ?? this.#search(lease, set);
+    return row === NONE ? undefined : this.#keys.copyAt(this.#rows.word(row, KEY));
+  }
+
+  #search(lease: number, set: KeySet): number {
+    let row = this.#firsts.firstOf(lease);
+    let count = 0;
+    for (; row !== NONE && this.#isIn(row, set); count++) row = this.#rows.word(row, NEXT);
+    if (count <= SEARCHED_KEYS_MAX) return row;
+    const known = this.#outside.get(lease) ?? new Map<KeySet, number>();
+    if (known.size === SETS_MAX) known.delete(known.keys().next().value!);
+    this.#outside.set(lease, known.set(set, row));
+    return row;
+  }
+
+  #isIn(row: number, set: KeySet): boolean {
+    return this.#keys.isIn(this.#rows.word(row, KEY), set);
+  }
+
   /** Checks the invariants of this module; for tests. */
   check(): void {
     this.#rows.check();
@@ -113,13 +140,20 @@ export class Attachments {
     this.#rows.setWord(row, NEXT, next);
     if (next !== NONE) this.#rows.setWord(next, PREVIOUS, row);
     this.#firsts.setFirst(lease, row);
+    const known = this.#outside.get(lease);
+    if (known !== undefined) for (const set of known.keys()) if (!this.#isIn(row, set)) known.set(set, row);
   }
 
   #unlink(row: number): void {
+    const lease = this.#rows.word(row, LEASE);
     const previous = this.#rows.word(row, PREVIOUS);
     const next = this.#rows.word(row, NEXT);
-    if (previous === NONE) this.#firsts.setFirst(this.#rows.word(row, LEASE), next);
+    if (previous === NONE) this.#firsts.setFirst(lease, next);
     else this.#rows.setWord(previous, NEXT, next);
     if (next !== NONE) this.#rows.setWord(next, PREVIOUS, previous);
+    const known = this.#outside.get(lease);
+    if (known === undefined) return;
+    for (const [set, outside] of known) if (outside === row) known.delete(set);
+    if (previous === NONE && next === NONE) this.#outside.delete(lease);
   }
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runToCompletion } from "../../base/steps.js";
 import fc from "fast-check";
 import type { BucketTable } from "../../base/bucket-table.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
@@ -92,7 +93,7 @@ test("a key is attached to one lease; revoking a lease deletes its keys in order
   assert.equal(p.leases.attach(3n, bytes("a")), false);
   assert.equal(p.leases.attach(2n, bytes("c")), true, "the key moves to the other lease");
   assert.deepEqual(
-    p.leases.keysOf(2n).map((key) => latin1FromBytes(key)),
+    runToCompletion(p.leases.keysInSteps(2n)).map((key) => latin1FromBytes(key)),
     ["c"],
   );
   p.leases.attach(1n, bytes("d"));

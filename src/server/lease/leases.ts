@@ -6,6 +6,7 @@
  * Expiry is not in the log: `lease-expiry.ts` measures it on the leader, which then proposes to revoke the expired leases.
  */
 import type { BucketTable } from "../../base/bucket-table.js";
+import type { KeySet } from "../../base/byte-heap.js";
 import { compareBytes } from "../../base/bytes.js";
 import { CodedError } from "../../base/errors.js";
 import { goSortInSteps } from "../../base/go-sort.js";
@@ -102,12 +103,13 @@ export class Leases implements LeaseAttacher {
     return row === NONE ? 0n : this.#rows.idOf(row);
   }
 
-  /** The keys attached to a lease, in order; none for a missing lease. */
-  keysOf(id: bigint): Uint8Array[] {
-    return runToCompletion(this.keysInSteps(id));
+  /** A key of a lease that a set lacks; none for a missing lease. */
+  maybeKeyOutside(id: bigint, set: KeySet): Uint8Array | undefined {
+    const row = this.#rows.find(id);
+    return row === NONE ? undefined : this.#attachments.maybeKeyOutside(row, set);
   }
 
-  /** The same in steps: the keys that are attached when the first step runs. */
+  /** The keys that are attached to a lease when the first step runs, in order; none for a missing lease. */
   *keysInSteps(id: bigint): Steps<Uint8Array[]> {
     const row = this.#rows.find(id);
     const keys = row === NONE ? [] : runToCompletion(this.#attachments.keysOf(row));

@@ -377,7 +377,7 @@ export class Applier {
 
   *#revoke(id: bigint, caller: Caller): Steps<Outcome> {
     const { store, leases, auth } = this.#dependencies;
-    if (auth.checks !== undefined) yield* auth.checks.leaseWriteInSteps(caller, id);
+    auth.checks?.leaseWrite(caller, id);
     yield* this.#fetchLease(id);
     yield* leases.revokeInSteps(id, store);
     this.#events.onLeaseRevoked(id);

@@ -192,12 +192,11 @@ class Tables {
     this.changedAt = index - 1;
     this.#marks = marks;
     this.#presumedFrom = index;
-    const keysOf = (id: bigint): Uint8Array[] => {
+    const maybeKeyOutside = (id: bigint): undefined => {
       const { exists, owner } = this.#lease(id);
       this.#lacksKeys ||= exists !== false && owner !== "" && owner !== this.#owner();
-      return [];
     };
-    this.#auth = new AuthApplier(state.auth, NO_TOKENS, { keysOf, keysInSteps: (id) => inOneStep(keysOf(id)) });
+    this.#auth = new AuthApplier(state.auth, NO_TOKENS, { maybeKeyOutside });
   }
 
   /** The log has reached the entry of the database. */
@@ -402,9 +401,4 @@ class Tables {
 function rejectionOf(error: unknown): Mark {
   if (error instanceof AuthError) return `rejected:${error.code}`;
   throw error;
-}
-
-function* inOneStep<Value>(value: Value): Generator<undefined, Value> {
-  yield;
-  return value;
 }

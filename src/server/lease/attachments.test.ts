@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bytesFromLatin1 as bytes } from "../../base/text.js";
+import { Attachments } from "./attachments.js";
+import { NONE } from "./number-rows.js";
+
+test("each key of a large lease is checked once, and the result follows every change", () => {
+  const firsts = [NONE, NONE];
+  const attachments = new Attachments({ firstOf: (at) => firsts[at]!, setFirst: (at, row) => (firsts[at] = row) });
+  let checks = 0;
+  const own = { hasKeyIn: (key: Uint8Array, start: number) => (checks++, key[start] === bytes("own")[0]) };
+  const outside = (): Uint8Array | undefined => attachments.maybeKeyOutside(0, own);
+  for (let number = 0; number < 1_000; number++) {
+    attachments.attach(0, bytes(`own-${number}`));
+    if (number >= 500) assert.equal(outside(), undefined);
+  }
+  assert.equal(checks, 1_000);
+  assert.ok(attachments.maybeKeyOutside(0, { hasKeyIn: () => false }));
+
+  for (const key of ["a", "b"]) attachments.attach(0, bytes(key));
+  assert.deepEqual(outside(), bytes("b"));
+  attachments.detach(bytes("b"));
+  assert.deepEqual(outside(), bytes("a"));
+  attachments.attach(1, bytes("a"));
+  assert.equal(outside(), undefined);
+  attachments.attach(0, bytes("a"));
+  assert.deepEqual(outside(), bytes("a"));
+});

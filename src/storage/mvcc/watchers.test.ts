@@ -894,3 +894,17 @@ function transaction(
   txn.end();
   return rows;
 }
+
+test("watchers that resume at different revisions share two passes over the history", async (t) => {
+  const s = await storeFixture(t);
+  const [revisions, scanRowsMax] = [2_000, 10];
+  for (let number = 0; number < revisions; number++) s.put("busy");
+  s.put("quiet");
+  const scans = t.mock.method(s.store, "visitHistory");
+  const watchers = watchersOf(s.store, { deliveriesPerTurnMax: 1_000, scanRowsMax });
+  const seen = new Recorder();
+  for (let at = 0; at < 100; at++) watch(watchers, one("quiet"), seen, { startRevision: 2 + ((at * 37) % 100) * 20 });
+  catchUp(watchers);
+  assert.equal(seen.notifications.length, 100);
+  assert.ok(scans.mock.callCount() <= (2 * revisions) / scanRowsMax + 2, `${scans.mock.callCount()} scans`);
+});

@@ -12,8 +12,9 @@
  *              its receiver is    │          ▼ its receiver accepts no events
  *              ready again        └─── stalled
  *
- * A scan reads a bounded part of the history once for all watchers of the queue that need it. It begins at the next revision of the first
- * watcher in the queue, so each one makes progress in its turn, however many revisions the others need. Clients take turns at being first.
+ * A scan reads a bounded part of the history once for all watchers of the queue that need it. Every other scan begins at the first
+ * watcher in the queue, so each one makes progress in its turn; clients take turns at being first. The scans in between begin at the watcher
+ * that is furthest behind, and take the others along as they reach them. So watchers at any revisions cost about two passes over the history.
  *
  * A transaction may have hundreds of thousands of changes. All synced watchers are then delayed without reading the changes. Later turns
  * find out which of them watch a changed key; these get the changes from the history, and the others continue.
@@ -103,6 +104,7 @@ export class Watchers implements Observer {
   readonly #resuming = new Set<WatchReceiver>();
   /** The current scan for watchers of the queue. */
   #scan: Steps<void> | undefined;
+  #isOldestNext = false;
   /** The watcher in whose turn it runs. */
   #scanLeader: Watcher | undefined;
   /** Transactions whose events are still to be sent; the first one is being processed. */
@@ -595,23 +597,29 @@ export class Watchers implements Observer {
    * and are added to `compacted`.
    */
   #choose(store: WatchedStore, compacted: Watcher[]): Watcher[] {
-    const chosen: Watcher[] = [];
+    const ready: Watcher[] = [];
     let examined = 0;
     for (const watcher of this.#queue) {
-      if (chosen.length >= WATCHERS_PER_SCAN_MAX || ++examined > EXAMINED_PER_SCAN_MAX) break;
+      if (++examined > EXAMINED_PER_SCAN_MAX) break;
       if (!watcher.receiver.isReady) {
         this.#stall(watcher);
       } else if (watcher.next < store.compactRevision) {
         this.#removeUnsynced(watcher);
         watcher.state = "compacted";
         compacted.push(watcher);
-      } else {
-        const from = chosen[0]?.next ?? watcher.next;
-        if (watcher.next < from || watcher.next > from + this.#limits.scanRowsMax) continue;
-        chosen.push(watcher);
-      }
+      } else ready.push(watcher);
     }
-    this.#queue.moveToEnd(chosen);
+    if (ready.length === 0) return ready;
+    const oldest = ready.reduce((a, b) => (b.next < a.next ? b : a));
+    const first = this.#isOldestNext ? oldest : ready[0]!;
+    const chosen = [first];
+    for (const watcher of ready) {
+      if (chosen.length === WATCHERS_PER_SCAN_MAX) break;
+      const ahead = watcher.next - first.next;
+      if (watcher !== first && ahead >= 0 && ahead <= this.#limits.scanRowsMax) chosen.push(watcher);
+    }
+    if (!this.#isOldestNext) this.#queue.moveToEnd(chosen);
+    this.#isOldestNext = first !== oldest;
     return chosen;
   }
 

@@ -23,7 +23,14 @@ test(
     const { etcdctl } = reference();
     const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), reference()], {
       placement: ({ name }) =>
-        Promise.resolve({ flags: name === "m2" ? ["--autopilot=space", "--quota-backend-bytes=8388608"] : [] }),
+        Promise.resolve({
+          flags:
+            name === "m2"
+              ? ["--autopilot=space", "--quota-backend-bytes=8388608"]
+              : name === "m1"
+                ? ["--watch-progress-on-compaction"]
+                : [],
+        }),
     });
     const [killed, piloted, etcd] = [cluster.members[0]!, cluster.members[1]!, cluster.members[2]!];
     const start = (...command: string[]): string[] => {
@@ -34,6 +41,7 @@ test(
     const go = start(etcdctl, "--endpoints", killed.address, "watch", "quiet");
     const other = { host: "127.0.0.1", port: await freePort() }; // leads to etcd after the kill
     const moved = start(etcdctl, "--endpoints", `${killed.address},${other.host}:${other.port}`, "watch", "quiet");
+    const unasked = start(etcdctl, "--endpoints", piloted.address, "watch", "quiet");
     const python = start(PYTHON, "-c", WATCH_ONCE, piloted.address);
     const node = new Etcd3({ hosts: killed.address });
     const own = new Client({ endpoints: [`http://${killed.address}`], dialTimeoutMs: 30_000, callTimeoutMs: 30_000 });
@@ -46,7 +54,7 @@ test(
     const first = watch.answers().next();
     for (const [member, count] of [
       [killed, 4],
-      [piloted, 1],
+      [piloted, 2],
     ] as const) {
       const metrics = async (): Promise<string> => (await fetch(`http://${member.address}/metrics`)).text();
       await until(async () => (await metrics()).includes(`mvcc_watcher_total ${count}\n`), "all clients watch");
@@ -66,11 +74,12 @@ test(
     );
     await cluster.restart(killed);
 
-    for (const log of [go, python])
+    for (const log of [go, python, unasked])
       await until(
         () => log.includes("changed"),
         () => log.join("\n"),
       );
+    assert.doesNotMatch(unasked.join("\n"), /progress notify/);
     await until(() => seen.length > 0, "etcd3 gets a response");
     assert.deepEqual(seen, ["node"]);
     const answer = await first;

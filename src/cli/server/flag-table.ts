@@ -147,6 +147,12 @@ const MEMBER = {
     option: "http.gateway",
     help: "Serve the JSON gateway under /v3/.",
   },
+  "watch-progress-on-compaction": {
+    ...OFF,
+    ...OWN,
+    option: "member.watchProgressOnCompaction",
+    help: "When autopilot compacts, send a progress notification to every quiet watcher, so that it can resume later. Some clients fail at a response without events. The variable is WALNUT_WATCH_PROGRESS_ON_COMPACTION.",
+  },
   "gateway-cert-auth": {
     ...OFF,
     ...OWN,

@@ -90,6 +90,7 @@ const MEMBER: TableOf<Omit<MemberOptions, "advertiseClientUrls">> = {
   downgradeCheckMs: "number",
   slowApplyMs: "number",
   watchProgressMs: "number",
+  watchProgressOnCompaction: "boolean",
   watchDeliveriesPerTurnMax: "number",
   watchScanRowsMax: "number",
   // oxlint-disable-next-line typescript/no-deprecated -- a released option

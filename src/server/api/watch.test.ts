@@ -269,7 +269,7 @@ test("a stream ends with its call, not when the client has finished sending", as
 
 test("the end of the member's stream is reported with etcd's text", async (t) => {
   const { watch, end } = await openWithWatcher(t, { hasleader: "true" });
-  assert.deepEqual(watch.options, { requiresLeader: true, acceptsProgress: false });
+  assert.deepEqual(watch.options, { requiresLeader: true });
   watch.receiver.onEnd(new RequestError("SERVER_NO_LEADER", "nobody leads"));
   assert.equal(await end(), "14 etcdserver: no leader");
 });

@@ -84,9 +84,6 @@ class Encoding {
   }
 }
 
-/** etcd's Go client and jetcd. Other clients may fail at a response without events: see docs/decisions/quiet-watches.md. */
-const ACCEPTS_PROGRESS = /\bgrpc-(go|java)\b/;
-
 /** Upper bound of the bytes of a response beside its events, and of those before each event. */
 const RESPONSE_OVERHEAD_BYTES = 80;
 const EVENT_OVERHEAD_BYTES = 6;
@@ -135,10 +132,7 @@ class WatchCall implements WatchStreamReceiver {
     };
     const watch = this.#member.watches.open(
       this,
-      {
-        requiresLeader: call.metadata("hasleader") === "true",
-        acceptsProgress: ACCEPTS_PROGRESS.test(call.metadata("user-agent") ?? ""),
-      },
+      { requiresLeader: call.metadata("hasleader") === "true" },
       contextOf(call),
     );
     this.#watch = watch;

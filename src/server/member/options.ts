@@ -120,6 +120,8 @@ export interface MemberOptions {
   readonly slowApplyMs: number;
   /** Interval between progress notifications in milliseconds. */
   readonly watchProgressMs: number;
+  /** Whether quiet watchers that have not asked for progress notifications get one when autopilot compacts. */
+  readonly watchProgressOnCompaction?: boolean;
   /** Events delivered to watchers in one turn of the event loop, and rows that one scan of the history reads for unsynced watchers. */
   readonly watchDeliveriesPerTurnMax: number;
   readonly watchScanRowsMax: number;
@@ -195,6 +197,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     downgradeCheckMs: 5_000,
     slowApplyMs: SLOW_APPLY_MS,
     watchProgressMs: WATCH_PROGRESS_MS,
+    watchProgressOnCompaction: false,
     watchDeliveriesPerTurnMax: WATCH_DELIVERIES_PER_TURN_MAX,
     watchScanRowsMax: WATCH_SCAN_ROWS_MAX,
     leaseReads: false,

@@ -197,6 +197,7 @@ function withLeasesAndWatches(below: Requests): LeasesAndWatches {
     ...below,
     random: platform.random,
     progressMs: options.watchProgressMs,
+    progressOnCompaction: options.watchProgressOnCompaction === true,
     limits: {
       deliveriesPerTurnMax: options.watchDeliveriesPerTurnMax,
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it

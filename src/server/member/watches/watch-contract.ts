@@ -44,8 +44,6 @@ export interface WatchStreamReceiver {
 export interface WatchStreamOptions {
   /** Whether the stream ends when there has been no leader for a while. */
   readonly requiresLeader: boolean;
-  /** Whether the client resumes its watches by itself, and accepts progress notifications that it has not asked for. */
-  readonly acceptsProgress?: boolean | undefined;
 }
 
 /** The watchers of one client. After the end of the stream, all methods but `reread` do nothing. */

@@ -318,18 +318,18 @@ test("a client with many requests that wait for a permission check is paused, no
   assert.deepEqual([received.lines.length, received.lines.at(-1)], [1_200, "1199 created @1"]);
 });
 
-test("after autopilot's compaction, progress goes once to quiet watchers whose clients accept it", async (t) => {
-  const { streams, stream, received, s } = await fixture(t);
-  const go = new RecordingReceiver();
-  const ofGo = streams.open(go, { requiresLeader: false, acceptsProgress: true }, {});
-  for (const key of ["a", "b", "/registry/pods/"]) ofGo.create(creation({ span: { key, end: undefined } }));
-  for (const reportsProgress of [false, true]) stream.create(creation({ reportsProgress }));
-  s.put("c");
-  s.put("b");
-  streams.keepResumable(3);
-  streams.keepResumable(3);
-  assert.deepEqual(go.lines.slice(3), ["1 +b@3 @3", "0 progress @3"]);
-  assert.deepEqual(received.lines.slice(2), ["1 progress @3"]);
+test("after autopilot's compaction, progress goes once to quiet watchers that have asked, or with the option to all", async (t) => {
+  for (const progressOnCompaction of [false, true]) {
+    const { streams, stream, received, s } = await fixture(t, { progressOnCompaction });
+    for (const key of ["b", "/registry/pods/"]) stream.create(creation({ span: { key, end: undefined } }));
+    stream.create(creation({ reportsProgress: true }));
+    s.put("c");
+    s.put("b");
+    streams.keepResumable(3);
+    streams.keepResumable(3);
+    const unasked = progressOnCompaction ? ["1 progress @3"] : [];
+    assert.deepEqual(received.lines.slice(3), ["0 +b@3 @3", ...unasked, "2 progress @3"]);
+  }
 });
 
 test("a slow client gets that progress later, but not for a watcher that has missed a change", async (t) => {

@@ -56,8 +56,6 @@ const PAUSE_PER_MS = 1;
 const JITTER = 0.1;
 /** Interval at which a watcher that is owed a progress notification is checked again. */
 const OWED_PROGRESS_MS = 100;
-/** Kubernetes lists again after a compaction, and would pass a progress notification on to clients that have not asked for bookmarks. */
-const KUBERNETES_PREFIX = "/registry/";
 
 /** Decides who may watch which keys: `Access`. */
 export interface WatchPermissions {
@@ -74,6 +72,8 @@ export interface WatchStreamsDependencies {
   readonly log?: Log;
   /** Interval between progress notifications. */
   readonly progressMs: number;
+  /** Whether `keepResumable` also notifies watchers that have not asked for progress. */
+  readonly progressOnCompaction?: boolean;
   /** Omit it for the default limits. */
   readonly limits?: WatchLimits;
   /** Ends the streams that require a leader. */
@@ -99,6 +99,7 @@ export class WatchStreams {
       access: d.access,
       log: d.log,
       clock: d.clock,
+      progressOnCompaction: d.progressOnCompaction === true,
       startTicking: (run) => {
         const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
         return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
@@ -151,7 +152,6 @@ export class WatchStreams {
       return stream;
     }
     this.#streams.add(stream);
-    stream.acceptsProgress = options.acceptsProgress === true;
     if (options.requiresLeader) {
       const end = (error: unknown): void => stream.end(error);
       const removals = [this.#d.leaderLoss.onLost(end), this.#d.stall.onFallenBehind(end)];
@@ -214,6 +214,7 @@ interface StreamCallbacks {
   readonly log: Log | undefined;
   readonly clock: Clock;
   readonly access: WatchPermissions;
+  readonly progressOnCompaction: boolean;
   startTicking(run: () => void): Timer;
   onClosed(stream: Stream): void;
 }
@@ -225,8 +226,6 @@ class Stream implements WatchStream, WatchReceiver {
   readonly #callbacks: StreamCallbacks;
   /** Set with the first watcher. */
   user: string | undefined;
-  /** See `WatchStreamOptions`. */
-  acceptsProgress = false;
   /** Called when the stream closes, if it requires a leader. */
   removeLossCallback: (() => void) | undefined;
   /** Watchers by ID: active ones, and ended ones with a compacted start revision that the client has not canceled yet. */
@@ -385,9 +384,9 @@ class Stream implements WatchStream, WatchReceiver {
     this.#owedProgress?.cancel();
     let isOwed = false;
     for (const watcher of this.#byId.values()) {
-      const { resumesAt, state, options, span } = watcher;
+      const { resumesAt, state, options } = watcher;
       if (resumesAt >= compactRevision || state === "compacted") continue;
-      if (!options.reportsProgress && (!this.acceptsProgress || span.key.startsWith(KUBERNETES_PREFIX))) continue;
+      if (!options.reportsProgress && !this.#callbacks.progressOnCompaction) continue;
       if (!this.#reportProgress(watcher)) isOwed = true;
     }
     if (isOwed && !this.#isClosed)

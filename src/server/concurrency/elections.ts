@@ -61,9 +61,9 @@ export class Elections {
     const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
     const hasNewValue = before !== undefined && !equalBytes(before.value, value);
     let { modRevision } = entry;
-    // An earlier call with the same key may still be elected, so only a call that has written the key removes it.
+    // A call that arrives late must not depose the leader that its repeat has made.
     const withdraw = async (): Promise<void> => {
-      if (modRevision !== before?.modRevision) await cleanUp(member, candidate.key, modRevision, context);
+      if (!this.#granted.has(candidate.revision)) await cleanUp(member, candidate.key, modRevision, context);
     };
     try {
       if (hasNewValue) modRevision = (await this.#proclaim(leader, session, value, context)).revision;

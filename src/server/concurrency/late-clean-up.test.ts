@@ -33,10 +33,11 @@ for (const [kind, call] of Object.entries(CALLS)) {
     }
   });
 
-  test(`a repeated ${kind} that is canceled leaves the key to the first call`, async (t) => {
+  test(`a repeated ${kind} that is canceled leaves the queue, although an earlier call has created its key`, async (t) => {
     const fixture = await concurrencyFixture(t);
+    for (const lease of [1n, 2n, 3n]) await fixture.lease(lease);
     const calls: PendingCall<unknown>[] = [];
-    for (const lease of [await fixture.lease(1n), await fixture.lease(2n), 2n]) {
+    for (const lease of [1n, 2n, 2n, 3n]) {
       calls.push(new PendingCall((context) => call(fixture, lease, context)));
       await fixture.settled();
     }
@@ -44,7 +45,7 @@ for (const [kind, call] of Object.entries(CALLS)) {
     await fixture.settled();
     await fixture.revoke(1n);
     await fixture.settled();
-    assert.deepEqual([calls[1]!.state, await fixture.keys()], ["answered", ["n/2="]]);
+    assert.deepEqual([calls[3]!.state, await fixture.keys()], ["answered", ["n/3="]]);
   });
 
   for (const isFree of [false, true])

@@ -30,7 +30,7 @@ export class Locks {
 
   /**
    * Resolves when the caller owns the lock. The current owner gets it again, under the same key. When the caller
-   * cancels or the wait fails, a key that this call has created is removed, if the member can still do so.
+   * cancels or the wait fails, its key is removed, if the member can still do so.
    *
    * @throws ConcurrencyError `LOCK_SESSION_EXPIRED` when the lease ended first, and any error of its requests
    */
@@ -55,8 +55,7 @@ export class Locks {
       }
       return { header: header!, key };
     } catch (error) {
-      // The call that created the key may still be granted the lock.
-      if (before === undefined) await cleanUp(this.#member, key, entry.modRevision, context);
+      if (!this.#granted.has(candidate.revision)) await cleanUp(this.#member, key, entry.modRevision, context);
       throw error;
     }
   }

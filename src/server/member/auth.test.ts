@@ -346,6 +346,16 @@ test("the common name of a certificate is used only if client certificates are r
   await stopMember(second);
 });
 
+test("an orderly restart does not revive the token of a login that is the last entry", async () => {
+  const fixture = await guardedMember();
+  await timePassesUntil(fixture, fixture.member.maintenance.hash()); // commits db
+  const alice = await fixture.login("alice");
+  await stopMember(fixture);
+  const again = authFixtureOf(await start(machineOf(fixture.disk, 2)));
+  assert.equal(await again.outcome(() => again.member.reads.range(rangeRequest("a/1"), alice)), "AUTH_TOKEN_INVALID");
+  await stopMember(again);
+});
+
 test("users and roles survive a restart and a crash", async () => {
   const fixture = await guardedMember();
   await stopMember(fixture);

@@ -482,6 +482,8 @@ export class Member implements MemberServices, FailureHandler {
     await snapshotter.stop();
     if (this.quotas !== undefined) await this.quotas.stop();
     await current.tables.store.close();
+    // A login changes nothing in `db`, and the next start would apply it again and revive its token.
+    if (!hasFailed && current.tables.backend.failed === undefined) current.saveProgress();
     // Close both even if the first one fails. After a failure nothing more is written.
     const results = await Promise.allSettled([this.#context.booted.wal.close(), current.tables.backend.close()]);
     if (recorded !== undefined) await recorded;

@@ -62,8 +62,9 @@ export class DeniedCalls {
     const missing = needs.filter((need) => !this.#d.current.tables.auth.permits(user, need)).map(simplified);
     if (missing.length === 1 && isHealthProbe(missing[0]!)) return;
     if (needs.length === 0) this.#add(user, []);
-    for (const range of [...new Set(missing.map(rangeIdOf))].slice(0, RANGES_MAX))
-      this.#add(user, missing.filter((need) => rangeIdOf(need) === range).map(shortened));
+    const ids = missing.map(rangeIdOf);
+    for (const range of [...new Set(ids)].slice(0, RANGES_MAX))
+      this.#add(user, missing.filter((_, at) => ids[at] === range).map(shortened));
   }
 
   /** The denials of the last hour, without those that a permission has ended since. */

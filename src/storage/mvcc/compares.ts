@@ -7,6 +7,9 @@ import {
   type Compare,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { untilRead } from "../bolt/page-miss.js";
 import { allPairs, spanOf } from "./requests.js";
 import type { ReadView, Store } from "./store.js";
 import { pairsIn } from "./deferred-pairs.js";
@@ -33,7 +36,17 @@ export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: C
     for (const kv of pairsIn(part)) if (!isTrueFor(compare, kv)) return false;
     yield;
   }
-  if (pairs.length > 0) return true;
+  return pairs.length > 0 || isTrueWithoutKeys(compare);
+}
+
+/** The same for a compare of one key, at a revision that the caller holds. */
+export function* isTrueAt(store: Store, revision: number, compare: Compare): Steps<boolean> {
+  store.counts.ranges++;
+  const pair = yield* untilRead(() => store.pairBefore(latin1FromBytes(compare.key), revision + 1, revision));
+  return pair === undefined ? isTrueWithoutKeys(compare) : isTrueFor(compare, decodeKeyValue(pair));
+}
+
+function isTrueWithoutKeys(compare: Compare): boolean {
   return compare.target !== Compare_CompareTarget.VALUE && isTrueFor(compare, NO_PAIR);
 }
 

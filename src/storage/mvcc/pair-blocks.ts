@@ -5,7 +5,8 @@
  * response. The blocks are outside of the garbage-collected heap, and no object exists per pair; a pair is identified by its place.
  */
 import { EMPTY_BYTES, WireType } from "../../base/bytes.js";
-import { encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";
+import type { Steps } from "../../base/steps.js";
+import { decodeKeyValue, encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";
 import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 
@@ -32,11 +33,16 @@ export class PairBlocks {
   #hasViews = false;
   /** Bytes that `compareValues` has compared since the owner set this to 0. */
   comparedBytes = 0;
+  readonly #count: number;
   readonly #isPart: boolean;
   #isDiscarded = false;
 
-  /** @param isPart whether the pairs are a part of a long response, which is likely to fill a spare block */
-  constructor(isPart = false) {
+  /**
+   * @param count the number of pairs that will be added
+   * @param isPart whether the pairs are a part of a long response, which is likely to fill a spare block
+   */
+  constructor(count: number, isPart = false) {
+    this.#count = count;
     this.#isPart = isPart;
   }
 
@@ -101,7 +107,7 @@ export class PairBlocks {
     if (isFirstOfPart || (isMedium && fieldBytes <= SPARE_BYTES / 4))
       return spares.pop() ?? new Uint8Array(SPARE_BYTES);
     const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
-    return new Uint8Array(Math.max(Math.floor(room / fieldBytes), 1) * fieldBytes);
+    return new Uint8Array(Math.max(Math.min(Math.floor(room / fieldBytes), this.#count), 1) * fieldBytes);
   }
 
   /** The encoded `KeyValue` at a place, as a view. */
@@ -189,5 +195,30 @@ export class PairBlocks {
 
   #keepSpare(block: Uint8Array): void {
     if (block.length === SPARE_BYTES && spares.length < SPARES_MAX && !this.#hasViews) spares.push(block);
+  }
+}
+
+/** A copy of the only pair of a response, without the tables of `PairBlocks`. */
+export class OnePair {
+  readonly length = 1;
+  readonly bytes: number;
+  readonly #field: Uint8Array;
+  readonly #start: number;
+
+  constructor(pair: Uint8Array) {
+    this.bytes = 1 + varintSize(pair.length) + pair.length;
+    this.#field = new Uint8Array(this.bytes);
+    this.#field[0] = TAG_KVS;
+    this.#start = writeVarint(this.#field, 1, pair.length);
+    this.#field.set(pair, this.#start);
+  }
+
+  parts(): Uint8Array[] {
+    return [this.#field];
+  }
+
+  *decode(): Steps<KeyValue[]> {
+    yield;
+    return [decodeKeyValue(this.#field.subarray(this.#start))];
   }
 }

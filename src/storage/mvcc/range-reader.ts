@@ -33,7 +33,7 @@ import { BUCKETS, type Backend } from "./backend.js";
 import { corruptError } from "./errors.js";
 import type { KeyIndex, KeySpan } from "./key-index.js";
 import type { LeaseAttacher } from "./lease-attacher.js";
-import { PairBlocks } from "./pair-blocks.js";
+import { OnePair, PairBlocks } from "./pair-blocks.js";
 import type { RangeRead } from "./request-rules.js";
 import { REVISION_BYTES, revisionBytes, writeRevision } from "./revision.js";
 import type { Room } from "../../base/platform/byte-budget.js";
@@ -130,8 +130,8 @@ interface FoundKeys {
 }
 
 /** @throws MvccError `MVCC_CORRUPT` */
-export function* readRange(source: RangeSource, query: RangeQuery): Steps<EncodedRange> {
-  return yield* new RangeReader(source, query).read();
+export function readRange(source: RangeSource, query: RangeQuery): Steps<EncodedRange> {
+  return new RangeReader(source, query).read();
 }
 
 class RangeReader {
@@ -156,6 +156,9 @@ class RangeReader {
     if (isByCreation || found.numbers !== undefined) yield* this.#addNumbers(found);
     const more = request.limit > 0 && found.length > request.limit;
     const length = more ? request.limit : found.length;
+    if (found.length === 0) return { pairs: NO_PAIRS, more, count, revision: current };
+    const only = found.length === 1 && !request.keysOnly ? yield* this.#maybeReadOne(found) : undefined;
+    if (only !== undefined) return { pairs: only, more, count, revision: current };
     const pairs =
       request.sortTarget === Target.VALUE && isSorted(request)
         ? yield* this.#readByValue(found, length)
@@ -259,7 +262,7 @@ class RangeReader {
   *#readByValue(found: FoundKeys, length: number): Steps<EncodedPairs> {
     const { keysOnly, sortOrder } = this.#query.request;
     const order = yield* positions(found.length);
-    const blocks = new PairBlocks();
+    const blocks = new PairBlocks(order.length);
     const places = yield* this.#readInto(blocks, found, order, false);
     if (blocks.isDiscarded) {
       yield* this.#sortByStoredValue(found, order);
@@ -300,10 +303,18 @@ class RangeReader {
 
   // ---- Read the pairs
 
+  /** A transaction may have thousands of reads of one key, which need no order. Undefined if the pair needs room. */
+  *#maybeReadOne({ rows, mains, subs }: FoundKeys): Steps<EncodedPairs | undefined> {
+    writeRevision(this.#key, mains[0]!, subs[0]!);
+    const stored = yield* untilRead(() => this.#source.backend.getNear(BUCKETS.key, this.#key, true));
+    const pair = this.#checked(stored, rows[0]!, mains[0]!, subs[0]!);
+    return this.#query.room !== undefined && pair.length > FREE_BYTES ? undefined : new OnePair(pair);
+  }
+
   /** @param order positions of the found keys, in the order of the response */
   *#read(found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<EncodedPairs> {
     const { room, isPiece = false } = this.#query;
-    const blocks = new PairBlocks(this.#isSending || isPiece);
+    const blocks = new PairBlocks(order.length, this.#isSending || isPiece);
     const sizes = room === undefined || this.#isSending ? undefined : new Uint32Array(order.length);
     const places = yield* this.#readInto(blocks, found, order, keysOnly, sizes);
     if (blocks.isDiscarded) return this.#defer(found, order, sizes!, blocks.bytes);
@@ -488,6 +499,8 @@ class PackedPairs implements EncodedPairs {
     return kvs;
   }
 }
+
+const NO_PAIRS = new PackedPairs(new PairBlocks(0), new Float64Array(0), undefined);
 
 function addKey(found: FoundKeys, row: number, main: number, sub: number): void {
   const at = found.length++;

@@ -34,6 +34,8 @@ import { untilRead } from "../bolt/page-miss.js";
 /** Larger results of a write stay encoded: all members but one drop them unread. */
 const DECODED_BYTES_MAX = 1024;
 
+const DEFAULT_RANGE = RangeRequest.create();
+
 /** The span of a request's key and range end: the range end `\0` means "from the key on", an empty one means the single key. */
 export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   if (rangeEnd.length === 0) return { key: latin1FromBytes(key), end: undefined };
@@ -64,7 +66,7 @@ export function isOneKey({
 
 /** A range request for all newest pairs of a span. */
 export function allPairs({ key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">, keysOnly = false): RangeRequest {
-  return { ...RangeRequest.create(), key, rangeEnd, keysOnly };
+  return { ...DEFAULT_RANGE, key, rangeEnd, keysOnly };
 }
 
 function* rangeInSteps(view: Pick<ReadView, "read">, request: RangeRequest): Steps<RangeResponse> {

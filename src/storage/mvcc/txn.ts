@@ -13,7 +13,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
-import { evaluateCompareInSteps, isInIndex, isTrueInIndex } from "./compares.js";
+import { evaluateCompareInSteps, isInIndex, isTrueAt, isTrueInIndex } from "./compares.js";
 import { DeletedKeys } from "./deleted-keys.js";
 import { compactedError, futureError } from "./errors.js";
 import type { EncodedRange, PairRoom } from "./range-reader.js";
@@ -68,8 +68,7 @@ export async function readTxnInSlices(
 function* readTxn(store: Store, request: TxnRequest, rules: RequestRules, room?: PairRoom): Steps<EncodedTxn> {
   const { revision, compactRevision } = store;
   const view = store.pinned();
-  // The index has only the newest state, so it decides only if no step comes in between.
-  const succeeded = yield* holds(view, request, request.compare.every(isInIndex) ? store : undefined);
+  const succeeded = yield* holds(store, request, view);
   const operations = succeeded ? request.success : request.failure;
   for (const operation of operations) checkRangeOperation({ revision, compactRevision }, operation);
   const ranges: EncodedRange[] = [];
@@ -100,7 +99,7 @@ function rangeOf({ request }: RequestOp): RangeRequest {
  */
 export function* applyTxnInSteps(store: Store, request: TxnRequest, rules = DEFAULT_RULES): Steps<TxnResponse> {
   const operationsBefore = store.counts.operations;
-  const succeeded = yield* holds(store, request, store);
+  const succeeded = yield* holds(store, request);
   const operations = succeeded ? request.success : request.failure;
   const only = operations.length === 1 ? operations[0]!.request : undefined;
   // A single put, as in every create and update of Kubernetes, needs no plan.
@@ -181,13 +180,18 @@ interface Step {
   readonly plan: Plan | undefined;
 }
 
-/** Whether all compares are true. @param indexed the store, if its key index has the state of the view */
-function* holds(view: Pick<ReadView, "read">, { compare }: TxnRequest, indexed: Store | undefined): Steps<boolean> {
+/** Whether all compares are true at the first step. @param view a pinned one, if others may write between the steps */
+function* holds(store: Store, { compare }: TxnRequest, view: Pick<ReadView, "read"> = store): Steps<boolean> {
+  const { revision } = store;
   for (const each of compare) {
-    if (indexed !== undefined && isInIndex(each)) {
-      if (!isTrueInIndex(indexed, each)) return false;
-    } else if (yield* evaluateCompareInSteps(view, each)) yield;
-    else return false;
+    // The index has only the newest state.
+    if (isInIndex(each) && store.revision === revision && store.pendingChanges === 0) {
+      if (isTrueInIndex(store, each)) continue;
+      return false;
+    }
+    const steps = each.rangeEnd.length === 0 ? isTrueAt(store, revision, each) : evaluateCompareInSteps(view, each);
+    if (!(yield* steps)) return false;
+    yield;
   }
   return true;
 }
@@ -196,7 +200,7 @@ function* planOf(store: Store, request: TxnRequest, succeeded: boolean): Steps<P
   const steps: Step[] = [];
   for (const operation of succeeded ? request.success : request.failure) {
     const nested = operation.request?.$case === "requestTxn" ? operation.request.value : undefined;
-    steps.push({ operation, plan: nested && (yield* planOf(store, nested, yield* holds(store, nested, store))) });
+    steps.push({ operation, plan: nested && (yield* planOf(store, nested, yield* holds(store, nested))) });
     if (nested !== undefined) yield;
   }
   return { succeeded, steps };

@@ -116,6 +116,9 @@ test("a response is large because of its number of pairs or their size, includin
     responses: [{ response: { $case: "responseTxn", value } }],
   });
   assert.equal(isLargeTxn(answerWith([kv])), false);
+  const value = { header: undefined, prevKv: { ...kv, value: Buffer.alloc(10_000) } };
+  const responses = Array.from({ length: 128 }, () => ({ response: { $case: "responsePut", value } }) as const);
+  assert.equal(isLargeTxn({ header: undefined, succeeded: true, responses }), true);
   assert.equal(isLargeTxn(answerWith(Array.from({ length: 1_000 }, () => kv))), true);
   assert.equal(isLargeTxn(nested(answerWith([{ ...kv, value: Buffer.alloc(1024 * 1024) }]))), true);
 });

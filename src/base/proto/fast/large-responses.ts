@@ -64,14 +64,14 @@ interface TxnFields {
 export function rangeMessage({ header, pairs, more, count }: RangeFields): MessageInParts {
   const beginning = RangeResponse.encode({ header, kvs: [], more: false, count: 0 }).finish();
   const end = RangeResponse.encode({ header: undefined, kvs: [], more, count }).finish();
-  return {
-    size: beginning.length + pairs.bytes + end.length,
-    *parts() {
-      yield beginning;
-      yield* pairs.parts();
-      yield end;
-    },
-  };
+  return { size: beginning.length + pairs.bytes + end.length, parts: () => enclosed(beginning, pairs, end) };
+}
+
+/** Shared by all messages, because V8 makes a prototype for every generator function that is created. */
+function* enclosed(beginning: Uint8Array, pairs: Pick<Pairs, "parts">, end?: Uint8Array): Generator<Uint8Array> {
+  yield beginning;
+  yield* pairs.parts();
+  if (end !== undefined) yield end;
 }
 
 /** @returns a `RangeStreamResponse` */
@@ -81,12 +81,7 @@ export function rangeStreamMessage(piece: RangeFields): MessageInParts {
   const prefix = new Uint8Array(1 + varintSize(range.size));
   prefix[0] = TAG_STREAM_RANGE;
   writeVarint(prefix, 1, range.size);
-  return { size: prefix.length + range.size, parts: () => prefixed(prefix, range) };
-}
-
-function* prefixed(prefix: Uint8Array, message: MessageInParts): Generator<Uint8Array> {
-  yield prefix;
-  yield* message.parts();
+  return { size: prefix.length + range.size, parts: () => enclosed(prefix, range) };
 }
 
 /** @returns a `TxnResponse` */
@@ -120,14 +115,16 @@ function joinedTxn(
   const beginning = TxnResponse.encode({ header, succeeded, responses: [] }).finish();
   return {
     size: operations.reduce((sum, { prefix, message }) => sum + prefix.length + message.size, beginning.length),
-    *parts() {
-      yield beginning;
-      for (const { prefix, message } of operations) {
-        yield prefix;
-        yield* message.parts();
-      }
-    },
+    parts: () => partsOfTxn(beginning, operations),
   };
+}
+
+function* partsOfTxn(beginning: Uint8Array, operations: readonly Operation[]): Generator<Uint8Array> {
+  yield beginning;
+  for (const { prefix, message } of operations) {
+    yield prefix;
+    yield* message.parts();
+  }
 }
 
 /** Size of an encoded `RangeResponse`. */
@@ -139,21 +136,26 @@ export function rangeResponseSize({ header, kvs, more, count }: RangeResponse): 
 // ---- Responses of writes, whose pairs are objects -----------------------------------------------------------------------
 
 /** Whether a Txn response is large enough for `writeTxnMessage`. */
-export function isLargeTxn({ responses }: TxnResponse): boolean {
-  for (const { response } of responses) {
-    if (response !== undefined && packedPairsOf(response.value) !== undefined) return true;
-    if (response?.$case === "responseRange" && areLarge(response.value.kvs)) return true;
-    if (response?.$case === "responseDeleteRange" && areLarge(response.value.prevKvs)) return true;
-    if (response?.$case === "responseTxn" && isLargeTxn(response.value)) return true;
-  }
-  return false;
+export function isLargeTxn(response: TxnResponse): boolean {
+  return weightOf(response) >= 1;
 }
 
-function areLarge(kvs: readonly KeyValue[]): boolean {
-  if (kvs.length >= PAIRS_MIN) return true;
-  let bytes = 0;
-  for (const { value } of kvs) bytes += value.length;
-  return bytes >= VALUE_BYTES_MIN;
+/** All operations count together: each of them may be small. */
+function weightOf({ responses }: TxnResponse): number {
+  let weight = 0;
+  for (const { response } of responses) {
+    if (response === undefined) continue;
+    if (weight >= 1 || packedPairsOf(response.value) !== undefined) return 1;
+    if (response.$case === "responseTxn") weight += weightOf(response.value);
+    else if (response.$case === "responseRange") weight = response.value.kvs.reduce(addWeight, weight);
+    else if (response.$case === "responseDeleteRange") weight = response.value.prevKvs.reduce(addWeight, weight);
+    else if (response.value.prevKv !== undefined) weight = addWeight(weight, response.value.prevKv);
+  }
+  return weight;
+}
+
+function addWeight(weight: number, { key, value }: KeyValue): number {
+  return weight + 1 / PAIRS_MIN + (key.length + value.length) / VALUE_BYTES_MIN;
 }
 
 /** @returns a `DeleteRangeResponse` */
@@ -161,13 +163,7 @@ export function* deleteRangeMessage(response: DeleteRangeResponse): Steps<Messag
   const { header, deleted } = response;
   const beginning = DeleteRangeResponse.encode({ header, deleted, prevKvs: [] }).finish();
   const pairs = yield* pairsOf(TAG_PREV_KVS, response, () => response.prevKvs);
-  return {
-    size: beginning.length + pairs.bytes,
-    *parts() {
-      yield beginning;
-      yield* pairs.parts();
-    },
-  };
+  return { size: beginning.length + pairs.bytes, parts: () => enclosed(beginning, pairs) };
 }
 
 /** @returns a `TxnResponse` */

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { utf8FromText as bytes } from "../../../base/text.js";
-import { callText } from "./request-text.js";
+import { callText, txnText } from "./request-text.js";
+import { putRequest, txnRequest } from "../testing/fixture.js";
 
 const textOf = (request: Parameters<typeof InternalRaftRequest.create>[0]): string =>
   callText(InternalRaftRequest.encode(InternalRaftRequest.create(request)).finish());
@@ -15,4 +16,14 @@ test("a large request is named by its method, its first range and its user", () 
     'DeleteRange of "/jobs/" by the user "shop"',
   );
   assert.equal(textOf({ header: { ID: 1n }, txn: { compare: [{ key: bytes("lock") }, range] } }), 'Txn of "/jobs/"');
+});
+
+test("the text of a large transaction is cut off, also inside a nested one or a key", () => {
+  for (const key of ["k", "k".repeat(200_000)]) {
+    const put = { request: { $case: "requestPut", value: putRequest(key, "") } } as const;
+    const value = txnRequest({ success: Array.from({ length: 100 }, () => put) });
+    const success = Array.from({ length: 100 }, () => ({ request: { $case: "requestTxn", value } }) as const);
+    const text = txnText(txnRequest({ success }));
+    assert.ok(text.length < 70_000 && text.endsWith(" ...> failure:<>"));
+  }
 });

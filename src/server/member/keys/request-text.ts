@@ -31,6 +31,8 @@ import { bigintOf, type RequestId } from "../../../base/proto/request-id.js";
 const SECRET_KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
 
 const SHOWN_KEY_BYTES_MAX = 64;
+/** A transaction or a key is cut off after about so many characters: formatting all of it would take longer than applying it. */
+const TEXT_LENGTH_MAX = 64 * 1024;
 
 /** The text of the request in a log entry. */
 export function entryText(data: Uint8Array): string {
@@ -82,8 +84,17 @@ function putText({ key, value, ...rest }: PutRequest): string {
   return fieldsText({ key, valueSize: value.length, ...rest });
 }
 
-export function txnText({ compare, success, failure }: TxnRequest): string {
-  const list = <Part>(parts: readonly Part[], text: (part: Part) => string): string => `<${parts.map(text).join(" ")}>`;
+export function txnText({ compare, success, failure }: TxnRequest, lengthMax = TEXT_LENGTH_MAX): string {
+  let left = lengthMax;
+  const list = <Part>(parts: readonly Part[], text: (part: Part, lengthMax: number) => string): string => {
+    const texts: string[] = [];
+    for (const part of parts) {
+      if (left <= 0) return `<${[...texts, "..."].join(" ")}>`;
+      texts.push(text(part, left));
+      left -= texts.at(-1)!.length;
+    }
+    return `<${texts.join(" ")}>`;
+  };
   return `compare:${list(compare, compareText)} success:${list(success, operationText)} failure:${list(failure, operationText)}`;
 }
 
@@ -101,7 +112,7 @@ function compareText({ result, target, key, targetUnion, rangeEnd }: Compare): s
   });
 }
 
-function operationText({ request }: RequestOp): string {
+function operationText({ request }: RequestOp, lengthMax: number): string {
   switch (request?.$case) {
     case "requestRange":
       return `request_range:<${rangeText(request.value)}> `;
@@ -110,7 +121,7 @@ function operationText({ request }: RequestOp): string {
     case "requestDeleteRange":
       return `request_delete_range:<${fieldsText({ ...request.value })}> `;
     case "requestTxn":
-      return `request_txn:<${txnText(request.value)}>`;
+      return `request_txn:<${txnText(request.value, lengthMax)}>`;
     case undefined:
       return "";
   }
@@ -166,7 +177,8 @@ function isUnset(value: unknown): boolean {
 }
 
 function valueText(value: unknown): string {
-  if (value instanceof Uint8Array) return quoteBytes(value);
+  if (value instanceof Uint8Array)
+    return quoteBytes(value.subarray(0, TEXT_LENGTH_MAX)) + (value.length > TEXT_LENGTH_MAX ? "..." : "");
   if (typeof value === "string") return quoteBytes(utf8FromText(value));
   if (typeof value !== "object" || value === null) return String(value);
   // Names of enum values have no quotes.

@@ -37,6 +37,8 @@ export interface HttpRequest extends HttpHead {
   pieces(owes: () => boolean): AsyncIterable<Uint8Array>;
   /** Ends the request at once, so that the client sees an incomplete answer. */
   disconnect?(): void;
+  /** Whether the transport needs each message as one `BodyPart`, because it sends its size first. */
+  readonly needsWholeMessages?: boolean;
 }
 
 /** A request as received by the transport; its target is parsed in one place, `target.ts`. */

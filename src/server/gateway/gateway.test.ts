@@ -244,6 +244,36 @@ test("a large unary answer is one message of a websocket", async (t) => {
   assert.equal(received.length, 1_000);
 });
 
+test("a response of any size is one frame of a websocket, also while the client pings", async (t) => {
+  for (const bytes of [1, 1_000, 2_000_000]) {
+    const kv = { value: Buffer.alloc(bytes) };
+    const range = RangeResponse.encode(RangeResponse.fromPartial({ kvs: [kv] })).finish();
+    const events = WatchResponse.encode(WatchResponse.fromPartial({ events: [{ kv }] })).finish();
+    const watch = (stream: MessageStream): void => {
+      stream.onMessage = () => void stream.sendLarge(new Uint8Array(0), [events]);
+    };
+    const { port } = await gateway(t, {
+      [RANGE]: { kind: "unary", handle: () => range },
+      [WATCH]: { kind: "bidirectional", handle: watch },
+    });
+    for (const path of ["kv/range", "watch"]) {
+      const socket = new WebSocket(`ws://127.0.0.1:${port}/v3/${path}`);
+      const [[response]] = await Promise.all([once(socket, "upgrade"), once(socket, "open")]);
+      const received: Buffer[] = [];
+      (response as { socket: net.Socket }).socket.prependListener("data", (data: Buffer) => {
+        received.push(data);
+        if (path === "watch") socket.ping();
+      });
+      socket.send("{}");
+      const [message] = (await once(socket, "message")) as [Buffer];
+      assert.equal(received[0]![0], 0x81, "the first frame is the final one");
+      assert.ok(JSON.stringify(JSON.parse(message.toString())).includes(kv.value.toString("base64")));
+      if (path === "watch") await once(socket, "pong");
+      socket.terminate();
+    }
+  }
+});
+
 test("a paused handler gets no more messages until it resumes", async (t) => {
   const seen: bigint[] = [];
   let resume: () => void = () => undefined;

@@ -36,6 +36,7 @@ import { GatewayCall, CLIENT_CANCELED, timeoutOf } from "./gateway-call.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
+import { unaryBody } from "./unary-body.js";
 import { ResponseLines } from "./response-lines.js";
 import { GATEWAY_ROUTES, gatewayPath, type GatewayRoute } from "./routes.js";
 import type { Log } from "../../base/platform/log.js";
@@ -212,7 +213,8 @@ export class Gateway implements HttpTable {
     // The body of a client that has gone may never be read.
     if (request.signal.aborted) parts.return();
     else request.signal.addEventListener("abort", () => parts.return(), { once: true });
-    return this.#pieces(route, parts, call);
+    const pieces = this.#pieces(route, parts, call);
+    return unaryBody(pieces, parts, room, request.needsWholeMessages === true);
   }
 
   /** Converts an answer piece by piece, in the client's turns. */
@@ -227,11 +229,7 @@ export class Gateway implements HttpTable {
       meter === undefined
         ? this.#clock.yield().then(convert)
         : new Promise((resolve) => meter.sendInTurn(() => resolve(convert())));
-    try {
-      for (let piece = await next(); piece !== undefined; piece = await next()) yield piece;
-    } finally {
-      parts.return();
-    }
+    for (let piece = await next(); piece !== undefined; piece = await next()) yield piece;
   }
 
   /** Reads the single message of a request; as in etcd, anything after it is ignored. */

@@ -12,7 +12,7 @@
 import type { IncomingMessage } from "node:http";
 import { type WebSocket, WebSocketServer } from "ws";
 import { GRPC_LIMITS } from "../../net/grpc/limits.js";
-import { type HttpAnswer, type HttpRequest, type HttpUpgrade, withoutChunks } from "../../net/grpc/index.js";
+import type { HttpAnswer, HttpRequest, HttpUpgrade, LongChunk } from "../../net/grpc/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Gateway } from "./gateway.js";
 
@@ -68,6 +68,8 @@ class GatewaySocket {
   #isClosed = false;
   /** Whether the last frame ended within a line. */
   #isInLine = false;
+  /** A frame is partly written. Nothing is read meanwhile, because `ws` would answer a ping in the middle of it. */
+  #isInFrame = false;
   #wake: () => void = () => undefined;
 
   constructor(socket: WebSocket, upgrade: HttpUpgrade, clock: Clock) {
@@ -93,7 +95,10 @@ class GatewaySocket {
       const { body } = await handler(this.#request());
       if (typeof body === "string" || body instanceof Uint8Array) await this.#send(body);
       else {
-        for await (const lines of withoutChunks(body)) await this.#sendLines(lines);
+        for await (const part of body) {
+          if (typeof part === "function") await this.#sendLongLine(part);
+          else await this.#sendLines(Array.isArray(part) ? Buffer.concat(part) : part);
+        }
         if (this.#isInLine) await this.#send("");
       }
     } catch {
@@ -113,6 +118,7 @@ class GatewaySocket {
       signal: this.#gone.signal,
       header: (name) => this.#header(name),
       body: () => Promise.reject(new Error("the body of a websocket has no end")),
+      needsWholeMessages: true,
       pieces: () => this.#pieces(),
       disconnect: () => this.#socket.terminate(),
     };
@@ -133,13 +139,31 @@ class GatewaySocket {
       if (frame !== undefined) yield frame;
       else if (this.#isClosed) return;
       else {
-        this.#socket.resume();
+        if (!this.#isInFrame) this.#socket.resume();
         await new Promise<void>((resolve) => (this.#wake = resolve));
       }
     }
   }
 
-  /** Sends a line that arrives in several parts as one message with several frames. */
+  /** Writes one frame in pieces, which `ws` cannot do. */
+  async #sendLongLine(pieces: LongChunk): Promise<void> {
+    let size = 0;
+    for await (const piece of pieces()) {
+      this.#gone.signal.throwIfAborted();
+      size += withoutLineEnd(piece).length;
+    }
+    const wasPaused = this.#socket.isPaused;
+    this.#isInFrame = true;
+    this.#socket.pause();
+    const { socket } = this.#upgrade;
+    await this.#write((done) => socket.write(textFrameHeader(size), done));
+    for await (const piece of pieces()) await this.#write((done) => socket.write(withoutLineEnd(piece), done));
+    this.#isInFrame = false;
+    if (!wasPaused) this.#socket.resume();
+    this.#wake();
+  }
+
+  /** A line arrives in several parts only for lack of memory. It is then one message with several frames. */
   async #sendLines(lines: Uint8Array): Promise<void> {
     for (let at = 0; at < lines.length;) {
       const end = lines.indexOf(0x0a, at);
@@ -151,11 +175,15 @@ class GatewaySocket {
   }
 
   /** Resolves when the frame was written. @param isLast whether it ends the message */
-  async #send(line: string | Uint8Array, isLast = true): Promise<void> {
+  #send(line: string | Uint8Array, isLast = true): Promise<void> {
+    return this.#write((done) => this.#socket.send(line, { binary: false, fin: isLast }, done));
+  }
+
+  async #write(write: (done: (error?: Error | null) => void) => unknown): Promise<void> {
     const late = this.#clock.after(GRPC_LIMITS.answerStallMs, () => this.#socket.terminate());
     try {
       await new Promise<void>((resolve, reject) => {
-        this.#socket.send(line, { binary: false, fin: isLast }, (error) => {
+        write((error) => {
           if (error) reject(error);
           else resolve();
         });
@@ -164,6 +192,17 @@ class GatewaySocket {
       late.cancel();
     }
   }
+}
+
+const withoutLineEnd = (piece: Uint8Array): Uint8Array => (piece.at(-1) === 0x0a ? piece.subarray(0, -1) : piece);
+
+/** RFC 6455, section 5.2: a final text frame, with its size in the shortest form. */
+function textFrameHeader(size: number): Uint8Array {
+  if (size < 126) return Uint8Array.of(0x81, size);
+  if (size < 0x1_0000) return Uint8Array.of(0x81, 126, size >> 8, size & 0xff);
+  const header = Buffer.of(0x81, 127, 0, 0, 0, 0, 0, 0, 0, 0);
+  header.writeUIntBE(size, 4, 6);
+  return header;
 }
 
 const protocolOf = (request: IncomingMessage): string | undefined => request.headers["sec-websocket-protocol"];

@@ -141,3 +141,13 @@ test("a new stream does not get the rest of a message, and raft is told of the l
   await turns(3);
   assert.deepEqual(next.messages, [message]);
 });
+
+test("forwarded writes are queued beyond the size limit until the oldest has timed out", (t) => {
+  let now = 0;
+  t.mock.method(clock, "now", () => now);
+  const { writer } = setUp();
+  const proposal = { ...append(1_000_000, 1), type: MessageType.propose };
+  for (let count = 0; count < 200; count++) assert.ok(writer.add(proposal));
+  now += peerTimeouts().consensusMs + 1;
+  assert.equal(writer.add(proposal), false);
+});

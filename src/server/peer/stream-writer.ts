@@ -57,6 +57,8 @@ export class StreamWriter {
   #queue: Message[] = [];
   /** Total size of the entries in the queue. */
   #queuedBytes = 0;
+  /** When each proposal in the queue was added. */
+  #proposedAt: number[] = [];
   /** What has left the queue, and is not completely written. */
   #batch: Batch | undefined;
   /** The connection's buffer is full; `onDrain` is called when it has space. */
@@ -103,13 +105,18 @@ export class StreamWriter {
   /** Queues a message for the next `flush`; returns false if the queue is full or there is no stream. */
   add(message: Message): boolean {
     if (this.#attached === undefined) return false;
-    const bytes = entryBytes(message);
-    if (this.#queue.length >= STREAM_MESSAGES_MAX || this.#queuedBytes + bytes > STREAM_BYTES_MAX) {
-      if (this.#queue.length > 0) return false;
-    }
+    if (this.#queue.length >= STREAM_MESSAGES_MAX || this.#isTooLarge) return false;
+    if (message.type === MessageType.propose) this.#proposedAt.push(this.#context.clock.now());
     this.#queue.push(message);
-    this.#queuedBytes += bytes;
+    this.#queuedBytes += entryBytes(message);
     return true;
+  }
+
+  /** Forwarded writes share their memory with the waiting calls, so their size counts only when those have timed out. */
+  get #isTooLarge(): boolean {
+    if (this.#queuedBytes < STREAM_BYTES_MAX) return false;
+    const { clock, timeouts } = this.#context;
+    return clock.now() - (this.#proposedAt[0] ?? -Infinity) > timeouts.consensusMs;
   }
 
   /** Writes the queued messages as far as the connection accepts them. After a whole part, the rest waits for the next turn. */
@@ -132,6 +139,7 @@ export class StreamWriter {
     do {
       const message = this.#queue[taken++]!;
       this.#queuedBytes -= entryBytes(message);
+      if (message.type === MessageType.propose) this.#proposedAt.shift();
       encoder.encode(buffer, message);
       if (beginsUncommitted(message)) partBytes = STREAM_PART_BYTES;
     } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
@@ -209,6 +217,7 @@ export class StreamWriter {
     const unsent = this.#writes > 0 || this.#batch !== undefined || this.#queue.length > 0;
     this.#attached = undefined;
     this.#queue = [];
+    this.#proposedAt = [];
     this.#queuedBytes = 0;
     this.#batch = undefined;
     this.#writes = 0;

@@ -171,8 +171,8 @@ export const STREAM_MESSAGES_MAX = 4_096;
 export const PIPELINE_MESSAGES_MAX = 64;
 /** Parallel requests of the pipeline (as in etcd). */
 export const PIPELINE_REQUESTS_MAX = 4;
-/** Parallel small requests to one member; further ones wait. Those of six followers fit into the leader's `PEER_CONNECTIONS_MAX`. */
-export const PEER_CALLS_MAX = 64;
+/** Connections for small requests to one member; further requests share them. Those of six followers fit into the leader's `PEER_CONNECTIONS_MAX`. */
+export const PEER_CALL_CONNECTIONS_MAX = 64;
 
 /** Bytes of entries queued for one stream: etcd's only limit are raft's 512 appends of 512 KiB. Above it a follower is probed. */
 export const STREAM_BYTES_MAX = mebibytes(64);

@@ -5,9 +5,10 @@ import * as http from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import test from "node:test";
 import { until } from "../../base/testing/until.js";
-import { PEER_CALLS_MAX } from "../../base/limits.js";
+import { PEER_CALL_CONNECTIONS_MAX } from "../../base/limits.js";
 import { CodedError } from "../../base/errors.js";
 import { type Clock, silentLog } from "../../base/platform/index.js";
+import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../base/proto/index.js";
 import { makeMessage, MessageType } from "../../base/proto/raft.js";
 import { loadTls, type ServerTls } from "../../net/tls/index.js";
 import { TestAuthority } from "../../net/tls/testing/authority.js";
@@ -64,9 +65,9 @@ test("calls share one TLS connection, even if the answer is that a lease does no
   assert.equal(counting.handshakes, 1);
   assert.equal(fixture.logCount("rejected request on peer endpoint"), 0);
 
-  const burst = Array.from({ length: 3 * PEER_CALLS_MAX }, () => follower.renewLease([leader.url], 7n));
+  const burst = Array.from({ length: 3 * PEER_CALL_CONNECTIONS_MAX }, () => follower.renewLease([leader.url], 7n));
   assert.deepEqual(new Set(await Promise.all(burst)), new Set([60]));
-  assert.ok(counting.handshakes <= PEER_CALLS_MAX, `${counting.handshakes} connections for a burst`);
+  assert.ok(counting.handshakes <= PEER_CALL_CONNECTIONS_MAX, `${counting.handshakes} connections for a burst`);
 });
 
 test("a member that is starting is not dialed again for each refused stream and message", async (t) => {
@@ -93,6 +94,31 @@ test("a member that is starting is not dialed again for each refused stream and 
   await until(() => fixture.logCount("peer deactivated again") > 10, "several attempts of the streams");
   assert.equal(counting.handshakes, 3, "one for each stream, and one for the messages");
 });
+
+for (const answersMax of [Infinity, 7]) {
+  test(`1,000 renewals arrive before the first answer, at a server with ${answersMax} answers for a connection`, async (t) => {
+    const fixture = PeerFixture.for(t);
+    const ttls = Array.from({ length: 1_000 }, (_, at) => at + 1);
+    let arrived = 0;
+    const allArrived = until(() => arrived >= ttls.length, "all renewals");
+    const counts = new WeakMap<Socket, number>();
+    const server = http.createServer((request, response) => {
+      arrived++;
+      counts.set(request.socket, (counts.get(request.socket) ?? 0) + 1);
+      if (counts.get(request.socket) === answersMax) response.setHeader("Connection", "close");
+      request.once("data", (body: Buffer) => {
+        const { ID } = LeaseKeepAliveRequest.decode(body);
+        response.write(LeaseKeepAliveResponse.encode({ header: undefined, ID, TTL: Number(ID) }).finish());
+        void allArrived.then(() => response.end());
+      });
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    fixture.onCleanup(() => server.close().closeAllConnections());
+    const urls = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+    const follower = await fixture.openPort({ timeouts: { dialMs: 60_000, consensusMs: 60_000 } });
+    assert.deepEqual(await Promise.all(ttls.map((ttl) => follower.renewLease(urls, BigInt(ttl)))), ttls);
+  });
+}
 
 const STALE: Readonly<Record<string, (socket: Socket) => void>> = {
   closed: (socket) => socket.end(),

@@ -1,167 +1,86 @@
 /**
  * Sends small requests to one peer URL and reads their answers. Connections are kept for later calls.
  *
- * Invariant: a kept connection never fails a call. If it was closed, or stays silent because a firewall has forgotten
- * it, the request is repeated on a new one.
+ * Invariants:
+ * - No call waits for a free connection, so distance does not limit their rate. Node's client cannot do this.
+ * - A kept connection never fails a call. If it was closed, or stays silent because a firewall has forgotten it, the
+ *   request is repeated on a new one.
  */
-import type { ClientRequest } from "node:http";
-import { PEER_CALLS_MAX } from "../../base/limits.js";
-import { textFromUtf8 } from "../../base/text.js";
-import type { Clock, Timer } from "../../base/platform/index.js";
-import { ConnectionPool, type Dialer, type DialOptions } from "./dialer.js";
+import { validateHeaderValue } from "node:http";
+import { PEER_CALL_CONNECTIONS_MAX, PEER_RESPONSE_BYTES_MAX } from "../../base/limits.js";
+import type { Timer } from "../../base/platform/index.js";
+import type { Answer } from "./answer-reader.js";
+import { CallConnection, type CallsDependencies } from "./call-connection.js";
+import type { DialOptions } from "./dialer.js";
 import { PeerError } from "./errors.js";
-import { readBody } from "./read-body.js";
-import { afterSilence, type PeerTimeouts } from "./timeouts.js";
+import { afterSilence } from "./timeouts.js";
+import { peerAddress } from "./urls.js";
 
 export interface Call extends Pick<DialOptions, "method" | "path" | "headers"> {
   readonly body?: string | Uint8Array;
-  /** For the whole call, including the wait for a connection. */
+  /** For the whole call, including a new connection. */
   readonly timeoutMs: number;
   /** The request must not be sent twice, so it gets a new connection. */
   readonly once?: boolean;
   readonly answerBytesMax?: number;
 }
 
-export interface Answer {
-  readonly status: number;
-  readonly bytes: Uint8Array;
-  readonly text: string;
-  header(name: string): string | undefined;
-}
-
-export interface CallsDependencies {
-  readonly dialer: Dialer;
-  readonly clock: Clock;
-  readonly timeouts: PeerTimeouts;
-}
-
 export class Calls {
   readonly #url: string;
+  readonly #host: string;
   readonly #d: CallsDependencies;
-  readonly #pool: ConnectionPool;
-  /** Calls that wait for one of the running ones to end, the oldest first. */
-  readonly #waiting = new Set<RunningCall>();
-  #running = 0;
+  readonly #pool = new Set<CallConnection>();
 
+  /** @throws PeerError for an invalid URL */
   constructor(url: string, d: CallsDependencies) {
+    const { host, port } = peerAddress(url);
     this.#url = url;
+    this.#host = `${host.includes(":") ? `[${host}]` : host}:${port}`;
     this.#d = d;
-    this.#pool = ConnectionPool.keeping(d.timeouts.connectionMs);
   }
 
   /** @throws PeerError, or the error of the connection */
   async send(call: Call): Promise<Answer> {
-    const running = new RunningCall(this.#url, call, this.#d);
-    this.#waiting.add(running);
-    this.#startNext();
+    const { path, timeoutMs, once = false, answerBytesMax = PEER_RESPONSE_BYTES_MAX } = call;
+    const request = this.#encode(call);
+    const connections = new Set<CallConnection>();
+    let timer: Timer | undefined;
     try {
-      return await running.answer;
-    } finally {
-      running.end();
-      if (!this.#waiting.delete(running)) this.#running--;
-      this.#startNext();
-    }
-  }
-
-  #startNext(): void {
-    const [next] = this.#waiting;
-    if (next === undefined || this.#running >= PEER_CALLS_MAX) return;
-    this.#waiting.delete(next);
-    this.#running++;
-    next.start(this.#pool);
-  }
-}
-
-/** A call with its one or two requests. The first answer counts. */
-class RunningCall {
-  readonly answer: Promise<Answer>;
-  readonly #url: string;
-  readonly #call: Call;
-  readonly #d: CallsDependencies;
-  readonly #unanswered = new Set<ClientRequest>();
-  readonly #timers: Timer[] = [];
-  #resolve!: (answer: Answer) => void;
-  #reject!: (error: unknown) => void;
-  #mayRepeat = false;
-
-  constructor(url: string, call: Call, d: CallsDependencies) {
-    this.#url = url;
-    this.#call = call;
-    this.#d = d;
-    this.answer = new Promise((resolve, reject) => ([this.#resolve, this.#reject] = [resolve, reject]));
-    this.#after(call.timeoutMs, () => {
-      this.#reject(new PeerError("PEER_TIMEOUT", `${url}${call.path} does not answer within ${call.timeoutMs} ms`));
-    });
-  }
-
-  start(pool: ConnectionPool): void {
-    this.#send(this.#call.once === true ? undefined : pool);
-  }
-
-  /** Aborts what is still running. */
-  end(): void {
-    this.#mayRepeat = false;
-    for (const timer of this.#timers) timer.cancel();
-    for (const request of this.#unanswered) request.destroy();
-  }
-
-  #send(pool: ConnectionPool | undefined): void {
-    const { method, path, headers, body } = this.#call;
-    const length = body === undefined ? {} : { "Content-Length": String(Buffer.byteLength(body)) };
-    let request: ClientRequest;
-    try {
-      request = this.#d.dialer.request(this.#url, { method, path, headers: { ...headers, ...length }, pool });
-    } catch (error) {
-      this.#reject(error);
-      return;
-    }
-    this.#unanswered.add(request);
-    if (request.reusedSocket) {
-      this.#mayRepeat = true;
-      this.#after(this.#d.timeouts.dialMs / 2, () => this.#repeat());
-    }
-    answerOf(request, this.#url, this.#call.answerBytesMax).then(
-      (answer) => {
-        this.#unanswered.delete(request);
-        this.#resolve(answer);
-      },
-      (error: unknown) => {
-        this.#unanswered.delete(request);
-        request.destroy();
-        this.#repeat();
-        if (this.#unanswered.size === 0) this.#reject(error);
-      },
-    );
-    request.end(body);
-  }
-
-  #repeat(): void {
-    if (!this.#mayRepeat) return;
-    this.#mayRepeat = false;
-    this.#send(undefined);
-  }
-
-  #after(delayMs: number, run: () => void): void {
-    this.#timers.push(afterSilence(this.#d.clock, delayMs, run));
-  }
-}
-
-function answerOf(request: ClientRequest, url: string, bytesMax?: number): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const onClose = (): void => reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`));
-    request.on("error", reject);
-    request.once("close", onClose);
-    request.once("response", (response) => {
-      request.off("close", onClose);
-      const answerWith = (bytes: Uint8Array): Answer => ({
-        status: response.statusCode ?? 0,
-        bytes,
-        get text() {
-          return textFromUtf8(bytes);
-        },
-        header: (name) => response.headers[name]?.toString(),
+      return await new Promise((resolve, reject) => {
+        timer = afterSilence(this.#d.clock, timeoutMs, () => {
+          reject(new PeerError("PEER_TIMEOUT", `${this.#url}${path} does not answer within ${timeoutMs} ms`));
+        });
+        const connection = (once ? undefined : this.#maybeKept()) ?? new CallConnection(this.#url, this.#d, this.#pool);
+        connection.send({ request, answerBytesMax, connections, resolve, reject });
+        if (once) connection.retire();
       });
-      readBody(response, bytesMax).then((bytes) => resolve(answerWith(bytes)), reject);
-    });
-  });
+    } finally {
+      timer?.cancel();
+      for (const late of connections) {
+        connections.delete(late);
+        late.retire();
+      }
+    }
+  }
+
+  /** A slow answer delays those behind it, so calls share a connection only when no further one is allowed. */
+  #maybeKept(): CallConnection | undefined {
+    let best: CallConnection | undefined;
+    for (const connection of this.#pool) {
+      if (connection.load === 0) return connection;
+      if (best === undefined || connection.load < best.load) best = connection;
+    }
+    return this.#pool.size < PEER_CALL_CONNECTIONS_MAX ? undefined : best;
+  }
+
+  #encode({ method, path, headers = {}, body }: Call): string {
+    let head = `${method} ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n`;
+    for (const [name, value] of Object.entries(headers)) {
+      validateHeaderValue(name, value); // a token comes from a client
+      head += `${name}: ${value}\r\n`;
+    }
+    if (body === undefined) return `${head}\r\n`;
+    const content = Buffer.from(body).toString("latin1");
+    return `${head}Content-Length: ${content.length}\r\n\r\n${content}`;
+  }
 }

@@ -3,10 +3,11 @@
  *
  * A snapshot uses a connection of its own; other requests reuse theirs.
  */
+import { once } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
-import { connect, type Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls, type TLSSocket } from "node:tls";
 import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
 import type { Clock, Timer } from "../../base/platform/index.js";
 import { type ConnectionSetup, plainAgent, secureAgent } from "./agents.js";
@@ -16,7 +17,7 @@ import { lookupRemark, resolveHost } from "../../base/platform/node/names.js";
 import type { ClientTls } from "../../net/tls/index.js";
 import { RefusedHosts } from "./refused-hosts.js";
 import { afterSilence, type PeerTimeouts } from "./timeouts.js";
-import { isEncrypted, peerAddress } from "./urls.js";
+import { isEncrypted, type PeerAddress, peerAddress } from "./urls.js";
 
 export interface DialOptions {
   readonly method: "GET" | "POST";
@@ -77,13 +78,18 @@ export class ConnectionPool {
   }
 }
 
+/** A request or a connection, from the start of its dialing. */
+interface Attempt {
+  destroy(error: Error): void;
+}
+
 export class Dialer {
   readonly #clock: Clock;
   readonly #timeouts: DialerDependencies["timeouts"];
   readonly #tls: ClientTls;
   readonly #hasCertificate: boolean;
   readonly #source: { readonly localAddress?: string };
-  readonly #requests = new Set<http.ClientRequest>();
+  readonly #requests = new Set<Attempt>();
   readonly #sockets = new Set<Socket>();
   readonly #single = ConnectionPool.single();
   readonly #refused: RefusedHosts;
@@ -106,31 +112,10 @@ export class Dialer {
    * PeerError
    */
   request(url: string, { method, path, headers, pool, onConnected }: DialOptions): http.ClientRequest {
-    if (this.#closed) throw new PeerError("PEER_CLOSED", `no request to ${url}: this member's peer port is closed`);
-    const address = peerAddress(url);
-    const { host, port, socketPath } = address;
-    const secure = isEncrypted(address, this.#hasCertificate);
-    const where = socketPath ?? `${host}:${port}`;
-    this.#refused.assertOpen(where);
+    const { address, secure, where } = this.#targetOf(url);
+    const { host, port } = address;
     const opening = new AbortController();
-    // Members check the cluster ID, so an outdated address does no harm.
-    const resolve = async (name: string): Promise<readonly string[]> => {
-      if (!this.#hasAddress.has(name)) this.#hasAddress.set(name, false);
-      let addresses: readonly string[] | undefined;
-      try {
-        return (addresses = await resolveHost(name, true));
-      } finally {
-        this.#hasAddress.set(name, addresses !== undefined);
-      }
-    };
-    const openSocket = async (): Promise<Socket> =>
-      socketPath === undefined
-        ? connectToHost({ host, port }, opening.signal, {
-            clock: this.#clock,
-            open: (...to) => this.#open(...to),
-            resolve,
-          })
-        : this.#keep(connect({ path: socketPath }));
+    const openSocket = (): Promise<Socket> => this.#openSocket(address, opening.signal);
     const onSecured = (socket: TLSSocket): void => this.#tls.verify(socket, host);
     const opener: ConnectionSetup = { openSocket, onSecured };
     const options: http.RequestOptions = { host, port, method, path, headers: { ...headers }, ...opener };
@@ -142,6 +127,68 @@ export class Dialer {
     endWith(request, opening);
     this.#limitDialing(request, host, where, onConnected);
     return request;
+  }
+
+  /** Opens a connection, and verifies it if it has TLS. @throws PeerError, or the error of the connection */
+  async connect(url: string, signal: AbortSignal): Promise<Socket> {
+    const { address, secure, where } = this.#targetOf(url);
+    const { host } = address;
+    const opening = new AbortController();
+    let socket: Socket | undefined;
+    const attempt = {
+      destroy: (error: Error): void => {
+        opening.abort(error);
+        socket?.destroy(error);
+      },
+    };
+    this.#requests.add(attempt);
+    signal.addEventListener("abort", () => attempt.destroy(signal.reason as Error));
+    let timer = this.#limit(attempt, `connection to ${where}`, host, this.#timeouts.dialMs);
+    try {
+      socket = await this.#openSocket(address, opening.signal);
+      if (secure) {
+        timer.cancel();
+        timer = this.#limit(attempt, `TLS handshake with ${where}`, host, this.#timeouts.handshakeMs);
+        const secured = connectTls({ ...this.#tls.options(), socket, ...(isIP(host) === 0 && { servername: host }) });
+        socket = secured.on("error", () => undefined);
+        await once(secured, "secureConnect", { signal: opening.signal });
+        this.#refused.watch(secured, where, (onAnswer) => secured.once("data", onAnswer));
+        this.#tls.verify(secured, host);
+      }
+      if (socket.errored !== null) throw socket.errored;
+      socket.once("close", () => this.#requests.delete(attempt));
+      return socket;
+    } catch (error) {
+      this.#requests.delete(attempt);
+      socket?.destroy();
+      throw opening.signal.aborted ? opening.signal.reason : error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** @throws PeerError if the URL cannot be dialed now */
+  #targetOf(url: string): { readonly address: PeerAddress; readonly secure: boolean; readonly where: string } {
+    if (this.#closed) throw new PeerError("PEER_CLOSED", `no request to ${url}: this member's peer port is closed`);
+    const address = peerAddress(url);
+    const where = address.socketPath ?? `${address.host}:${address.port}`;
+    this.#refused.assertOpen(where);
+    return { address, secure: isEncrypted(address, this.#hasCertificate), where };
+  }
+
+  async #openSocket({ host, port, socketPath }: PeerAddress, signal: AbortSignal): Promise<Socket> {
+    if (socketPath !== undefined) return this.#keep(connect({ path: socketPath }));
+    // Members check the cluster ID, so an outdated address does no harm.
+    const resolve = async (name: string): Promise<readonly string[]> => {
+      if (!this.#hasAddress.has(name)) this.#hasAddress.set(name, false);
+      let addresses: readonly string[] | undefined;
+      try {
+        return (addresses = await resolveHost(name, true));
+      } finally {
+        this.#hasAddress.set(name, addresses !== undefined);
+      }
+    };
+    return connectToHost({ host, port }, signal, { clock: this.#clock, open: (...to) => this.#open(...to), resolve });
   }
 
   /** Whether the last lookup of the URL's host has failed, or the first one is still waiting. A later one that waits will use the last address. */
@@ -174,11 +221,7 @@ export class Dialer {
 
   /** Destroys a request whose connection or TLS handshake takes too long. Each has its own timeout. */
   #limitDialing(request: http.ClientRequest, host: string, where: string, onConnected?: () => void): void {
-    const limit = (what: string, limitMs: number): Timer =>
-      afterSilence(this.#clock, limitMs, () => {
-        request.destroy(new PeerError("PEER_TIMEOUT", `no ${what} ${where} within ${limitMs} ms${lookupRemark(host)}`));
-      });
-    let timer = limit("connection to", this.#timeouts.dialMs);
+    let timer = this.#limit(request, `connection to ${where}`, host, this.#timeouts.dialMs);
     request.once("close", () => timer.cancel());
     request.once("socket", (socket) => {
       timer.cancel();
@@ -186,12 +229,18 @@ export class Dialer {
         onConnected?.();
         return;
       }
-      timer = limit("TLS handshake with", this.#timeouts.handshakeMs);
+      timer = this.#limit(request, `TLS handshake with ${where}`, host, this.#timeouts.handshakeMs);
       socket.once("secureConnect", () => {
         timer.cancel();
-        this.#refused.watch(socket as TLSSocket, request, where);
+        this.#refused.watch(socket as TLSSocket, where, (onAnswer) => request.once("response", onAnswer));
         onConnected?.();
       });
+    });
+  }
+
+  #limit(attempt: Attempt, what: string, host: string, limitMs: number): Timer {
+    return afterSilence(this.#clock, limitMs, () => {
+      attempt.destroy(new PeerError("PEER_TIMEOUT", `no ${what} within ${limitMs} ms${lookupRemark(host)}`));
     });
   }
 

@@ -18,7 +18,9 @@ import type {
   RemoteCluster,
 } from "../../storage/membership/peer-transport.js";
 import { AUTOPILOT_PATH, QUESTION_HEADER } from "./autopilot-route.js";
-import { type Answer, type Call, Calls, type CallsDependencies } from "./calls.js";
+import type { Answer } from "./answer-reader.js";
+import type { CallsDependencies } from "./call-connection.js";
+import { type Call, Calls } from "./calls.js";
 import { PeerError, PeerRefusal } from "./errors.js";
 import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText, historyHeaders } from "./headers.js";
 import {

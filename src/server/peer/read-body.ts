@@ -6,15 +6,15 @@ import { textFromUtf8 } from "../../base/text.js";
 import { PeerError } from "./errors.js";
 
 /** Reads a whole body. @throws PeerError PEER_TOO_LARGE, PEER_CUT */
-export async function readBody(response: IncomingMessage, bytesMax = PEER_RESPONSE_BYTES_MAX): Promise<Uint8Array> {
+async function readBody(response: IncomingMessage): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let size = 0;
   let onData: (chunk: Uint8Array) => void = () => undefined;
   const whole = new Promise<void>((resolve, reject) => {
     onData = (chunk) => {
       size += chunk.length;
-      if (size <= bytesMax) parts.push(chunk);
-      else reject(new PeerError("PEER_TOO_LARGE", `a body of more than ${bytesMax} bytes`));
+      if (size <= PEER_RESPONSE_BYTES_MAX) parts.push(chunk);
+      else reject(new PeerError("PEER_TOO_LARGE", `a body of more than ${PEER_RESPONSE_BYTES_MAX} bytes`));
     };
     response.on("data", onData);
     response.once("end", resolve);

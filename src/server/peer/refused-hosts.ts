@@ -4,7 +4,6 @@
  * second, so such a host is not dialed for one second. Only several failures in a row count: a member that is killed
  * closes its connections without an answer, too.
  */
-import type { ClientRequest } from "node:http";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/platform/index.js";
 import { alertIn, TlsError } from "../../net/tls/index.js";
@@ -44,7 +43,7 @@ export class RefusedHosts {
   }
 
   /** Watches the first request after a handshake. */
-  watch(socket: TLSSocket, request: ClientRequest, host: string): void {
+  watch(socket: TLSSocket, host: string, whenAnswered: (run: () => void) => void): void {
     const refuse = (reason: string | undefined): void => {
       stopWatching();
       if (reason === undefined) return;
@@ -55,7 +54,7 @@ export class RefusedHosts {
     const onEnd = (): void => refuse(CLOSED);
     const stopWatching = (): void => void socket.off("error", onError).off("end", onEnd);
     socket.on("error", onError).on("end", onEnd);
-    request.once("response", () => {
+    whenAnswered(() => {
       stopWatching();
       this.#refused.delete(host);
     });

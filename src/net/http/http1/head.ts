@@ -39,13 +39,14 @@ export const HEAD_BYTES_MAX = 1_048_576 + 4_096;
 /** Go only limits the size. No client sends so many lines, and parsing them is slow. */
 const LINES_MAX = 10_000;
 
+const NO_BYTES = new Uint8Array(0);
 const LF = 0x0a;
 const CR = 0x0d;
 const FIRST_BUFFER_BYTES = 1_024;
 
 /** Collects the bytes of a head. */
 export class HeadBuffer {
-  #bytes: Uint8Array = new Uint8Array(0);
+  #bytes: Uint8Array = NO_BYTES;
   #size = 0;
   /** No empty line starts before this position. */
   #searched = 0;
@@ -61,6 +62,12 @@ export class HeadBuffer {
 
   add(chunk: Uint8Array): void {
     const size = this.#size + chunk.length;
+    if (this.#size === 0) {
+      // No copy, which would be repeated for each of many pipelined messages. A full buffer is never written to.
+      this.#bytes = chunk;
+      this.#size = size;
+      return;
+    }
     if (size > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(size, this.#bytes.length * 2, FIRST_BUFFER_BYTES));
       grown.set(this.#bytes.subarray(0, this.#size));
@@ -90,7 +97,7 @@ export class HeadBuffer {
   /** Removes and returns all bytes. */
   takeRest(): Uint8Array {
     const rest = this.#bytes.subarray(0, this.#size);
-    this.#bytes = new Uint8Array(0);
+    this.#bytes = NO_BYTES;
     this.#size = 0;
     this.#searched = 0;
     return rest;

@@ -6,7 +6,7 @@ import { noMetrics } from "../metrics.js";
 import { settle } from "../../../../sim/index.js";
 
 /** Simulates raft: each read index request is answered when the test calls `confirm`. */
-function fixture(): {
+function fixture(current = { appliedIndex: 1 }): {
   readonly reads: LinearizableReads;
   readonly results: string[];
   readonly confirm: () => void;
@@ -27,7 +27,7 @@ function fixture(): {
       node: { readIndex: (context) => void requested.push(context) },
       loop: { schedule: () => undefined },
       ids: { next: () => ({ high: 0, low: ++contexts }) },
-      current: { appliedIndex: 1 },
+      current,
       clock: { now: () => now, yield: () => new Promise((resolve) => turns.push(resolve)) },
       metrics: { ...noMetrics, count: (name) => void results.push(name) },
       member: { fail: assert.ifError },
@@ -119,4 +119,14 @@ test("pending reads are rejected when the member stops", async () => {
   assert.equal(results.filter((word) => word.endsWith("rejected")).length, 21 - done);
   await runAll(turns);
   assert.equal(results.length, 21);
+});
+
+test("a wait for an index ends when that is applied, without a confirmation", async () => {
+  const current = { appliedIndex: 1 };
+  const { reads, results } = fixture(current);
+  for (const index of [2, 3]) void reads.waitForIndex(index).then(() => results.push(`${index}`));
+  current.appliedIndex = 2;
+  reads.onApplied();
+  await settle();
+  assert.deepEqual(results, ["2"]);
 });

@@ -64,6 +64,7 @@ export class LinearizableReads {
   #next: Waiter[] = [];
   #current: Confirmation | undefined;
   readonly #due: Batch[] = [];
+  readonly #waitingForIndex = new Set<{ readonly index: number; readonly resolve: () => void }>();
   #isRunning = false;
   #closed: RequestError | undefined;
 
@@ -80,6 +81,17 @@ export class LinearizableReads {
   /** Resolves when a local read sees everything that was acknowledged before this call. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => this.waitWithCallback({ resolve, reject, isPromise: true }));
+  }
+
+  /** Like `wait`, but resolves at the latest when this index, which is not applied yet, has been applied. */
+  waitForIndex(index: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const waiter = { index, resolve };
+      this.#waitingForIndex.add(waiter);
+      void this.wait()
+        .then(resolve, reject)
+        .then(() => this.#waitingForIndex.delete(waiter));
+    });
   }
 
   /** `wait` with a callback. */
@@ -129,6 +141,11 @@ export class LinearizableReads {
 
   /** Entries were applied, so the current reads may be ready. */
   onApplied(): void {
+    for (const waiter of this.#waitingForIndex) {
+      if (waiter.index > this.#dependencies.current.appliedIndex) break;
+      this.#waitingForIndex.delete(waiter);
+      waiter.resolve();
+    }
     const current = this.#current;
     if (current?.index === undefined || this.#dependencies.current.appliedIndex < current.index) return;
     this.#current = undefined;

@@ -19,6 +19,7 @@ import { type CallContext, isAbandoned, type LeaseList, type Receiver } from "..
 import type { CurrentTables } from "../tables/current-tables.js";
 import { canceled, RequestError } from "../errors.js";
 import { assertAuthRevision } from "../keys/key-reads.js";
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
 import type { Leadership } from "../cluster/leadership.js";
 import { LeaseControl } from "./lease-control.js";
 import type { LeaseExpirer } from "./lease-expirer.js";
@@ -51,6 +52,7 @@ export interface LeaseRequestsDependencies {
   readonly requests: LoggedRequests;
   readonly ids: RequestIds;
   readonly expirer: LeaseExpirer;
+  readonly confirmations: LinearizableReads;
   readonly consensus: LeaseConsensus;
   readonly maintenance: MaintenanceRequests;
 }
@@ -141,7 +143,7 @@ export class LeaseRequests {
   renewAsLeader(id: bigint): Promise<number> {
     const { expirer, leadership } = this.#d;
     return expirer.whileHolding(id, async () => {
-      if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
+      if (!this.#canAnswerFromMemory()) await this.#catchUp();
       return leadership.unlessChanged(
         new Promise<number>((resolve, reject) => expirer.renewWithCallback(id, { resolve, reject })),
       );
@@ -150,7 +152,7 @@ export class LeaseRequests {
 
   async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
     const { current, clock } = this.#d;
-    if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
+    if (!this.#canAnswerFromMemory()) await this.#catchUp();
     await current.readsAllowed;
     const { leases } = current.tables;
     const time = leases.timeToLive(ID);
@@ -169,6 +171,17 @@ export class LeaseRequests {
     const { leadership, current, node } = this.#d;
     const { term, commit } = node.basicStatus();
     return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
+  }
+
+  /** A certain leader waits only for its own entries: a round trip to a majority would delay all calls that a follower has sent behind this one. */
+  async #catchUp(): Promise<void> {
+    const { leadership, current, node, confirmations, consensus } = this.#d;
+    const { term, commit } = node.basicStatus();
+    if (leadership.isCertain && current.appliedTerm === term) {
+      await leadership.unlessChanged(confirmations.waitForIndex(commit));
+      if (leadership.isCertain) return;
+    }
+    await consensus.confirmLeadership();
   }
 
   /**

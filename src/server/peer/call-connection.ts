@@ -1,0 +1,140 @@
+/** One connection for small requests. Each is written at once, and the answers come in the same order (HTTP/1.1 pipelining). */
+import type { Socket } from "node:net";
+import { plainBytes } from "../../base/bytes.js";
+import type { Clock, Timer } from "../../base/platform/index.js";
+import { nextTick } from "../../base/platform/node/real-time.js";
+import { type Answer, type AnswerListener, AnswerReader } from "./answer-reader.js";
+import type { Dialer } from "./dialer.js";
+import { PeerError } from "./errors.js";
+import { afterSilence, type PeerTimeouts } from "./timeouts.js";
+
+export interface CallsDependencies {
+  readonly dialer: Dialer;
+  readonly clock: Clock;
+  readonly timeouts: PeerTimeouts;
+}
+
+/** A call that may be sent on several connections. The first answer counts. */
+export interface PendingCall {
+  /** Head and body, one character for each byte. */
+  readonly request: string;
+  readonly answerBytesMax: number;
+  /** Those that may still answer it. */
+  readonly connections: Set<CallConnection>;
+  resolve(answer: Answer): void;
+  reject(error: unknown): void;
+}
+
+export class CallConnection implements AnswerListener {
+  readonly #url: string;
+  readonly #d: CallsDependencies;
+  readonly #pool: Set<CallConnection>;
+  readonly #opening = new AbortController();
+  /** In the order of their answers. */
+  readonly #calls: PendingCall[] = [];
+  #socket: Socket | undefined;
+  #unsent = "";
+  #hasAnswered = false;
+  #isClosed = false;
+  /** Runs while a connection that has answered before owes an answer. */
+  #silence: Timer | undefined;
+
+  /** @param pool the connections that take further calls; this one enters and leaves it by itself */
+  constructor(url: string, d: CallsDependencies, pool: Set<CallConnection>) {
+    this.#url = url;
+    this.#d = d;
+    this.#pool = pool.add(this);
+    d.dialer.connect(url, this.#opening.signal).then(
+      (socket) => this.#use(socket),
+      (error: unknown) => this.#close(error),
+    );
+  }
+
+  /** Number of answers that it owes. */
+  get load(): number {
+    return this.#calls.length;
+  }
+
+  get answerBytesMax(): number {
+    return this.#calls[0]?.answerBytesMax ?? 0;
+  }
+
+  send(call: PendingCall): void {
+    call.connections.add(this);
+    if (this.#calls.push(call) === 1) this.#watchSilence();
+    if (this.#unsent === "") nextTick(() => this.#flush());
+    this.#unsent += call.request;
+  }
+
+  /** Takes no further calls, and closes when nobody waits for it. */
+  retire(): void {
+    this.#pool.delete(this);
+    if (this.#calls.findLast(({ connections }) => connections.has(this)) === undefined) this.#close();
+  }
+
+  onAnswer(answer: Answer): void {
+    const call = this.#calls.shift();
+    if (call === undefined) return this.#close();
+    this.#hasAnswered = true;
+    this.#watchSilence();
+    call.connections.delete(this);
+    call.resolve(answer);
+    if (answer.isLast) this.#close();
+    else if (!this.#pool.has(this)) this.retire();
+  }
+
+  #use(socket: Socket): void {
+    if (this.#isClosed) return void socket.destroy();
+    this.#socket = socket;
+    const reader = new AnswerReader(this);
+    socket.on("data", (chunk: Uint8Array) => {
+      this.#silence?.cancel(); // a large answer may take long
+      try {
+        reader.push(plainBytes(chunk));
+      } catch (error) {
+        this.#close(error);
+      }
+    });
+    socket.on("end", () => reader.end());
+    socket.on("error", (error) => this.#close(error));
+    socket.on("close", () => this.#close());
+    socket.setTimeout(this.#d.timeouts.connectionMs).on("timeout", () => {
+      if (this.load === 0) this.#close();
+    });
+    this.#flush();
+  }
+
+  #flush(): void {
+    if (this.#socket === undefined || this.#unsent === "") return;
+    this.#socket.write(this.#unsent, "latin1");
+    this.#unsent = "";
+  }
+
+  #watchSilence(): void {
+    this.#silence?.cancel();
+    if (this.#hasAnswered && this.load > 0)
+      this.#silence = afterSilence(this.#d.clock, this.#d.timeouts.dialMs / 2, () => this.#repeatCalls());
+  }
+
+  /** Sends the calls that depend on this connection again, on one that takes its place. */
+  #repeatCalls(): void {
+    const calls = this.#calls.filter(({ connections }) => connections.size === 1 && connections.has(this));
+    if (calls.length === 0) return;
+    this.#pool.delete(this);
+    const next = new CallConnection(this.#url, this.#d, this.#pool);
+    for (const call of calls) next.send(call);
+  }
+
+  #close(cause?: unknown): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const error = cause ?? new PeerError("PEER_CUT", `${this.#url} closed the connection without an answer`);
+    this.#pool.delete(this);
+    this.#silence?.cancel();
+    this.#opening.abort(error);
+    this.#socket?.destroy();
+    if (this.#hasAnswered) this.#repeatCalls();
+    for (const call of this.#calls.splice(0))
+      if (call.connections.delete(this) && call.connections.size === 0) call.reject(error);
+  }
+}

@@ -10,6 +10,7 @@ import { readFileSync, type Stats, statSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { invalid, type TlsError } from "./errors.js";
+import { mayExist, NetworkFile } from "./network-files.js";
 import type { PemSource } from "./settings.js";
 
 /** Longer than the clock resolution of any file system. */
@@ -20,6 +21,8 @@ type Outcome = { readonly texts: readonly Buffer[] } | { readonly error: TlsErro
 /** The current contents of some files. */
 export class RenewedFiles {
   readonly #sources: readonly PemSource[];
+  /** For each source; undefined for a local one. */
+  readonly #copies: readonly (NetworkFile | undefined)[];
   #stamp: string | undefined;
   /** Last change of any file according to the file system, in milliseconds since 1970. */
   #changedAt = 0;
@@ -28,6 +31,14 @@ export class RenewedFiles {
 
   constructor(sources: readonly PemSource[]) {
     this.#sources = sources;
+    this.#copies = sources.map((source) => ("pem" in source ? undefined : NetworkFile.maybeAt(source.path)));
+  }
+
+  /** False only if one of the files is certainly missing. */
+  get mayExist(): boolean {
+    return this.#sources.every(
+      (source, at) => "pem" in source || (this.#copies[at]?.mayExist ?? mayExist(source.path)),
+    );
   }
 
   /**
@@ -38,7 +49,7 @@ export class RenewedFiles {
   current(): readonly Buffer[] {
     const stamp = this.#checkForChanges();
     const isOldEnough = Math.abs(this.#readAt - this.#changedAt) > CLOCK_STEP_MS_MAX;
-    if (stamp !== this.#stamp || !isOldEnough || "error" in this.#outcome) {
+    if (stamp !== this.#stamp || !isOldEnough || "error" in this.#outcome || this.#copies.some(Boolean)) {
       this.#stamp = stamp;
       this.#readAt = wallNow();
       this.#outcome = sameOr(this.#outcome, this.#read());
@@ -50,8 +61,8 @@ export class RenewedFiles {
   #checkForChanges(): string {
     this.#changedAt = 0;
     return this.#sources
-      .map((source) => {
-        const stat = "pem" in source ? undefined : statOf(source.path);
+      .map((source, at) => {
+        const stat = "pem" in source || this.#copies[at] !== undefined ? undefined : statOf(source.path);
         if (stat === undefined) return "none";
         this.#changedAt = Math.max(this.#changedAt, stat.ctimeMs);
         return `${stat.mtimeMs}/${stat.ctimeMs}/${stat.size}/${stat.ino}`;
@@ -61,7 +72,7 @@ export class RenewedFiles {
 
   #read(): Outcome {
     try {
-      return { texts: this.#sources.map(contentOf) };
+      return { texts: this.#sources.map((source, at) => contentOf(source, this.#copies[at])) };
     } catch (error) {
       return { error: error as TlsError };
     }
@@ -77,10 +88,10 @@ function statOf(path: string): Stats | undefined {
   }
 }
 
-function contentOf(source: PemSource): Buffer {
+function contentOf(source: PemSource, copy: NetworkFile | undefined): Buffer {
   if ("pem" in source) return Buffer.from(source.pem);
   try {
-    return readFileSync(source.path);
+    return copy?.read() ?? readFileSync(source.path);
   } catch (cause) {
     throw invalid(`${source.path} cannot be read: ${describeError(cause)}`, cause);
   }

@@ -3,7 +3,6 @@
  * the list, and the issuer of a certificate, are ignored.
  */
 import { sign, type X509Certificate } from "node:crypto";
-import { lstatSync } from "node:fs";
 import { concatBytes } from "../../base/bytes.js";
 import type { Log } from "../../base/platform/index.js";
 import type { PortCertificates } from "../../base/security-page.js";
@@ -157,7 +156,7 @@ class OptionalList {
 
   /** @returns why the file cannot be read */
   reload(): string | undefined {
-    const exists = mayExist(this.#path);
+    const exists = this.#file.mayExist;
     const why = exists ? this.#file.reload() : undefined;
     const listed = exists ? this.#file.serials : NO_SERIALS;
     if (why !== undefined || listed === this.listed) return why;
@@ -174,15 +173,6 @@ class OptionalList {
   }
 }
 
-/** Unlike `existsSync`, this is true for a broken link and on a failing disk: the list behind them may revoke any certificate. */
-function mayExist(path: string): boolean {
-  try {
-    return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
-  } catch {
-    return true;
-  }
-}
-
 /** A revocation list file, which is reloaded when it changes. */
 class RevocationList {
   readonly #source: PemSource;
@@ -194,6 +184,10 @@ class RevocationList {
   constructor(source: PemSource) {
     this.#source = source;
     this.#files = new RenewedFiles([source]);
+  }
+
+  get mayExist(): boolean {
+    return this.#files.mayExist;
   }
 
   /** @returns why the file cannot be read */

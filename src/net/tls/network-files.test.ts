@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "node:test";
+import { silentLog } from "../../base/platform/index.js";
+import { until } from "../../base/testing/until.js";
+import { RenewedFiles } from "./renewed-files.js";
+import { Revocations } from "./revocations.js";
+
+test("changes on a network file system are noticed without a call that blocks", async (t) => {
+  const folder = fs.mkdtempSync(join(tmpdir(), "walnut-network-"));
+  t.after(() => {
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+    fs.rmSync(folder, { recursive: true });
+  });
+  const [path, optionalRevocationList] = [join(folder, "cert.pem"), join(folder, "crl.pem")];
+  fs.writeFileSync(path, "old");
+  t.mock.method(fs, "statfsSync", () => ({ type: 0x6969n }));
+  const files = new RenewedFiles([{ path }]);
+  const revocations = new Revocations({ optionalRevocationList }, silentLog);
+  const blocking = (["statSync", "lstatSync", "readFileSync"] as const).map((name) => t.mock.method(fs, name).mock);
+  syncBuiltinESMExports();
+  assert.equal(files.current().join(), "old");
+  assert.equal(revocations.reload(), undefined);
+  fs.writeFileSync(path, "new");
+  fs.writeFileSync(optionalRevocationList, "not a list");
+  await until(() => files.current().join() === "new" && revocations.reload() !== undefined, "both changes");
+  for (const mock of blocking) assert.equal(mock.callCount(), 0);
+});

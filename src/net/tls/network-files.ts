@@ -1,0 +1,111 @@
+/**
+ * Copies of files on a network file system, which are renewed in the background. Even a look at such a file's metadata
+ * blocks while its server hangs; those of a local file that is in use stay in the kernel's memory.
+ *
+ * Invariant: one file is read at a time, so that a hanging server takes only one thread of Node's pool.
+ */
+import fs from "node:fs";
+import { dirname } from "node:path";
+import { setTimeout } from "../../base/platform/node/real-time.js";
+
+/** Linux's numbers for NFS, FUSE, CIFS, SMB2, Ceph, 9P, Lustre and GPFS. */
+const NETWORK_TYPES: ReadonlySet<number> = new Set([
+  0x6969, 0x65735546, 0xff534d42, 0xfe534d42, 0xc36400, 0x1021997, 0xbd00bd0, 0x47504653,
+]);
+
+const INTERVAL_MS = 500;
+/** After this many intervals without an answer, the files count as unreadable: a revocation list may be outdated. */
+const LATE_INTERVALS_MAX = 20;
+
+/** Weak, because the users of certificates are never closed. */
+const files = new Set<WeakRef<NetworkFile>>();
+let isScheduled = false;
+/** Undefined while nothing is being read. */
+let lateIntervals: number | undefined;
+
+export class NetworkFile {
+  readonly #path: string;
+  #content: Buffer | Error;
+  #isMissing = false;
+
+  /** Reads the file at once. Undefined for a local one. */
+  static maybeAt(path: string): NetworkFile | undefined {
+    if (![path, dirname(path)].some(isOnNetwork)) return undefined;
+    const file = new NetworkFile(path);
+    files.add(new WeakRef(file));
+    if (!isScheduled) schedule();
+    return file;
+  }
+
+  private constructor(path: string) {
+    this.#path = path;
+    try {
+      this.#content = fs.readFileSync(path);
+    } catch (error) {
+      this.#content = error as Error;
+      this.#isMissing = !mayExist(path);
+    }
+  }
+
+  /** As the function of this name. */
+  get mayExist(): boolean {
+    return !this.#isMissing || isHanging();
+  }
+
+  /** @throws the error of the last read */
+  read(): Buffer {
+    if (isHanging()) throw new Error("its file system does not answer");
+    if (this.#content instanceof Error) throw this.#content;
+    return this.#content;
+  }
+
+  /** Never rejects. */
+  async renew(): Promise<void> {
+    // Before the read, so that a file that appears in between does not seem unreadable.
+    const isMissing = await fs.promises.lstat(this.#path).then(
+      () => false,
+      ({ code }: NodeJS.ErrnoException) => code === "ENOENT",
+    );
+    this.#content = await fs.promises.readFile(this.#path).catch((error: Error) => error);
+    this.#isMissing = isMissing;
+  }
+}
+
+/** Unlike `existsSync`, this is true for a broken link and on a failing disk: the list behind them may revoke any certificate. */
+export function mayExist(path: string): boolean {
+  try {
+    return fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch {
+    return true;
+  }
+}
+
+const isHanging = (): boolean => (lateIntervals ?? 0) >= LATE_INTERVALS_MAX;
+
+function isOnNetwork(path: string): boolean {
+  try {
+    return NETWORK_TYPES.has(Number(BigInt.asUintN(32, fs.statfsSync(path, { bigint: true }).type)));
+  } catch {
+    return false;
+  }
+}
+
+function schedule(): void {
+  isScheduled = files.size > 0;
+  if (!isScheduled) return;
+  setTimeout(() => {
+    if (lateIntervals === undefined) void renewAll();
+    else lateIntervals++;
+    schedule();
+  }, INTERVAL_MS).unref();
+}
+
+async function renewAll(): Promise<void> {
+  for (const reference of files) {
+    lateIntervals = 0;
+    const file = reference.deref();
+    if (file === undefined) files.delete(reference);
+    else await file.renew();
+  }
+  lateIntervals = undefined;
+}

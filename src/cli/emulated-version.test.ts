@@ -39,3 +39,10 @@ test("commands without the global flags accept it, before and after their name",
 test("options lists the global flags", async () => {
   assert.match(await output("options"), /^0: .* any command:\n\n {2}--endpoints [^]*--emulate/);
 });
+
+test("under the name etcdutl, version says so", async (t) => {
+  const { argv } = process;
+  t.after(() => (process.argv = argv));
+  process.argv = ["node", "/usr/bin/etcdutl"];
+  assert.match(await output("version"), /^0: etcdutl version: /);
+});

@@ -9,6 +9,7 @@ import {
 } from "../base/versions/index.js";
 import { VERSION } from "../host/version.js";
 import { cleanEnvironment, type Environment } from "./environment.js";
+import { clientName } from "./program-name.js";
 import { ArgumentError } from "./server/arguments.js";
 
 /** Not an `ETCD_*` variable, so it can stay in an environment that real etcd and `etcdctl` read, and it also applies with `--config-file`. */
@@ -52,7 +53,7 @@ function isEmulateFlag(word: string): boolean {
 
 /** For `version`: etcdctl's two lines, then this command's own. */
 export function clientVersions(version: EtcdVersion): string {
-  return `etcdctl version: ${SERVERS[version].release}\nAPI version: ${version}\nwalnut version: ${VERSION}\n`;
+  return `${clientName()} version: ${SERVERS[version].release}\nAPI version: ${version}\nwalnut version: ${VERSION}\n`;
 }
 
 /** For `--version`. Without a setting it is the version of a new cluster. @param flag the value of `--emulate` */

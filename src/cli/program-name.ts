@@ -3,7 +3,16 @@ import { basename } from "node:path";
 
 /** Which of etcd's programs this process stands in for, if any. The executable has that name in `argv0`, a script after Node's. */
 export function standsInFor(): "server" | "client" | undefined {
-  const names = [process.argv0, process.argv[1] ?? ""].map((path) => basename(path));
+  const names = programNames();
   if (names.some((name) => /^etcd(ctl|utl)/.test(name))) return "client";
   return names.some((name) => name.startsWith("etcd")) ? "server" : undefined;
+}
+
+/** The name with which `version` begins. */
+export function clientName(): "etcdctl" | "etcdutl" {
+  return programNames().some((name) => name.startsWith("etcdutl")) ? "etcdutl" : "etcdctl";
+}
+
+function programNames(): string[] {
+  return [process.argv0, process.argv[1] ?? ""].map((path) => basename(path));
 }

@@ -1,4 +1,7 @@
 /** What a change of the leader causes on this member. */
+import type { Log } from "../../../base/platform/log.js";
+import { NONE, type RawNode } from "../../../raft/index.js";
+import { memberIdText } from "../../../storage/membership/member.js";
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
 import type { LeaseExpirer } from "../leases/lease-expirer.js";
 import type { Proposals } from "../log/proposals.js";
@@ -7,6 +10,8 @@ import type { EarlyElection } from "./early-election.js";
 import type { Leadership } from "./leadership.js";
 
 export interface LeaderChangesDependencies {
+  readonly log: Log;
+  readonly node: Pick<RawNode, "basicStatus">;
   readonly leadership: Leadership;
   readonly election: EarlyElection;
   readonly links: PeerLinks;
@@ -25,11 +30,25 @@ export class LeaderChanges {
   /** raft reports another leader or another role. @param leader 0n if there is none */
   onLeader(leader: bigint): void {
     const { leadership, election, links, leaseExpirer, confirmations, proposals } = this.#d;
+    if (leader !== leadership.leader) this.#logChange(leadership.leader, leader);
     const isNew = leadership.onLeader(leader);
     if (!leadership.isLeader) links.catchUp.dropAll(); // only a leader sends entries
     leaseExpirer.onLeadership(leadership.isLeader, election.savedMs); // only a leader expires leases
     if (!isNew) return;
     confirmations.retry(); //                             the old leader will not confirm them
     proposals.retry(); //                                 those that waited for a leader
+  }
+
+  /** Runbooks and log analyzers search for these lines of etcd. */
+  #logChange(before: bigint, after: bigint): void {
+    const { id, term } = this.#d.node.basicStatus();
+    const [from, to] = [memberIdText(before), memberIdText(after)];
+    const change =
+      before === NONE
+        ? `elected leader ${to}`
+        : after === NONE
+          ? `lost leader ${from}`
+          : `changed leader from ${from} to ${to}`;
+    this.#d.log.info(`raft.node: ${memberIdText(id)} ${change} at term ${term}`, { logger: "raft" });
   }
 }

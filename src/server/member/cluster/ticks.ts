@@ -131,7 +131,7 @@ export class Ticks {
     for (const { id } of membership.members()) {
       if (id === memberId) continue;
       metrics.count("etcd_server_heartbeat_send_failures_total");
-      log.warn("leader failed to send out heartbeat on time; took too long", {
+      log.warn("leader failed to send out heartbeat on time; took too long, leader is overloaded or was paused", {
         to: memberIdText(id),
         "heartbeat-interval": formatDuration(options.heartbeatMs),
         "expected-duration": formatDuration(expectedMs),

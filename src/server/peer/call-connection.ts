@@ -6,7 +6,14 @@ import { nextTick } from "../../base/platform/node/real-time.js";
 import { type Answer, type AnswerListener, AnswerReader } from "./answer-reader.js";
 import type { Dialer } from "./dialer.js";
 import { PeerError } from "./errors.js";
+import { PIPELINING_HEADER } from "./headers.js";
 import { afterSilence, type PeerTimeouts } from "./timeouts.js";
+
+/**
+ * After an answer, etcd may wait five seconds for further input although the next request is in its buffer of 4 KiB:
+ * its read timeout overrides Go's way to end a read. A request with this header never fits into that buffer.
+ */
+const PADDING = `\r\nX-Padding: ${"0".repeat(4_096)}\r\n`;
 
 export interface CallsDependencies {
   readonly dialer: Dialer;
@@ -35,6 +42,7 @@ export class CallConnection implements AnswerListener {
   #socket: Socket | undefined;
   #unsent = "";
   #hasAnswered = false;
+  #needsPadding = true;
   #isClosed = false;
   /** Runs while a connection that has answered before owes an answer. */
   #silence: Timer | undefined;
@@ -63,7 +71,7 @@ export class CallConnection implements AnswerListener {
     call.connections.add(this);
     if (this.#calls.push(call) === 1) this.#watchSilence();
     if (this.#unsent === "") nextTick(() => this.#flush());
-    this.#unsent += call.request;
+    this.#unsent += this.load > 1 && this.#needsPadding ? call.request.replace("\r\n", PADDING) : call.request;
   }
 
   /** Takes no further calls, and closes when nobody waits for it. */
@@ -76,6 +84,7 @@ export class CallConnection implements AnswerListener {
     const call = this.#calls.shift();
     if (call === undefined) return this.#close();
     this.#hasAnswered = true;
+    if (answer.header(PIPELINING_HEADER) !== undefined) this.#needsPadding = false;
     this.#watchSilence();
     call.connections.delete(this);
     call.resolve(answer);

@@ -105,6 +105,7 @@ for (const answersMax of [Infinity, 7]) {
     const server = http.createServer((request, response) => {
       arrived++;
       counts.set(request.socket, (counts.get(request.socket) ?? 0) + 1);
+      if (counts.get(request.socket)! > 1) assert.equal(request.headers["x-padding"]?.length, 4_096);
       if (counts.get(request.socket) === answersMax) response.setHeader("Connection", "close");
       request.once("data", (body: Buffer) => {
         const { ID } = LeaseKeepAliveRequest.decode(body);

@@ -28,6 +28,7 @@ import {
   idFromText,
   isOfOtherHistory,
   peerUrlsOf,
+  PIPELINING_HEADER,
   receiverOf,
   senderOf,
   SERVER_VERSION_HEADER,
@@ -130,6 +131,7 @@ export class Routes {
       case "/downgrade/enabled":
         return this.#downgrade(request, headers);
       case "/leases":
+        headers[PIPELINING_HEADER] = "1";
         return this.#renewLease(request);
       case "/leases/internal":
         return this.#leaseTimeToLive(request);

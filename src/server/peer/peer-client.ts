@@ -70,7 +70,11 @@ export class PeerClient {
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {
     return this.#first(urls, async (url) => {
-      const { status, text } = await this.#get(url, "/version");
+      const { status, text } = await this.#get(url, "/version").catch((cause: NodeJS.ErrnoException) => {
+        // A new leader asks the former one just when that closes its port.
+        const isCut = ["ECONNRESET", "EPIPE", "PEER_CUT"].includes(cause.code ?? "");
+        throw isCut ? new NotServing("PEER_CUT", `${url} closed the connection without an answer`, { cause }) : cause;
+      });
       if (status !== 200) throw refusedBy(url, status, text);
       return decodeVersions(text);
     });
@@ -234,7 +238,7 @@ export class PeerClient {
   }
 }
 
-/** The other member is still reading its data. */
+/** The other member is still reading its data, or is stopping. */
 class NotServing extends PeerError {}
 
 /** Whether one of the two members is starting or stopping. If that lasts, the prober warns of it. */

@@ -40,6 +40,7 @@ export const STEPS = [
   campaign("watch-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
   campaign("service-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
   campaign("gateway-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
+  campaign("sweep", "--seed SEED", "--seed SEED --only '^numbers in a range '"),
   campaign("handover", "--seed SEED", "--seed SEED --puts 2000 --keys 300 --swaps 2 --snapshot-count 500 --more 300"),
   campaign("kill", "--seed SEED", "--seed SEED --kills 3"),
   campaign("archive", "", "--minutes 0.1 --per-second 500 --kills 1 --without-comparison"),

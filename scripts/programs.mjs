@@ -37,6 +37,11 @@ export const CAMPAIGNS = {
     "dist/test/compat/gateway-differential.js",
     "compares random JSON requests with etcd",
   ),
+  sweep: program(
+    "dist/test/compat/sweep/main.js",
+    "compares answers and costs with etcd at all sizes, limits and distances; needs nginx",
+    "20 min",
+  ),
   handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
   kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),
   archive: program(

@@ -14,6 +14,7 @@ const PACKAGES = {
   iproute2: "command -v ip",
   nftables: "command -v nft",
   "nghttp2-client": "command -v nghttp",
+  nginx: "test -x /usr/sbin/nginx",
   openssl: "command -v openssl",
   patroni: "command -v patroni",
   postgresql: "ls /usr/lib/postgresql/*/bin/postgres",

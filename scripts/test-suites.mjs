@@ -43,6 +43,7 @@ export const SUITES = {
         "curl",
         "iproute2",
         "nghttp2-client",
+        "nginx",
         "openssl",
         "patroni",
         "postgresql",

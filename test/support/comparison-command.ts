@@ -55,7 +55,8 @@ export async function runComparison(
     own: (name) => given[name] ?? defaults.own![name]!,
   };
   const { seed, requests, left, right } = comparison;
-  console.log(`${requests} requests of seed ${seed}: ${left.name} (reference) and ${right.name} (under test)`);
+  const amount = Number.isFinite(requests) ? requests : "the";
+  console.log(`${amount} requests of seed ${seed}: ${left.name} (reference) and ${right.name} (under test)`);
   try {
     for (const line of await compare(comparison)) console.log(line);
   } catch (error) {

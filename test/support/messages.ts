@@ -235,6 +235,14 @@ export type MessageName = keyof typeof TABLE;
 
 export const tableOf = (name: MessageName): Readonly<Record<string, Field>> => TABLE[name];
 
+/** The fields of each message by their numbers, in ascending order. */
+const FIELDS = new Map(
+  (Object.keys(TABLE) as MessageName[]).map((name) => {
+    const fields = Object.entries(tableOf(name)).sort(([, a], [, b]) => a.number - b.number);
+    return [name, new Map(fields.map((entry) => [entry[1].number, entry]))];
+  }),
+);
+
 /** Encodes a message with its fields in the order of their numbers. As in proto3, `undefined`, 0, "" and false are omitted. */
 export function encode(name: MessageName, message: Message): Uint8Array {
   const bytes: number[] | Uint8Array[] = [];
@@ -243,7 +251,7 @@ export function encode(name: MessageName, message: Message): Uint8Array {
   for (const field of Object.keys(message)) {
     if (!(field in table)) throw new Error(`${name} has no field '${field}'`);
   }
-  for (const [fieldName, field] of Object.entries(table).sort(([, a], [, b]) => a.number - b.number)) {
+  for (const [fieldName, field] of FIELDS.get(name)!.values()) {
     const value = message[fieldName];
     if (value === undefined) continue;
     for (const item of field.repeated ? (value as readonly Scalar[]) : [value as Scalar]) {
@@ -353,9 +361,7 @@ const UNSIGNED = new Set([
 
 /** Decodes a message. Fields that are not in the table are ignored. */
 export function decode(name: MessageName, bytes: Uint8Array): Message {
-  const byNumber = new Map(
-    Object.entries(tableOf(name)).map(([field, entry]) => [entry.number, [field, entry] as const]),
-  );
+  const byNumber = FIELDS.get(name)!;
   const message: Record<string, Value> = {};
   for (const wire of wireFields(bytes)) {
     const known = byNumber.get(wire.number);

@@ -23,14 +23,15 @@ export type Endpoint = { readonly host: string; readonly port: number } | { read
 export interface Shape {
   readonly delayMs?: number;
   readonly bytesPerSecond?: number;
+  /** Bytes on their way in one connection before its sender is paused. With a delay, they limit the throughput. */
+  readonly windowBytes?: number;
   /** Nothing is forwarded, but the connection stays open. */
   readonly held?: boolean;
 }
 
 export type Direction = "there" | "back";
 
-/** Number of bytes that are buffered per connection and direction before the sender is paused. */
-const WAITING_BYTES_MAX = 2 ** 18;
+const WINDOW_BYTES = 2 ** 18;
 /** A direction with limited throughput forwards pieces that take at most this long, so that all connections get their turn. */
 const PIECE_MS = 20;
 
@@ -53,6 +54,10 @@ class Lane {
     if (bytesPerSecond === undefined) return now + delayMs;
     this.#freeAt = Math.max(this.#freeAt, now) + (1000 * size) / bytesPerSecond;
     return this.#freeAt + delayMs;
+  }
+
+  get windowBytes(): number {
+    return this.shape.windowBytes ?? WINDOW_BYTES;
   }
 
   get pieceBytes(): number {
@@ -97,7 +102,7 @@ class Pipe {
       this.#queue.push({ bytes: piece, at: this.#lane.passedAt(piece.length, now) });
     }
     this.#waiting += bytes.length;
-    if (this.#waiting > WAITING_BYTES_MAX) this.#from.pause();
+    if (this.#waiting > this.#lane.windowBytes) this.#from.pause();
     this.pump();
   }
 
@@ -118,7 +123,7 @@ class Pipe {
       }
       this.#waiting -= next.bytes.length;
       this.#lane.bytes += next.bytes.length;
-      if (this.#waiting <= WAITING_BYTES_MAX / 2) this.#from.resume();
+      if (this.#waiting <= this.#lane.windowBytes / 2) this.#from.resume();
       if (!this.#to.write(next.bytes)) return;
     }
   }
@@ -146,7 +151,7 @@ export class TcpProxy {
   static async listen(at: Endpoint, to: Endpoint): Promise<TcpProxy> {
     const server = createServer({ allowHalfOpen: true });
     const proxy = new TcpProxy(server, to);
-    server.listen(at);
+    server.listen({ ...at, backlog: 4_096 });
     await once(server, "listening");
     return proxy;
   }

@@ -19,6 +19,7 @@ import type { Clock, Timer } from "../../base/platform/clock.js";
 import type { Address } from "../../base/platform/network.js";
 import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
+import { AcceptBatch } from "./accept-batch.js";
 import type { ClientSecurity } from "./handler.js";
 import { HandshakePacer, hasGivenUp } from "./handshake-pacer.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
@@ -207,6 +208,7 @@ export class SharedPort {
   /** Does not listen itself: accepted connections are passed to it. */
   readonly #secure: tls.Server | undefined;
   readonly #pacer = new HandshakePacer();
+  readonly #batch: AcceptBatch;
   readonly #polling: Timer | undefined;
   /** The bound address, with the actual port. */
   readonly address: Address;
@@ -222,6 +224,7 @@ export class SharedPort {
     this.#server = ownsAddress ? server : undefined;
     this.address = address;
     this.#dependencies = dependencies;
+    this.#batch = new AcceptBatch(dependencies.clock);
     if (dependencies.tls !== undefined) this.#secure = this.#createSecure(dependencies.tls);
     this.#polling = dependencies.tls?.poll && dependencies.clock.every(POLL_MS, () => dependencies.tls?.poll?.());
     server.on("connection", (socket) => this.#onConnection(socket));
@@ -240,7 +243,13 @@ export class SharedPort {
       this.#sockets.delete(socket);
       this.#pacer.leave(socket);
     });
-    if (this.#secure !== undefined) this.#pacer.enter(socket);
+    if (this.#secure === undefined) return this.#batch.add(() => this.#begin(socket));
+    this.#pacer.enter(socket);
+    this.#begin(socket);
+  }
+
+  #begin(socket: net.Socket): void {
+    if (socket.destroyed) return;
     const { tlsHandshakeMs, firstBytesMs } = this.#limits;
     this.#detectProtocol(socket, this.#secure === undefined ? firstBytesMs : tlsHandshakeMs, (protocol) => {
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it

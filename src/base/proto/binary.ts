@@ -18,10 +18,13 @@ import { latin1FromBytes, textFromUtf8, utf8FromText } from "../text.js";
 import { bigintOf, requestIdOf } from "./request-id.js";
 
 /** Limit of nested messages. A nested transaction needs two levels, and its log entry some more. */
-const DEPTH_MAX = 2 * TXN_LEVELS_MAX + 10;
+export const DEPTH_MAX = 2 * TXN_LEVELS_MAX + 10;
 
 /** A buffer up to this size is reused for the next writer: larger ones are rare, and would never be released. */
 const KEPT_BYTES_MAX = 65_536;
+
+/** Room for the fields and lengths after a large value, so that they do not make the buffer grow again. */
+const SPARE_BYTES = 512;
 
 const TWO_32 = 0x1_0000_0000;
 
@@ -83,7 +86,7 @@ export class BinaryWriter {
   #reserve(count: number): void {
     const needed = this.#length + count;
     if (needed <= this.#buffer.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
+    const grown = new Uint8Array(Math.max(needed + SPARE_BYTES, this.#buffer.length * 2));
     grown.set(this.#buffer.subarray(0, this.#length));
     this.#buffer = grown;
   }

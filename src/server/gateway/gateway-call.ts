@@ -19,6 +19,7 @@ const TIMEOUT_MS_MIN = 0.01;
 /** The longest delay of Node's timers. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+const CALL_ENDED = new Error("the call has ended");
 const DEADLINE_EXCEEDED = new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded");
 
 /**
@@ -45,7 +46,8 @@ export const CLIENT_CANCELED = new GrpcError(GrpcStatus.cancelled, "context canc
 export class GatewayCall implements UnaryCall {
   readonly path: string;
   readonly #request: HttpRequest;
-  readonly #controller = new AbortController();
+  /** Made on demand, because few handlers need a signal. */
+  #controller: AbortController | undefined;
   readonly #deadline: Timer | undefined;
   readonly #clock: Clock;
   readonly #dueAt: number;
@@ -79,7 +81,7 @@ export class GatewayCall implements UnaryCall {
     return this.#request.security;
   }
   get signal(): AbortSignal {
-    return this.#controller.signal;
+    return this.#hasEnded ? AbortSignal.abort(CALL_ENDED) : (this.#controller ??= new AbortController()).signal;
   }
   get isAbandoned(): boolean {
     return this.#hasEnded || this.#clock.now() >= this.#dueAt;
@@ -125,6 +127,6 @@ export class GatewayCall implements UnaryCall {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#deadline?.cancel();
-    this.#controller.abort(new Error("the call has ended"));
+    this.#controller?.abort(CALL_ENDED);
   }
 }

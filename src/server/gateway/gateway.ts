@@ -21,19 +21,13 @@ import type {
   MeterFactory,
   Traffic,
 } from "../../net/grpc/handler.js";
-import {
-  BodyFault,
-  type HttpAnswer,
-  type HttpHandler,
-  type HttpRequest,
-  type HttpTable,
-  movedTo,
-} from "../../net/grpc/index.js";
+import { type HttpAnswer, type HttpHandler, type HttpRequest, type HttpTable, movedTo } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../../base/versions/index.js";
+import { Documents } from "./documents.js";
 import { GatewayCall, CLIENT_CANCELED, timeoutOf } from "./gateway-call.js";
-import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
+import { JsonError, type JsonDocument } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
 import { unaryBody } from "./unary-body.js";
@@ -236,7 +230,7 @@ export class Gateway implements HttpTable {
   async #requestMessage(request: HttpRequest, route: GatewayRoute, room: RequestRoom | undefined): Promise<Uint8Array> {
     const isForm = request.header("content-type") === FORM && (request.header(OVERRIDE) ?? "") !== "";
     // The body of such a request is a form and was already read.
-    const document = isForm ? undefined : await new Documents(room ?? request, this.jsonBytesMax).next();
+    const document = isForm ? undefined : await new Documents(room ?? request, this.jsonBytesMax, this.#clock).next();
     return document === undefined ? new Uint8Array(0) : this.#messageOf(route, document);
   }
 
@@ -383,7 +377,15 @@ export class Gateway implements HttpTable {
         end(error);
         return;
       }
-      void this.#feed(new Documents(request, this.jsonBytesMax), route, stream, input, call, observed, end);
+      void this.#feed(
+        new Documents(request, this.jsonBytesMax, this.#clock),
+        route,
+        stream,
+        input,
+        call,
+        observed,
+        end,
+      );
     });
   }
 
@@ -591,39 +593,5 @@ class Input {
 
   async opened(): Promise<void> {
     while (this.#isPaused) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-  }
-}
-
-/** The consecutive JSON values of a request's body. */
-class Documents {
-  readonly #reader = new JsonReader();
-  readonly #pieces: AsyncIterator<Uint8Array>;
-  readonly #bytesMax: number;
-  #count = 0;
-
-  constructor(request: Pick<HttpRequest, "pieces">, bytesMax: number) {
-    this.#bytesMax = bytesMax;
-    // A client may pause between two values.
-    const mustSend = (): boolean => this.#count === 0 || this.#reader.isInValue;
-    this.#pieces = request.pieces(mustSend)[Symbol.asyncIterator]();
-  }
-
-  /** @throws JsonError for invalid JSON, GrpcError for JSON above the size limit */
-  async next(): Promise<JsonDocument | undefined> {
-    for (;;) {
-      const document = this.#reader.next();
-      if (document !== undefined) {
-        this.#count++;
-        return document;
-      }
-      if (this.#reader.heldBytes > this.#bytesMax) {
-        throw new GrpcError(GrpcStatus.resourceExhausted, `the request's JSON is larger than ${this.#bytesMax} bytes`);
-      }
-      const piece = await this.#pieces.next().catch((error: unknown) => {
-        throw error instanceof BodyFault ? new JsonError(error.message) : error;
-      });
-      if (piece.done === true) return this.#reader.last();
-      this.#reader.push(piece.value);
-    }
   }
 }

@@ -174,12 +174,12 @@ export class JsonReader {
     throw new JsonError("unexpected EOF");
   }
 
-  /** Returns a document, and discards the text before the next value if that saves memory. */
+  /** Returns a document, and discards the text before the next value if that is at least half of it. */
   #takeDocument(root: JsonValue): JsonDocument {
     const document = { text: this.#text, root };
     this.#place = "value";
     const rest = this.#length - this.#at;
-    if (rest === 0 || this.#at > FIRST_BUFFER_BYTES) {
+    if (this.#at >= rest) {
       this.#text = this.#text.slice(this.#at, this.#length);
       this.#length = rest;
       this.#at = 0;

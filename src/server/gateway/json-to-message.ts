@@ -12,19 +12,18 @@
  *
  * Invariant: the result can be decoded by the handler's codec, otherwise a `JsonError` is thrown.
  */
-import { WireType, WireWriter } from "../../base/bytes.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { WireType } from "../../base/bytes.js";
+import { BinaryWriter, DEPTH_MAX } from "../../base/proto/binary.js";
 import type { Field, MessageType, ScalarKind } from "../../base/proto/descriptors.js";
 import { JsonError, type JsonDocument, type JsonScalar, type JsonValue, type Span } from "./json-reader.js";
 import { stringAt } from "./json-strings.js";
-import { bytesFromBase64Text, wholeNumber, wholeNumberIn } from "./json-values.js";
-
-/** Limit for nested messages: that of the handlers' codecs. */
-const DEPTH_MAX = 300;
+import { bytesFromBase64Text, bytesFromPlainBase64, wholeNumber, wholeNumberIn } from "./json-values.js";
 
 /** @throws JsonError if the value does not match the message type */
 export function messageFromJson(type: MessageType, document: JsonDocument): Uint8Array {
-  return new Transcoder(document).message(type, document.root, 1);
+  const writer = new BinaryWriter();
+  new Transcoder(document).message(writer, type, document.root, 1);
+  return writer.finish();
 }
 
 type Range = readonly [low: bigint, high: bigint];
@@ -36,30 +35,30 @@ const INTEGER_RANGES: Readonly<Partial<Record<ScalarKind, Range>>> = {
 };
 
 class Transcoder {
-  readonly #text: Uint8Array;
+  readonly #text: Buffer;
   readonly #origin: number;
   readonly #end: number;
 
   constructor({ text, root }: JsonDocument) {
-    this.#text = text;
+    this.#text = Buffer.from(text.buffer, text.byteOffset, text.length);
     this.#origin = root.start;
     this.#end = root.end;
   }
 
-  message(type: MessageType, value: JsonValue, depth: number): Uint8Array {
+  message(writer: BinaryWriter, type: MessageType, value: JsonValue, depth: number): void {
     if (value.kind !== "object") throw this.#unexpectedToken(value);
     if (depth > DEPTH_MAX) throw new JsonError("proto: exceeded max recursion depth");
-    const writer = new WireWriter();
-    const seen = new Set<Field>();
-    const seenOneofs = new Set<string>();
+    const seen: (Field | string)[] = []; // fields, and the names of oneofs
     for (const { name, value: found } of value.members) {
-      const field = fieldNamed(type, this.#string(name));
+      const field =
+        fieldNamed(type, this.#text.toString("latin1", name.start + 1, name.end - 1)) ??
+        fieldNamed(type, this.#string(name));
       if (field === undefined) {
         this.#skip(found);
         continue;
       }
-      if (seen.has(field)) throw this.#errorAt(name, `duplicate field ${this.#raw(name)}`);
-      seen.add(field);
+      if (seen.includes(field)) throw this.#errorAt(name, `duplicate field ${this.#raw(name)}`);
+      seen.push(field);
       if (found.kind === "null") continue;
       if (field.isRepeated) {
         if (found.kind !== "array") throw this.#unexpectedToken(found);
@@ -67,30 +66,30 @@ class Transcoder {
         continue;
       }
       if (field.oneof !== undefined) {
-        if (seenOneofs.has(field.oneof)) {
+        if (seen.includes(field.oneof)) {
           const oneof = `${type.name}.${field.oneof}`;
           throw this.#errorAt(name, `error parsing ${this.#raw(name)}, oneof ${oneof} is already set`);
         }
-        seenOneofs.add(field.oneof);
+        seen.push(field.oneof);
       }
       this.#write(writer, field, found, depth, field.oneof !== undefined);
     }
-    return writer.view();
   }
 
   /** @param always whether to write zeros, too: needed in lists, and to show which field of a oneof is set */
-  #write(writer: WireWriter, field: Field, value: JsonValue, depth: number, always: boolean): void {
+  #write(writer: BinaryWriter, field: Field, value: JsonValue, depth: number, always: boolean): void {
     const { number, kind } = field;
     if (kind === "message") {
-      writer.bytesField(number, this.message(field.message, value, depth + 1));
+      this.message(writer.uint32(8 * number + WireType.bytes).fork(), field.message, value, depth + 1);
+      writer.join();
       return;
     }
     const found = this.#scalar(field, value);
     if (found === undefined) throw this.#invalidValue(field, value);
     if (found === "unknown name") return;
     if (typeof found === "bigint") {
-      if (always || found !== 0n) writer.tag(number, WireType.varint).varint64(found);
-    } else if (always || found.length > 0) writer.bytesField(number, found);
+      if (always || found !== 0n) writer.uint32(8 * number + WireType.varint).int64(found);
+    } else if (always || found.length > 0) writer.uint32(8 * number + WireType.bytes).bytes(found);
   }
 
   /** Returns undefined for an invalid value. */
@@ -104,7 +103,10 @@ class Transcoder {
       case "string":
         return value.kind === "string" ? Buffer.from(this.#string(value)) : undefined;
       case "bytes":
-        return value.kind === "string" ? bytesFromBase64Text(this.#string(value)) : undefined;
+        if (value.kind !== "string") return undefined;
+        return (
+          bytesFromPlainBase64(this.#text, value.start + 1, value.end - 1) ?? bytesFromBase64Text(this.#string(value))
+        );
       case "enum": {
         if (value.kind !== "string") return this.#integer("int32", value);
         const known = field.values.byName.get(this.#string(value));
@@ -144,7 +146,7 @@ class Transcoder {
   }
 
   #raw({ start, end }: Span): string {
-    return latin1FromBytes(this.#text, start, end);
+    return this.#text.toString("latin1", start, end);
   }
 
   #unexpectedToken(value: JsonValue): JsonError {
@@ -174,9 +176,13 @@ class Transcoder {
 
   /** Line and column, both starting at 1; columns count characters. */
   #lineAndColumn({ start }: Span): string {
-    const before = Buffer.from(this.#text.subarray(this.#origin, start)).toString();
-    const lines = before.split("\n");
-    return `(line ${lines.length}:${Array.from(lines.at(-1)!).length + 1})`;
+    let [line, column] = [1, 1];
+    for (let at = this.#origin; at < start; at++) {
+      const byte = this.#text[at]!;
+      if (byte === 0x0a) [line, column] = [line + 1, 1];
+      else if ((byte & 0xc0) !== 0x80) column++; // not a continuation byte of UTF-8
+    }
+    return `(line ${line}:${column})`;
   }
 }
 

@@ -8,13 +8,14 @@ const DIGITS_MAX = 21;
  * 64 bits. An exponent without digits (`1e`) is 0, but one that is only a sign is invalid.
  */
 export function wholeNumber(text: string): bigint | undefined {
+  if (/^-?\d{1,20}$/.test(text)) return BigInt(text);
   const parts = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d*))?$/.exec(text);
   if (parts === null) return undefined;
   const [, sign = "", whole = "", fraction = "", exponent = "0"] = parts;
   if (exponent === "+" || exponent === "-") return undefined;
   const digits = `${whole}${fraction}`.replace(/^0+/, "");
   if (digits === "") return 0n;
-  const significant = digits.replace(/0+$/, "");
+  const significant = digits.replace(/(?<!0)0+$/, ""); // the lookbehind keeps the search linear
   const zeros = digits.length - significant.length - fraction.length + Number(exponent);
   if (zeros < 0 || significant.length + zeros > DIGITS_MAX) return undefined;
   return BigInt(`${sign}${significant}${"0".repeat(zeros)}`);
@@ -42,4 +43,21 @@ export function bytesFromBase64Text(text: string): Uint8Array | undefined {
   const isWhole = isPadded ? bare.length % 4 === 0 : digits.length % 4 !== 1;
   if (!isWhole || digits.length % 4 === 1 || foreign.test(digits)) return undefined;
   return Buffer.from(digits, "base64");
+}
+
+/** Digits of base64 that are decoded at a time, so that a large value never becomes one string. A multiple of four. */
+const PIECE_DIGITS = 65_536;
+
+/** A faster way for `[start, end)` of a text, if that is base64 as standard encoders write it. Otherwise returns undefined. */
+export function bytesFromPlainBase64(text: Buffer, start: number, end: number): Uint8Array | undefined {
+  const bytes = Buffer.allocUnsafe(Math.ceil((end - start) / 4) * 3);
+  let length = 0;
+  for (let at = start; at < end; at += PIECE_DIGITS) {
+    const digits = text.toString("latin1", at, Math.min(end, at + PIECE_DIGITS));
+    const from = length;
+    length += bytes.write(digits, from, "base64");
+    // Node's decoder skips what is invalid, so the result is encoded again. Only the last piece may have padding.
+    if (from % 3 !== 0 || bytes.toString("base64", from, length) !== digits) return undefined;
+  }
+  return bytes.subarray(0, length);
 }

@@ -130,9 +130,9 @@ test("errors have etcd's text and the position", () => {
 
 test("transactions can be nested as deep as the handler's codec allows", () => {
   const nested = (depth: number): string => `${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`;
-  assert.ok(TxnRequest.decode(message("TxnRequest", nested(140))));
+  assert.ok(TxnRequest.decode(message("TxnRequest", nested(500))));
   assert.equal(
-    errorOf(() => message("TxnRequest", nested(160))),
+    errorOf(() => message("TxnRequest", nested(510))),
     "proto: exceeded max recursion depth",
   );
 });
@@ -279,4 +279,24 @@ test("encoding a large answer in parts gives the same text, for nested messages 
 
 test("the name of an object's own method is not a gRPC method", () => {
   assert.equal(methodOf("toString"), undefined);
+});
+
+test("an integer of two million digits is rejected without a quadratic search", () => {
+  assert.match(
+    errorOf(() => message("RangeRequest", `{"limit":1${"0".repeat(2_000_000)}1}`)),
+    /invalid value for int64/,
+  );
+});
+
+test("a long value is decoded whole, and padding or a foreign character at the end of a piece is rejected", () => {
+  const key = Buffer.alloc(200_000, "ab?\u00ff>");
+  const digits = key.toString("base64");
+  assert.ok(key.equals(RangeRequest.decode(message("RangeRequest", `{"key":"${digits}"}`)).key));
+  for (const wrong of ["YQ==", "YQ!!"]) {
+    const text = `{"key":"${digits.slice(0, 65_532)}${wrong}${digits}"}`;
+    assert.match(
+      errorOf(() => message("RangeRequest", text)),
+      /invalid value for bytes/,
+    );
+  }
 });

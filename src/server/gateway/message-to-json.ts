@@ -110,11 +110,10 @@ function write(type: MessageType, reader: WireReader): string {
 class Parts {
   readonly #type: MessageType;
   /** By index of the field; lists are stored without brackets. */
-  readonly #texts: (string | undefined)[];
+  readonly #texts: (string | undefined)[] = [];
 
   constructor(type: MessageType) {
     this.#type = type;
-    this.#texts = Array.from({ length: type.fields.length });
   }
 
   /** Reads the next field; undefined for an unknown one, which is skipped. */
@@ -147,9 +146,10 @@ class Parts {
 
   text(): string {
     let result = "";
-    for (const [place, { name, isRepeated }] of this.#type.fields.entries()) {
+    for (let place = 0; place < this.#texts.length; place++) {
       const text = this.#texts[place];
       if (text === undefined) continue;
+      const { name, isRepeated } = this.#type.fields[place]!;
       result += `${result === "" ? "" : ","}"${name}":${isRepeated ? `[${text}]` : text}`;
     }
     return `{${result}}`;

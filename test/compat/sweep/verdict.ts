@@ -26,12 +26,13 @@ export function excesses(costs: readonly Costs[], { limits, roundTripMs }: Setti
   const found = new Map<string, string>();
   const beside = (ours: number, theirs: number, unit: string): string =>
     `${Math.round(ours)} ${unit}, etcd ${Math.round(theirs)}`;
-  for (const { reference, tested } of costs) {
-    if (tested.cpuMs > 3 * cpuOf(reference)) found.set("CPU time", beside(tested.cpuMs, reference.cpuMs, "ms"));
-    if (tested.turnMs > TURN_MS_MAX[limits]) found.set("one turn", `${Math.round(tested.turnMs)} ms`);
+  for (const [i, { reference, tested }] of costs.entries()) {
+    const at = i === 0 ? "" : " at n";
+    if (tested.cpuMs > 3 * cpuOf(reference)) found.set(`CPU time${at}`, beside(tested.cpuMs, reference.cpuMs, "ms"));
+    if (tested.turnMs > TURN_MS_MAX[limits]) found.set(`one turn${at}`, `${Math.round(tested.turnMs)} ms`);
     // A call that waits for many round trips more than with etcd is a hang to a caller with a deadline.
     if (tested.elapsedMs - tested.cpuMs > 1.5 * reference.elapsedMs + 2 * roundTripMs + 500)
-      found.set("waits", beside(tested.elapsedMs, reference.elapsedMs, "ms"));
+      found.set(`waits${at}`, beside(tested.elapsedMs, reference.elapsedMs, "ms"));
   }
   const [many, few] = costs;
   if (few !== undefined) {

@@ -361,7 +361,7 @@ export const HOSTILE_SCRIPTS: readonly HostileScript[] = [
         joined(
           headers(id),
           data(id, joined(messagePrefix(1_400_000), new Uint8Array(16_000)), 0),
-          ...Array.from({ length: 3 }, () => data(id, new Uint8Array(16_000), 0)),
+          ...Array.from({ length: 4 }, () => data(id, new Uint8Array(16_000), 0)),
         ),
       ),
   },

@@ -442,5 +442,5 @@ test("an oversized frame closes only its websocket", async (t) => {
   await once(socket, "open");
   socket.send(Buffer.alloc(1_000_000, " "));
   const [code] = (await once(socket, "close")) as [number];
-  assert.ok(code === 1009 || code === 1006, `${code}`);
+  assert.equal(code, 1009);
 });

@@ -86,7 +86,8 @@ class GatewaySocket {
       this.#gone.abort(new Error("the client has disconnected"));
       this.#wake();
     });
-    socket.on("error", () => socket.terminate()); // an invalid or too large frame; "close" follows
+    // After an invalid or too large frame, the client gets time to read the close frame with the reason.
+    socket.on("error", () => clock.after(GRPC_LIMITS.lingerMs, () => socket.terminate()));
   }
 
   /** Never rejects. */

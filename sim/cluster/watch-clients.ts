@@ -46,7 +46,7 @@ interface Open {
   readonly process: MemberProcess;
   readonly stream: WatchStream;
   /** By watcher number. */
-  readonly plans: Map<number, WatchPlan>;
+  readonly plans: Map<number | bigint, WatchPlan>;
   numbers: number;
   isOver: boolean;
 }

@@ -4,6 +4,7 @@
  * Invariant: a stream belongs to one member at a time. When it gets another one with other data, its watchers are canceled with a reason,
  * because their revisions mean nothing there; the stream itself stays open.
  */
+import type { WatchId } from "../base/proto/watch-id.js";
 import { GrpcError, GrpcStatus } from "../net/grpc/status.js";
 import type { RevisionRange, Watcher, WatchEvents } from "../storage/mvcc/index.js";
 import { setImmediate } from "../base/platform/node/real-time.js";
@@ -124,7 +125,7 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
   readonly #options: WatchStreamOptions;
   readonly #context: CallContext | undefined;
   readonly #onOver: () => void;
-  readonly #ids = new Set<number>();
+  readonly #ids = new Set<WatchId>();
   #stream: WatchStream | undefined;
   /** The stream whose history has the events of a watcher. */
   readonly #sources = new WeakMap<Watcher, WatchStream>();
@@ -168,7 +169,7 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
     this.#stream?.create(request);
   }
 
-  cancel(watchId: number): void {
+  cancel(watchId: WatchId): void {
     this.#stream?.cancel(watchId);
   }
 

@@ -32,8 +32,8 @@ import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType as FilterType,
   WatchRequest,
-  WatchResponse,
 } from "../../base/proto/generated/etcdserverpb/watch.js";
+import { encodeWatchResponse, watchIdOf, type WatchId } from "../../base/proto/watch-id.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { MemberServices } from "../member/services.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "../member/watches/watch-contract.js";
@@ -153,10 +153,10 @@ class WatchCall implements WatchStreamReceiver {
     switch (request?.$case) {
       case "createRequest":
         this.#watchAccount?.onCreateRequest(request.value);
-        watch.create(toWatchCreation(request.value));
+        watch.create(toWatchCreation(request.value, watchIdOf(bytes, request.$case, request.value.watchId)));
         return;
       case "cancelRequest":
-        watch.cancel(request.value.watchId);
+        watch.cancel(watchIdOf(bytes, request.$case, request.value.watchId));
         return;
       case "progressRequest":
         this.#progress ??= new ProgressRequests(this.#clock, () => watch.requestProgress());
@@ -254,7 +254,7 @@ class WatchCall implements WatchStreamReceiver {
         fragment: false,
         events: [],
       };
-      this.#send(WatchResponse.encode(response).finish());
+      this.#send(encodeWatchResponse(response));
       // After a compaction, the client still cancels the watcher itself.
       if (created !== canceled && compactRevision === 0) this.#watcherCount += created ? 1 : -1;
       if (!this.#hasQueueSpace) this.#stream.pause();
@@ -318,8 +318,8 @@ function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
 
 const FIRST_KEY = Uint8Array.of(0);
 
-function toWatchCreation(request: WatchCreateRequest): WatchCreation {
-  const { key, rangeEnd, startRevision, filters, prevKv, fragment, progressNotify, watchId } = request;
+function toWatchCreation(request: WatchCreateRequest, watchId: WatchId): WatchCreation {
+  const { key, rangeEnd, startRevision, filters, prevKv, fragment, progressNotify } = request;
   return {
     span: spanOf(key.length === 0 ? FIRST_KEY : key, rangeEnd),
     startRevision,

@@ -1,4 +1,5 @@
 /** A watcher: its options and its progress. `watchers.ts` describes its states. */
+import type { WatchId } from "../../base/proto/watch-id.js";
 import type { KeySpan } from "./key-index.js";
 import type { WatchEvents } from "./packed-events.js";
 import type { WatchEvent } from "./watch-event.js";
@@ -53,7 +54,7 @@ export type WatcherState = "synced" | "delayed" | "unsynced" | "stalled" | "comp
 /** Only `Watchers` changes the fields below `resumesAt`. */
 export class Watcher {
   /** The ID that the receiver gave it. */
-  readonly id: number;
+  readonly id: WatchId;
   readonly span: KeySpan;
   readonly receiver: WatchReceiver;
   readonly options: WatcherOptions;
@@ -65,7 +66,7 @@ export class Watcher {
   /** Events of the current transaction for this watcher. */
   found: WatchEvent[] | undefined = undefined;
 
-  constructor(id: number, span: KeySpan, receiver: WatchReceiver, options: WatcherOptions) {
+  constructor(id: WatchId, span: KeySpan, receiver: WatchReceiver, options: WatcherOptions) {
     this.id = id;
     this.span = span;
     this.receiver = receiver;

@@ -5,6 +5,7 @@
  * An event for a thousand watchers has the same bytes for all of them, after a head of about forty bytes, and so have the events that
  * slow watchers receive together: the common part is encoded once.
  */
+import type { WatchId } from "../watch-id.js";
 import { WireReader } from "../../bytes.js";
 import { invariant } from "../../errors.js";
 import { BinaryWriter } from "../binary.js";
@@ -106,7 +107,7 @@ export class WatchResponseEncoder {
   #headBytes = 0;
   #revision = -1;
   #term = -1;
-  #watchId = -1;
+  #watchId: WatchId = -1;
   /** The last body with several events, and those events. */
   #lastBody = NO_BYTES;
   #lastEvents: readonly Uint8Array[] | undefined;
@@ -127,7 +128,7 @@ export class WatchResponseEncoder {
    * Encodes a response with one event, which is the usual case. Watchers of different streams mostly have the same number, and a thousand
    * of them get the same response: from the second one on it is a single piece with an empty head, because copying forty bytes costs more.
    */
-  one(revision: number, raftTerm: number, watchId: number, event: Uint8Array): EncodedWatchResponse {
+  one(revision: number, raftTerm: number, watchId: WatchId, event: Uint8Array): EncodedWatchResponse {
     const isSameHead = this.#setHead(revision, raftTerm, watchId);
     if (isSameHead && event === this.#lastEvent) return (this.#lastWhole ??= this.#wholeOf(event));
     this.#lastEvent = event;
@@ -156,7 +157,7 @@ export class WatchResponseEncoder {
   many(
     revision: number,
     raftTerm: number,
-    watchId: number,
+    watchId: WatchId,
     events: readonly Uint8Array[],
     from = 0,
     to = events.length,
@@ -193,7 +194,7 @@ export class WatchResponseEncoder {
   *fragments(
     revision: number,
     raftTerm: number,
-    watchId: number,
+    watchId: WatchId,
     events: readonly Uint8Array[],
     bytesMax: number,
   ): Generator<EncodedWatchResponse, void, undefined> {
@@ -219,7 +220,7 @@ export class WatchResponseEncoder {
   }
 
   /** Encodes a response with all events of several blocks. */
-  large(revision: number, raftTerm: number, watchId: number, blocks: readonly Uint8Array[]): LargeWatchResponse {
+  large(revision: number, raftTerm: number, watchId: WatchId, blocks: readonly Uint8Array[]): LargeWatchResponse {
     return { head: this.#largeHead(revision, raftTerm, watchId, false), pieces: blocks };
   }
 
@@ -227,7 +228,7 @@ export class WatchResponseEncoder {
   *largeFragments(
     revision: number,
     raftTerm: number,
-    watchId: number,
+    watchId: WatchId,
     blocks: readonly Uint8Array[],
     bytesMax: number,
   ): Generator<LargeWatchResponse, void, undefined> {
@@ -257,7 +258,7 @@ export class WatchResponseEncoder {
     yield { head: this.#largeHead(revision, raftTerm, watchId, false), pieces };
   }
 
-  #largeHead(revision: number, raftTerm: number, watchId: number, more: boolean): Uint8Array {
+  #largeHead(revision: number, raftTerm: number, watchId: WatchId, more: boolean): Uint8Array {
     this.#setHead(revision, raftTerm, watchId);
     const head = this.#head;
     head[this.#headBytes] = TAG_FRAGMENT;
@@ -266,7 +267,7 @@ export class WatchResponseEncoder {
   }
 
   /** Returns whether the head was already the same. */
-  #setHead(revision: number, raftTerm: number, watchId: number): boolean {
+  #setHead(revision: number, raftTerm: number, watchId: WatchId): boolean {
     if (revision === this.#revision && raftTerm === this.#term && watchId === this.#watchId) return true;
     this.#revision = revision;
     this.#term = raftTerm;
@@ -316,13 +317,13 @@ function writeMessage(bytes: Uint8Array, start: number, tag: number, message: Ui
   return at + message.length;
 }
 
-/** A client may choose a negative number. */
-function writeWatchId(bytes: Uint8Array, start: number, watchId: number): number {
-  if (watchId > 0) {
+/** A client may choose a negative or a very large number. */
+function writeWatchId(bytes: Uint8Array, start: number, watchId: WatchId): number {
+  if (typeof watchId === "number" && watchId > 0) {
     bytes[start] = TAG_WATCH_ID;
     return writeVarint(bytes, start + 1, watchId);
   }
-  const written = new BinaryWriter().uint32(TAG_WATCH_ID).int64Number(watchId).finish();
+  const written = new BinaryWriter().uint32(TAG_WATCH_ID).int64(watchId).finish();
   bytes.set(written, start);
   return start + written.length;
 }

@@ -4,6 +4,7 @@
  *     caller ── create, cancel, requestProgress ──▶ WatchStream
  *     caller ◀── onEvents, onNotice, onEnd ──────── member, in the order in which the client must receive them
  */
+import type { WatchId } from "../../../base/proto/watch-id.js";
 import type { KeySpan, RevisionRange, Watcher, WatcherOptions, WatchEvents } from "../../../storage/mvcc/index.js";
 
 /** A request to create a watcher. */
@@ -11,7 +12,7 @@ export interface WatchCreation extends WatcherOptions {
   /** Copied from the request, so that the request can be released. */
   readonly span: KeySpan;
   /** The ID chosen by the client; 0 lets the member choose one. */
-  readonly watchId: number;
+  readonly watchId: WatchId;
 }
 
 /** A response without events. */
@@ -19,7 +20,7 @@ export interface WatchNotice {
   /** The store's revision; 0 if the watcher's start revision is compacted. */
   readonly revision: number;
   /** -1 if the watcher was not created, and for progress of all watchers. */
-  readonly watchId: number;
+  readonly watchId: WatchId;
   readonly created: boolean;
   readonly canceled: boolean;
   /** If not 0, the watcher ended because the revisions before this one are compacted. */
@@ -50,7 +51,7 @@ export interface WatchStreamOptions {
 export interface WatchStream {
   create(request: WatchCreation): void;
   /** Ends a watcher and confirms it. An unknown ID is ignored. */
-  cancel(watchId: number): void;
+  cancel(watchId: WatchId): void;
   /** Requests the revision up to which all watchers have received their events. There is no answer while a watcher is unsynced. */
   requestProgress(): void;
   /** The receiver accepts events again. */

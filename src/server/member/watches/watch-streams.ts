@@ -11,6 +11,7 @@
  * A watcher whose start revision is compacted has ended, but its ID stays in use until the client cancels it, and no progress is reported for the
  * stream meanwhile, as in etcd.
  */
+import type { WatchId } from "../../../base/proto/watch-id.js";
 import { CodedError } from "../../../base/errors.js";
 import { WATCH_PROGRESS_MS_MIN, WATCH_REQUESTS_WAITING_MAX } from "../../../base/limits.js";
 import {
@@ -229,7 +230,7 @@ class Stream implements WatchStream, WatchReceiver {
   /** Called when the stream closes, if it requires a leader. */
   removeLossCallback: (() => void) | undefined;
   /** Watchers by ID: active ones, and ended ones with a compacted start revision that the client has not canceled yet. */
-  readonly #byId = new Map<number, Watcher>();
+  readonly #byId = new Map<WatchId, Watcher>();
   #nextId = 0;
   #ticking: Timer | undefined;
   /** Set while `keepResumable` waits for a watcher to catch up, or for the client to read. */
@@ -356,11 +357,11 @@ class Stream implements WatchStream, WatchReceiver {
     return this.#nextId++;
   }
 
-  cancel(watchId: number): void {
+  cancel(watchId: WatchId): void {
     this.#runInOrder(() => this.#cancel(watchId));
   }
 
-  #cancel(watchId: number): void {
+  #cancel(watchId: WatchId): void {
     const watcher = this.#byId.get(watchId);
     if (watcher === undefined) return;
     this.#byId.delete(watchId);

@@ -140,7 +140,9 @@ export class Caller {
     sent.on("upgrade", (_, socket, first) => {
       this.#sockets.push(socket.on("error", () => {}).on("close", () => receive(CLOSED)));
       socket.unshift(first);
-      readFrames(socket, websocketHead, (bytes) => receive(fromJson(bytes.toString("latin1"))));
+      readFrames(socket, websocketHead, (bytes, type) =>
+        receive(type === 0x88 ? { error: `close frame ${bytes.readUInt16BE()}` } : fromJson(bytes.toString("latin1"))),
+      );
       socket.write(Buffer.concat(bodies.flatMap(websocketFrame)));
     });
   }
@@ -167,7 +169,7 @@ const websocketHead: Head = (bytes) => {
   return bytes[1] === 126 ? [4, bytes.length < 4 ? 0 : bytes.readUInt16BE(2)] : [2, bytes[1] ?? 0];
 };
 
-function readFrames(stream: Readable, headOf: Head, onPayload: (bytes: Buffer) => void): void {
+function readFrames(stream: Readable, headOf: Head, onPayload: (bytes: Buffer, type: number) => void): void {
   let parts: Buffer[] = [];
   let missing = 0;
   stream.on("data", (part: Buffer) => {
@@ -178,7 +180,7 @@ function readFrames(stream: Readable, headOf: Head, onPayload: (bytes: Buffer) =
       const [head, payload] = headOf(rest);
       [parts, missing] = [[rest], head + payload - rest.length];
       if (missing > 0) return;
-      onPayload(rest.subarray(head, head + payload));
+      onPayload(rest.subarray(head, head + payload), rest[0]!);
       rest = rest.subarray(head + payload);
     }
   });

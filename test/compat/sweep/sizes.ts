@@ -24,8 +24,12 @@ const SIZES = [
   .filter((bytes) => bytes > 0 && bytes <= LARGEST_REQUEST + 1)
   .sort((a, b) => a - b);
 
+/** The longest key, and the largest request that is sent only to be rejected. */
+const TENFOLD_REQUEST = 10 * LIMITS.REQUEST_BYTES_MAX;
+
 function putsOf(bytes: number, bulk: Setting["bulk"]): Message[] {
-  if (bulk === "key") return [{ key: key(0, bytes) }];
+  if (bulk === "key")
+    return [{ key: key(0, Math.min(bytes, TENFOLD_REQUEST)), value: filler(Math.max(0, bytes - TENFOLD_REQUEST)) }];
   const count = bulk === "value" ? 1 : Math.min(120, Math.ceil(bytes / 1_000));
   const value = filler(count === 1 ? bytes : Math.floor(bytes / count) - 20);
   return times(count, (i) => ({ key: key(i), value }));
@@ -34,7 +38,13 @@ function putsOf(bytes: number, bulk: Setting["bulk"]): Message[] {
 export const SIZE_WORKS = SIZES.map((bytes): Work => ({
   name: `${bytes} bytes`,
   isCounted: false,
+  bytes,
   async prepare({ setting, admin }) {
+    if (setting.limits === "default" && bytes > TENFOLD_REQUEST) {
+      // Only a response can be that large.
+      await admin.must("Put", { key: key(0), value: filler(Math.floor(bytes / 128) - 40) });
+      return (caller) => caller.call("Txn", { success: times(128, () => ({ request_range: { key: key(0) } })) });
+    }
     const puts = putsOf(bytes, setting.bulk);
     const start_revision = revisionIn(await admin.must("Range", ALL)) + 1;
     return async (caller) => {

@@ -3,15 +3,10 @@
  *
  * Keys are latin1 strings in memory, with one character per byte, so that `<` compares them like bytes.
  */
+import { NATIVE_BYTES_MIN, nativeBytes } from "./native-bytes.js";
 
 /** Concatenated strings of 13 characters and more are stored in parts by V8: slow to hash, and 32 bytes per character. */
 const PIECED_TEXT_MAX = 12;
-
-/** Node's decoder is ten times as fast for long keys. It does no I/O, and the result is the same where it is missing. */
-declare const Buffer:
-  | { from(buffer: ArrayBufferLike, offset: number, length: number): { toString(encoding: "latin1"): string } }
-  | undefined;
-const NATIVE_BYTES_MIN = 128;
 
 /** Each byte becomes the character with the same code. */
 export function latin1FromBytes(bytes: Uint8Array, start = 0, end = bytes.length): string {
@@ -20,8 +15,8 @@ export function latin1FromBytes(bytes: Uint8Array, start = 0, end = bytes.length
     for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
     return text;
   }
-  if (end - start >= NATIVE_BYTES_MIN && end <= bytes.length && typeof Buffer !== "undefined")
-    return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
+  if (end - start >= NATIVE_BYTES_MIN && end <= bytes.length && nativeBytes !== undefined)
+    return nativeBytes.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
   for (let at = start; at < end; at += 4096) {
     text += String.fromCharCode.apply(null, bytes.subarray(at, Math.min(end, at + 4096)) as unknown as number[]);
   }

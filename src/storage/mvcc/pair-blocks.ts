@@ -4,7 +4,8 @@
  * A range copies its pairs into these blocks, because each may be on a page of 4 KB of its own: memory use then follows the size of the
  * response. The blocks are outside of the garbage-collected heap, and no object exists per pair; a pair is identified by its place.
  */
-import { EMPTY_BYTES, WireType } from "../../base/bytes.js";
+import { NATIVE_BYTES_MIN } from "../../base/native-bytes.js";
+import { compareBytes, EMPTY_BYTES, WireType } from "../../base/bytes.js";
 import type { Steps } from "../../base/steps.js";
 import { decodeKeyValue, encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";
 import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.js";
@@ -147,14 +148,15 @@ export class PairBlocks {
     const [aSize, bSize] = [varintAt(a, aAt), varintAt(b, bAt)];
     const [aStart, bStart] = [aAt + varintSize(aSize), bAt + varintSize(bSize)];
     const shared = Math.min(aSize, bSize);
-    for (let i = 0; i < shared; i++) {
+    for (let i = 0; i < Math.min(shared, NATIVE_BYTES_MIN); i++) {
       const difference = a[aStart + i]! - b[bStart + i]!;
       if (difference === 0) continue;
       this.comparedBytes += i;
       return difference;
     }
     this.comparedBytes += shared;
-    return aSize - bSize;
+    if (shared <= NATIVE_BYTES_MIN) return aSize - bSize;
+    return compareBytes(a.subarray(aStart, aStart + aSize), b.subarray(bStart, bStart + bSize));
   }
 
   /** All pairs in the order in which they were added. Can be read only once: each block is released when it has been read. */

@@ -1,9 +1,8 @@
 /** Reads the consecutive JSON values of a request's body. */
 import { EMPTY_BYTES } from "../../base/bytes.js";
-import { SLICE_MS_MAX } from "../../base/limits.js";
-import type { Clock } from "../../base/platform/clock.js";
 import { BodyFault, type HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
+import type { InputPace } from "./input-pace.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 
 /** Bytes that are parsed without a look at the clock. A websocket delivers a whole message as one piece. */
@@ -13,14 +12,12 @@ export class Documents {
   readonly #reader = new JsonReader();
   readonly #pieces: AsyncIterator<Uint8Array>;
   readonly #bytesMax: number;
-  readonly #clock: Clock;
-  #sliceBegan: number;
+  readonly #pace: InputPace;
   #unread: Uint8Array = EMPTY_BYTES;
   #count = 0;
 
-  constructor(request: Pick<HttpRequest, "pieces">, bytesMax: number, clock: Clock) {
-    this.#clock = clock;
-    this.#sliceBegan = clock.now();
+  constructor(request: Pick<HttpRequest, "pieces">, bytesMax: number, pace: InputPace) {
+    this.#pace = pace;
     this.#bytesMax = bytesMax;
     // A client may pause between two values.
     const mustSend = (): boolean => this.#count === 0 || this.#reader.isInValue;
@@ -30,10 +27,6 @@ export class Documents {
   /** @throws JsonError for invalid JSON, GrpcError for JSON above the size limit */
   async next(): Promise<JsonDocument | undefined> {
     for (;;) {
-      if (this.#clock.now() - this.#sliceBegan > SLICE_MS_MAX) {
-        await this.#clock.yield();
-        this.#sliceBegan = this.#clock.now();
-      }
       const document = this.#reader.next();
       if (document !== undefined) {
         this.#count++;
@@ -49,6 +42,7 @@ export class Documents {
         if (piece.done === true) return this.#reader.last();
         this.#unread = piece.value;
       }
+      await this.#pace.maybeWait(this.#unread.length);
       this.#reader.push(this.#unread.subarray(0, STEP_BYTES));
       // An empty view would keep the piece in memory.
       this.#unread = this.#unread.length > STEP_BYTES ? this.#unread.subarray(STEP_BYTES) : EMPTY_BYTES;

@@ -27,6 +27,7 @@ import type { Clock } from "../../base/platform/clock.js";
 import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../../base/versions/index.js";
 import { Documents } from "./documents.js";
 import { GatewayCall, CLIENT_CANCELED, timeoutOf } from "./gateway-call.js";
+import { InputPace } from "./input-pace.js";
 import { JsonError, type JsonDocument } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
@@ -104,6 +105,7 @@ export class Gateway implements HttpTable {
   readonly #answers: () => AnswerBehaviour;
   /** Size of the messages, as if they had been sent over gRPC. */
   readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
+  readonly pace: InputPace;
   readonly #serve: HttpHandler = (request) => this.#answer(request);
 
   constructor(
@@ -111,6 +113,7 @@ export class Gateway implements HttpTable {
     { clock, handlers, mapError, observer, meterOf, memory, log }: GatewayDependencies,
   ) {
     this.#clock = clock;
+    this.pace = new InputPace(clock);
     this.#handlers = handlers;
     this.#mapError = mapError;
     this.#observer = observer;
@@ -230,7 +233,7 @@ export class Gateway implements HttpTable {
   async #requestMessage(request: HttpRequest, route: GatewayRoute, room: RequestRoom | undefined): Promise<Uint8Array> {
     const isForm = request.header("content-type") === FORM && (request.header(OVERRIDE) ?? "") !== "";
     // The body of such a request is a form and was already read.
-    const document = isForm ? undefined : await new Documents(room ?? request, this.jsonBytesMax, this.#clock).next();
+    const document = isForm ? undefined : await new Documents(room ?? request, this.jsonBytesMax, this.pace).next();
     return document === undefined ? new Uint8Array(0) : this.#messageOf(route, document);
   }
 
@@ -377,15 +380,7 @@ export class Gateway implements HttpTable {
         end(error);
         return;
       }
-      void this.#feed(
-        new Documents(request, this.jsonBytesMax, this.#clock),
-        route,
-        stream,
-        input,
-        call,
-        observed,
-        end,
-      );
+      void this.#feed(new Documents(request, this.jsonBytesMax, this.pace), route, stream, input, call, observed, end);
     });
   }
 

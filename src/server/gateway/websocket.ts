@@ -15,6 +15,7 @@ import { GRPC_LIMITS } from "../../net/grpc/limits.js";
 import type { HttpAnswer, HttpRequest, HttpUpgrade, LongChunk } from "../../net/grpc/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Gateway } from "./gateway.js";
+import type { InputPace } from "./input-pace.js";
 
 const FORWARDED: ReadonlySet<string> = new Set(["origin", "referer"]);
 const BEARER = "Bearer";
@@ -36,7 +37,7 @@ export class GatewaySockets {
     if (handler === undefined || upgrade.header("upgrade")?.toLowerCase() !== "websocket") return false;
     this.#server ??= makeServer(this.#gateway.jsonBytesMax);
     this.#server.handleUpgrade(upgrade.request, upgrade.socket, upgrade.first, (socket) => {
-      void new GatewaySocket(socket, upgrade, this.#clock).run(handler);
+      void new GatewaySocket(socket, upgrade, this.#clock, this.#gateway.pace).run(handler);
     });
     return true;
   }
@@ -72,7 +73,7 @@ class GatewaySocket {
   #isInFrame = false;
   #wake: () => void = () => undefined;
 
-  constructor(socket: WebSocket, upgrade: HttpUpgrade, clock: Clock) {
+  constructor(socket: WebSocket, upgrade: HttpUpgrade, clock: Clock, pace: InputPace) {
     this.#socket = socket;
     this.#upgrade = upgrade;
     this.#clock = clock;
@@ -80,6 +81,12 @@ class GatewaySocket {
       this.#frames.push(asBytes(data), Buffer.from("\n"));
       socket.pause(); // until these were read
       this.#wake();
+    });
+    upgrade.socket.on("data", ({ length }: Buffer) => {
+      const wait = socket.isPaused ? undefined : pace.maybeWait(length);
+      if (wait === undefined) return;
+      socket.pause();
+      void wait.then(() => this.#wake()); // `#pieces` then reads on
     });
     socket.on("close", () => {
       this.#isClosed = true;

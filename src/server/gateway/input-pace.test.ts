@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { SLICE_MS_MAX } from "../../base/limits.js";
+import { InputPace } from "./input-pace.js";
+
+test("after a slice, large pieces continue one in each turn, and small ones at once", async () => {
+  let now = 0;
+  const pace = new InputPace({ now: () => now, yield: () => nextTurn() });
+  assert.equal(pace.maybeWait(65_536), undefined);
+  now += SLICE_MS_MAX;
+  assert.equal(pace.maybeWait(100), undefined);
+  const continued: number[] = [];
+  const waits = [1, 2].map((reader) => pace.maybeWait(65_536)!.then(() => continued.push(reader)));
+  await waits[0];
+  assert.deepEqual(continued, [1]);
+  assert.equal(pace.maybeWait(65_536), undefined);
+  await waits[1];
+});

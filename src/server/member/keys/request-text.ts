@@ -32,7 +32,7 @@ const SECRET_KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] a
 
 const SHOWN_KEY_BYTES_MAX = 64;
 /** A transaction or a key is cut off after about so many characters: formatting all of it would take longer than applying it. */
-const TEXT_LENGTH_MAX = 64 * 1024;
+const TEXT_LENGTH_MAX = 16 * 1024;
 
 /** The text of the request in a log entry. */
 export function entryText(data: Uint8Array): string {

@@ -44,8 +44,9 @@ import type { ReadyScheduler } from "./ready-scheduler.js";
 import type { RequestIds } from "./request-ids.js";
 import type { Recorder } from "../incidents/recorder.js";
 
-/** Entries applied between two checks of the clock. */
+/** Entries, and about how many of their bytes, are applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
+const BYTES_PER_CLOCK_CHECK = 256 * 1024;
 /** Entries whose pages are fetched together with those of one that has to wait. */
 const ENTRIES_FETCHED_AHEAD = 128;
 
@@ -300,7 +301,7 @@ export class ReadyLoop implements ReadyScheduler {
           return;
         }
         const from = this.#applyFrom;
-        const to = Math.min(from + ENTRIES_PER_CLOCK_CHECK, message.entries.length);
+        const to = nextClockCheck(message.entries, from);
         const began = now;
         for (let position = from; position < to; position++) {
           if (this.#stopped) return;
@@ -426,6 +427,13 @@ export class ReadyLoop implements ReadyScheduler {
     this.#stopped = true;
     this.#dependencies.member.fail(error);
   }
+}
+
+function nextClockCheck(entries: readonly Entry[], from: number): number {
+  const end = Math.min(from + ENTRIES_PER_CLOCK_CHECK, entries.length);
+  let to = from;
+  for (let bytes = 0; to < end && bytes < BYTES_PER_CLOCK_CHECK; to++) bytes += entries[to]!.data.length;
+  return to;
 }
 
 /** The hard state in a storage message: all three fields, or undefined if nothing changed. */

@@ -31,7 +31,7 @@ import type { RangeRead } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
 import { untilRead } from "../bolt/page-miss.js";
 
-/** Larger results of a write stay encoded: all members but one drop them unread. */
+/** Larger results of a write stay encoded, and are sent as they are. */
 const DECODED_BYTES_MAX = 1024;
 
 const DEFAULT_RANGE = RangeRequest.create();

@@ -1,6 +1,8 @@
 /** The costs of transactions. `requests.test.ts` has their results. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
+import { runToCompletion } from "../../base/steps.js";
 import {
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
@@ -36,4 +38,23 @@ test("a read-only transaction can pause between its gets, and each keeps only th
     assert.ok(pauses >= KEYS.length - 1);
     for (const { pairs } of ranges) for (const part of pairs.parts()) assert.equal(part.buffer.byteLength, pairs.bytes);
   }
+});
+
+test("a transaction that nobody awaits has the same checks and changes, and reads no range", async (t) => {
+  const nested = op.txn({ success: [op.delete("a", "c", true), op.range("a", "z"), op.put("d", "2")] });
+  const request = txnRequest({ success: [op.put("e", "3"), nested, op.put("f", "4")] });
+  const invalid = txnRequest({ success: [op.put("g", "5"), op.range("a", "", { revision: 99 })] });
+  const states = [];
+  for (const isAwaited of [true, false]) {
+    const s = await storeFixture(t);
+    for (const key of ["a", "b", "c"]) s.put(key, "1");
+    const { responses } = runToCompletion(applyTxnInSteps(s.store, request, undefined, isAwaited));
+    const text = inspect(responses, { depth: Infinity });
+    assert.equal(text.includes("createRevision"), isAwaited);
+    assert.throws(() => runToCompletion(applyTxnInSteps(s.store, invalid, undefined, isAwaited)), {
+      code: "MVCC_FUTURE_REVISION",
+    });
+    states.push(s.store.range({ key: "a", end: "z" }));
+  }
+  assert.deepEqual(states[0], states[1]);
 });

@@ -95,9 +95,15 @@ function rangeOf({ request }: RequestOp): RangeRequest {
 /**
  * Nothing else may be written between the first step and the last.
  *
+ * @param isAwaited false if nobody reads the response. The checks and the changes are the same, but no range is read, as in etcd
  * @throws MvccError `LEASE_NOT_FOUND`, `KEY_NOT_FOUND`, `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`: nothing was changed
  */
-export function* applyTxnInSteps(store: Store, request: TxnRequest, rules = DEFAULT_RULES): Steps<TxnResponse> {
+export function* applyTxnInSteps(
+  store: Store,
+  request: TxnRequest,
+  rules = DEFAULT_RULES,
+  isAwaited = true,
+): Steps<TxnResponse> {
   const operationsBefore = store.counts.operations;
   const succeeded = yield* holds(store, request);
   const operations = succeeded ? request.success : request.failure;
@@ -111,9 +117,17 @@ export function* applyTxnInSteps(store: Store, request: TxnRequest, rules = DEFA
     return { header: headerOf(store.revision), succeeded, responses: [{ response: { $case: "responsePut", value } }] };
   }
   const plan = yield* planOf(store, request, succeeded);
-  yield* checkOperations(store, operationsOf(plan), rules);
+  const all = operationsOf(plan);
+  yield* checkOperations(store, all, rules);
   store.counts.endGroup(operationsBefore); // the compares and checks; the changes are a separate group
-  return yield* inTransactionInSteps(store, (txn) => runOutermost(store, plan, txn, rules));
+  const needed = isAwaited ? plan : { succeeded, steps: all.filter((each) => !isRange(each)).map(onlyItsChange) };
+  return yield* inTransactionInSteps(store, (txn) => runOutermost(store, needed, txn, rules));
+}
+
+function onlyItsChange(operation: RequestOp): Step {
+  const { request } = operation;
+  if (request?.$case !== "requestDeleteRange" || !request.value.prevKv) return { operation, plan: undefined };
+  return { operation: { request: { ...request, value: { ...request.value, prevKv: false } } }, plan: undefined };
 }
 
 function revisionAfter(txn: WriteTxn): number {

@@ -280,6 +280,10 @@ export class Proposals implements OutcomeReceiver {
     else this.#waiters.answer(id, outcome);
   }
 
+  isAwaited(id: RequestId): boolean {
+    return this.#waiters.has(id);
+  }
+
   /** Rejects expired callers and those that have given up, and retries the other proposals. */
   onTick(): void {
     const expired = this.#waiters.expire(this.#d.clock.now());

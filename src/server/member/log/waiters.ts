@@ -60,6 +60,10 @@ export class Waiters<Answer> {
     return waiting;
   }
 
+  has({ high, low }: RequestId): boolean {
+    return this.#waiting.get(low)?.id.high === high;
+  }
+
   answer(id: RequestId, answer: Answer): void {
     this.#remove(id)?.resolve(answer);
   }

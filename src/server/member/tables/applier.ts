@@ -290,7 +290,8 @@ export class Applier {
       return undefined;
     }
     const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
-    if (txn !== undefined) return this.#applyInSteps(entry, "Txn", txn.id, this.#txn(txn.txn, txn.caller ?? ANONYMOUS));
+    if (txn !== undefined)
+      return this.#applyInSteps(entry, "Txn", txn.id, this.#txn(txn.txn, txn.caller ?? ANONYMOUS, txn.id));
     const decoded = decodeRaftRequest(entry.data);
     if (decoded.kind === "v2") {
       this.#applyV2(decoded.request, fresh, entry);
@@ -301,7 +302,7 @@ export class Applier {
     }
     const request = decoded.request;
     const id = requestIdOf(request.ID === 0n ? (request.header?.ID ?? 0n) : request.ID);
-    const steps = fresh ? this.#maybeSteps(request) : undefined;
+    const steps = fresh ? this.#maybeSteps(request, id) : undefined;
     if (steps !== undefined) return this.#applyInSteps(entry, operationOf(request)!, id, steps);
     const isOfMembers = this.#applyMembershipRequest(request, fresh);
     const outcome = isOfMembers || !fresh ? undefined : this.#applyRequest(request, entry);
@@ -326,13 +327,13 @@ export class Applier {
   }
 
   /** The steps of a request for keys or leases. */
-  #maybeSteps(request: InternalRaftRequest): Steps<Outcome> | undefined {
+  #maybeSteps(request: InternalRaftRequest, id: RequestId): Steps<Outcome> | undefined {
     const { put, range, deleteRange, txn, leaseGrant, leaseRevoke, leaseCheckpoint } = request;
     const caller = callerOf(request);
     if (put !== undefined) return this.#put(put, caller);
     if (range !== undefined) return this.#range(range, caller);
-    if (deleteRange !== undefined) return this.#deleteRange(deleteRange, caller);
-    if (txn !== undefined) return this.#txn(txn, caller);
+    if (deleteRange !== undefined) return this.#deleteRange(deleteRange, caller, id);
+    if (txn !== undefined) return this.#txn(txn, caller, id);
     if (leaseGrant !== undefined) return this.#grant(leaseGrant.ID, leaseGrant.TTL);
     if (leaseRevoke !== undefined) return this.#revoke(leaseRevoke.ID, caller);
     return leaseCheckpoint && this.#checkpoint(leaseCheckpoint.checkpoints);
@@ -351,19 +352,24 @@ export class Applier {
     return { kind: "answer", response: yield* applyRangeInSteps(store, range) };
   }
 
-  *#deleteRange(request: DeleteRangeRequest, caller: Caller): Steps<Outcome> {
+  *#deleteRange(request: DeleteRangeRequest, caller: Caller, id: RequestId): Steps<Outcome> {
     const { store, auth } = this.#dependencies;
     auth.checks?.deleteRange(caller, request);
-    return { kind: "answer", response: yield* applyDeleteRangeInSteps(store, request) };
+    const prevKv = request.prevKv && this.#isAwaited(id);
+    return { kind: "answer", response: yield* applyDeleteRangeInSteps(store, { ...request, prevKv }) };
   }
 
-  *#txn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
+  *#txn(txn: TxnRequest, caller: Caller, id: RequestId): Steps<Outcome> {
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
     this.#dependencies.auth.checks?.txn(caller, txn);
     return this.#unlessOverQuota(
-      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.own?.answers),
+      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.own?.answers, this.#isAwaited(id)),
       fits,
     );
+  }
+
+  #isAwaited(id: RequestId): boolean {
+    return this.#dependencies.outcomes.isAwaited?.(id) ?? true;
   }
 
   *#grant(ID: bigint, seconds: number): Steps<Outcome> {

@@ -16,4 +16,6 @@ export type Outcome =
 export interface OutcomeReceiver {
   /** Reports the outcome of the request with this ID, for its caller if it is on this member. */
   onOutcome(id: RequestId, outcome: Outcome): void;
+  /** If not, the pairs of its response are not read. By default every outcome is awaited. */
+  isAwaited?(id: RequestId): boolean;
 }

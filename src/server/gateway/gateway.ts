@@ -160,6 +160,7 @@ export class Gateway implements HttpTable {
         return await this.#callBidirectional(request, route, handler.handle, call, observed);
       const message = await this.#requestMessage(request, route, room);
       room?.onReceived();
+      await this.pace.maybeWait(message.length);
       observed.begin(); // an invalid message is not counted in the metrics
       observed.onReceived(message);
       if (handler.kind === "serverStreaming") return await this.#stream(route, handler.handle, message, call, observed);

@@ -32,6 +32,7 @@ export function bytesFromLatin1(text: string): Uint8Array {
 
 /** UTF-8 of a string; a lone surrogate becomes U+FFFD. */
 export function utf8FromText(text: string): Uint8Array {
+  if (!/[^ -~]/.test(text)) return bytesFromLatin1(text);
   const bytes: number[] = [];
   for (const character of text) {
     let code = character.codePointAt(0)!;

@@ -26,6 +26,14 @@ export type AuthErrorCode =
 
 export class AuthError extends CodedError<AuthErrorCode> {
   override readonly name = "AuthError";
+
+  /** It has no stack trace, which would be the largest cost of a denied call. */
+  constructor(...args: ConstructorParameters<typeof CodedError<AuthErrorCode>>) {
+    const usual: unknown = Reflect.get(Error, "stackTraceLimit");
+    Reflect.set(Error, "stackTraceLimit", 0);
+    super(...args);
+    Reflect.set(Error, "stackTraceLimit", usual);
+  }
 }
 
 /** A permission that a call needs. The keys are latin1 text, with the meaning that they have in a request. */

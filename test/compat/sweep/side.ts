@@ -74,7 +74,13 @@ export class Side {
     await this.#empty();
   }
 
-  async run(work: Work, setting: Setting, scale: number): Promise<{ answer: unknown; revision: number; cost: Cost }> {
+  /** @param restMs a pause after the set-up */
+  async run(
+    work: Work,
+    setting: Setting,
+    scale: number,
+    restMs = 0,
+  ): Promise<{ answer: unknown; revision: number; cost: Cost }> {
     await this.#authenticate(setting.protocol !== "websocket" || setting.caller === "denied");
     const act = await work.prepare({ setting, scale, admin: this.#admin });
     const { port, nginx } = this.#entrances.get(setting.member)!;
@@ -85,6 +91,7 @@ export class Side {
       this.#tokens.get(setting.caller),
     );
     if (setting.connection === "warm") await caller.call("Range", { key: key(0), count_only: true });
+    await pause(restMs);
     await this.#settle();
     await this.#delay(setting.roundTripMs);
 

@@ -27,6 +27,8 @@ export interface SweepOptions {
 
 export const nameOf = ({ work, setting }: Case): string => `${work.name} (${Object.values(setting).join(" ")})`;
 
+/** Later rounds wait for the commit and the garbage collection of the set-up, which the first ones may count. */
+const REST_MS = 1_500;
 /** For how long one side may go on after the other has finished. */
 const LAG_MS_MAX = 60_000;
 /** etcd keeps its entries in memory. Above this size both clusters are replaced. */
@@ -79,10 +81,10 @@ class Pair {
     const { roundsMax } = this.#options;
     let lasting: Map<string, string> | undefined;
     for (let round = 1; ; round++) {
-      const costs = [await this.#run(each, 10)];
+      const costs = [await this.#run(each, 10, round)];
       if (roundsMax === 0) return { isPassed: true, text: "equal" };
       // Below that, no growth can be measured.
-      if (each.work.isCounted && costs[0]!.tested.cpuMs > 2 * NOISE_MS) costs.push(await this.#run(each, 1));
+      if (each.work.isCounted && costs[0]!.tested.cpuMs > 2 * NOISE_MS) costs.push(await this.#run(each, 1, round));
       lasting = new Map([...excesses(costs, each.setting)].filter(([rule]) => lasting?.has(rule) ?? true));
       if (lasting.size > 0 && round < roundsMax) continue;
       const cpu = (side: keyof Costs): string => costs.map((cost) => Math.round(cost[side].cpuMs)).join(" and ");
@@ -94,14 +96,14 @@ class Pair {
     }
   }
 
-  async #run({ work, setting }: Case, scale: number): Promise<Costs> {
+  async #run({ work, setting }: Case, scale: number, round: number): Promise<Costs> {
     const binaries = [this.#options.left, this.#options.right];
     if (this.#sides.some(({ memoryBytes }) => memoryBytes > MEMORY_BYTES_MAX)) await this.stop();
     if (this.#sides.length === 0) {
       this.#sides = binaries.map(() => new Side());
       await all(this.#sides.map((side, i) => side.start(binaries[i]!, setting.limits)));
     }
-    const runs = this.#sides.map((side) => side.run(work, setting, scale));
+    const runs = this.#sides.map((side) => side.run(work, setting, scale, round > 2 ? REST_MS : 0));
     const ended = new AbortController();
     const wait = (ms: number): Promise<void> => pause(ms, undefined, { signal: ended.signal });
     const hang = Promise.any([...runs, wait(2 * LAG_MS_MAX)]).then(async () => {

@@ -119,14 +119,20 @@ export class Candidates {
   /**
    * Resolves when no key older than the candidate's is left. Does not check whether the candidate's own key still
    * exists.
+   *
+   * @returns whether it had to wait
    */
-  async waitUntilFirst({ revision }: Candidate, context: CallContext): Promise<void> {
-    for (;;) {
+  async waitUntilFirst({ revision }: Candidate, context: CallContext): Promise<boolean> {
+    for (let hasWaited = false; ; hasWaited = true) {
       const before = getNewestUpTo(revision - 1, this.#key, this.#rangeEnd);
       const { header, kvs } = await this.#member.reads.range(before, context);
-      if (kvs.length === 0) return;
+      if (kvs.length === 0) return hasWaited;
       await this.#waitUntilDeleted(kvs[0]!.key, header!.revision, context);
     }
+  }
+
+  async hasLeft({ key, revision }: Candidate, context: CallContext): Promise<boolean> {
+    return (await this.#member.reads.range(getKey(key), context)).kvs[0]?.createRevision !== revision;
   }
 
   /**

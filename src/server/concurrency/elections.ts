@@ -71,8 +71,9 @@ export class Elections {
       await withdraw();
       throw error;
     }
+    let hasLeft: boolean;
     try {
-      await candidates.waitUntilFirst(candidate, context);
+      hasLeft = (await candidates.waitUntilFirst(candidate, context)) && (await candidates.hasLeft(candidate, context));
     } catch (error) {
       if (isCanceled(context) || isStopping(error) || isDenial(error)) await withdraw();
       throw error;
@@ -80,6 +81,13 @@ export class Elections {
     if (before === undefined && isCanceled(context)) {
       await withdraw();
       return { header, leader };
+    }
+    if (hasLeft && (before === undefined || hasNewValue)) {
+      // Another call with this lease may have withdrawn the key, and then the next candidate leads. After the lease's end, etcd reports success.
+      return this.campaign({ name, lease: session, value }, context).catch((error: unknown) => {
+        if (error instanceof CodedError && error.code === "LEASE_NOT_FOUND") return { header, leader };
+        throw error;
+      });
     }
     if (!hasNewValue && !(await candidates.takeOver(entry, this.#granted, context)))
       return this.campaign({ name, lease, value }, context);

@@ -45,7 +45,10 @@ for (const [kind, call] of Object.entries(CALLS)) {
     await fixture.settled();
     await fixture.revoke(1n);
     await fixture.settled();
-    assert.deepEqual([calls[3]!.state, await fixture.keys()], ["answered", ["n/3="]]);
+    assert.equal(calls[3]!.state, "answered");
+    calls[1]!.cancel();
+    await fixture.settled();
+    assert.deepEqual(await fixture.keys(), ["n/3="]);
   });
 
   for (const isFree of [false, true])
@@ -81,3 +84,22 @@ for (const [kind, call] of Object.entries(CALLS)) {
       assert.deepEqual(await fixture.keys(), ["n/2="]);
     });
 }
+
+test("a campaign whose key was withdrawn by its repeat queues again, so that only one candidate leads", async (t) => {
+  const fixture = await concurrencyFixture(t);
+  for (const lease of [1n, 2n, 3n]) await fixture.lease(lease);
+  const calls: PendingCall<unknown>[] = [];
+  for (const lease of [1n, 2n, 2n, 3n]) {
+    calls.push(new PendingCall((context) => CALLS.campaign(fixture, lease, context)));
+    await fixture.settled();
+  }
+  calls[2]!.cancel();
+  await fixture.settled();
+  await fixture.revoke(1n);
+  await fixture.settled();
+  assert.equal(calls[3]!.state, "answered");
+  assert.notEqual(calls[1]!.state, "answered");
+  await fixture.revoke(3n);
+  await fixture.settled();
+  assert.deepEqual([calls[1]!.state, await fixture.keys()], ["answered", ["n/2="]]);
+});

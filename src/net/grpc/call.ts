@@ -243,7 +243,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     const full = this.#connection.streamWindowBytes;
     // A message must not complete before its grant, which nothing would release then.
     if (this.#asksGrant) return;
-    if (missingBytes > window + full) {
+    // Under a memory limit, a request that waits for room holds at most one window.
+    if (missingBytes > window + (this.#needsRoom ? 0 : full)) {
       this.#asksGrant = true;
       this.#connection.requestGrant(this, missingBytes);
     } else if (window < missingBytes || window * 2 < full) {

@@ -173,6 +173,8 @@ export const PIPELINE_MESSAGES_MAX = 64;
 export const PIPELINE_REQUESTS_MAX = 4;
 /** Connections for small requests to one member; further requests share them. Those of six followers fit into the leader's `PEER_CONNECTIONS_MAX`. */
 export const PEER_CALL_CONNECTIONS_MAX = 64;
+/** The same for etcd and earlier releases, where the renewal of an expired lease blocks its connection. Those of two followers fit. */
+export const BLOCKING_PEER_CALL_CONNECTIONS_MAX = 224;
 
 /** Bytes of entries queued for one stream: etcd's only limit are raft's 512 appends of 512 KiB. Above it a follower is probed. */
 export const STREAM_BYTES_MAX = mebibytes(64);

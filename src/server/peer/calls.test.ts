@@ -146,3 +146,22 @@ test("a follower learns why the leader rejects the user of a promotion", async (
     Promise.reject(new (class extends CodedError<string> {})("AUTH_TOKEN_INVALID", "expired"));
   await assert.rejects((await fixture.openPort()).promote([leader.url], 2n), { code: "AUTH_TOKEN_INVALID" });
 });
+
+test("a renewal does not wait behind 150 that an etcd leader holds back", async (t) => {
+  const fixture = PeerFixture.for(t);
+  let requests = 0;
+  const server = http.createServer((_, response) => {
+    if (++requests === 1 || requests > 151)
+      response.end(LeaseKeepAliveResponse.encode({ header: undefined, ID: 7n, TTL: 60 }).finish());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const urls = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const follower = await fixture.openPort({ timeouts: { dialMs: 60_000, connectionMs: 60_000, consensusMs: 60_000 } });
+  assert.equal(await follower.renewLease(urls, 7n), 60);
+  const held = Array.from({ length: 150 }, () => follower.renewLease(urls, 8n));
+  await until(() => requests === 151);
+  const renewed = await follower.renewLease(urls, 7n);
+  server.close().closeAllConnections();
+  await Promise.all(held);
+  assert.equal(renewed, 60);
+});

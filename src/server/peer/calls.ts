@@ -7,12 +7,17 @@
  *   request is repeated on a new one.
  */
 import { validateHeaderValue } from "node:http";
-import { PEER_CALL_CONNECTIONS_MAX, PEER_RESPONSE_BYTES_MAX } from "../../base/limits.js";
+import {
+  BLOCKING_PEER_CALL_CONNECTIONS_MAX,
+  PEER_CALL_CONNECTIONS_MAX,
+  PEER_RESPONSE_BYTES_MAX,
+} from "../../base/limits.js";
 import type { Timer } from "../../base/platform/index.js";
 import type { Answer } from "./answer-reader.js";
 import { CallConnection, type CallsDependencies } from "./call-connection.js";
 import type { DialOptions } from "./dialer.js";
 import { PeerError } from "./errors.js";
+import { PIPELINING_HEADER } from "./headers.js";
 import { afterSilence } from "./timeouts.js";
 import { peerAddress } from "./urls.js";
 
@@ -30,6 +35,7 @@ export class Calls {
   readonly #host: string;
   readonly #d: CallsDependencies;
   readonly #pool = new Set<CallConnection>();
+  #connectionsMax = PEER_CALL_CONNECTIONS_MAX;
 
   /** @throws PeerError for an invalid URL */
   constructor(url: string, d: CallsDependencies) {
@@ -46,7 +52,7 @@ export class Calls {
     const connections = new Set<CallConnection>();
     let timer: Timer | undefined;
     try {
-      return await new Promise((resolve, reject) => {
+      const answer = await new Promise<Answer>((resolve, reject) => {
         timer = afterSilence(this.#d.clock, timeoutMs, () => {
           reject(new PeerError("PEER_TIMEOUT", `${this.#url}${path} does not answer within ${timeoutMs} ms`));
         });
@@ -54,6 +60,12 @@ export class Calls {
         connection.send({ request, answerBytesMax, connections, resolve, reject });
         if (once) connection.retire();
       });
+      if (path === "/leases" && answer.status === 200)
+        this.#connectionsMax =
+          answer.header(PIPELINING_HEADER) === undefined
+            ? BLOCKING_PEER_CALL_CONNECTIONS_MAX
+            : PEER_CALL_CONNECTIONS_MAX;
+      return answer;
     } finally {
       timer?.cancel();
       for (const late of connections) {
@@ -70,7 +82,7 @@ export class Calls {
       if (connection.load === 0) return connection;
       if (best === undefined || connection.load < best.load) best = connection;
     }
-    return this.#pool.size < PEER_CALL_CONNECTIONS_MAX ? undefined : best;
+    return this.#pool.size < this.#connectionsMax ? undefined : best;
   }
 
   #encode({ method, path, headers = {}, body }: Call): string {

@@ -51,7 +51,7 @@ export function isOfOtherHistory(request: Headed, local: LocalIdentity): boolean
 
 /** Walnut's addition to an answer of 500, in which etcd's protocol has no place for the reason. */
 export const ERROR_CODE_HEADER = "x-walnut-error";
-/** In the answer to a renewal: pipelined requests to this member need no padding. */
+/** In the answer to a renewal: pipelined requests to this member need no padding, and do not wait behind an expired lease. */
 export const PIPELINING_HEADER = "x-walnut-pipelining";
 
 /** etcd's texts; the client side compares them. */

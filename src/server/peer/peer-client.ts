@@ -193,6 +193,7 @@ export class PeerClient {
       answerBytesMax: ENTRIES_BYTES_MAX, // a lease can have any number of keys
       timeoutMs: this.#d.timeouts.consensusMs,
     });
+    if (answer.status === 400) throw new NotServing("PEER_REFUSED", refusedBy(url, 400, answer.text).detail);
     if (answer.status !== 200) throw leaseError(answer.status, answer.text);
     return answer.bytes;
   }
@@ -238,7 +239,7 @@ export class PeerClient {
   }
 }
 
-/** The other member is still reading its data, or is stopping. */
+/** The other member is still reading its data, is stopping, or cannot answer for a lease now. */
 class NotServing extends PeerError {}
 
 /** Whether one of the two members is starting or stopping. If that lasts, the prober warns of it. */

@@ -162,6 +162,8 @@ test("a lease is renewed at once; a renewal of an expired lease waits until the 
   await p.clock.run(10_050);
   const late = p.renewed(1n);
   assert.deepEqual(late.results, []);
+  const forwarded = new Promise((resolve, reject) => p.expirer.renewWithCallback(1n, { resolve, reject }, true));
+  await assert.rejects(forwarded, { code: "SERVER_NOT_PRIMARY" }, "a follower asks again, and does not wait");
   await p.clock.run(500);
   await p.apply();
   assert.deepEqual(late.results, ["LEASE_NOT_FOUND"]);

@@ -50,7 +50,7 @@ export interface LeaseExpirerOptions {
   readonly checkpointMs: number;
 }
 
-/** The expirer's options for a member with these. */
+/** Derives the expirer's options from those of the member. */
 export function leaseExpirerOptions(options: MemberOptions): LeaseExpirerOptions {
   return {
     extendMs: options.electionMs,
@@ -157,12 +157,15 @@ export class LeaseExpirer {
   /**
    * Renews a lease and returns its TTL in seconds: at once, or after a wait for an expired lease. Call it only on the leader, and when all entries
    * known to be committed are applied.
+   *
+   * @param isForwarded a follower is told to ask again instead, because its other renewals share the connection and would wait, too
    */
-  renewWithCallback(id: bigint, receiver: Receiver<number>): void {
+  renewWithCallback(id: bigint, receiver: Receiver<number>, isForwarded = false): void {
     const leases = this.#leases;
     const time = this.#isPrimary ? leases.timeToLive(id) : undefined;
     if (!this.#isPrimary) receiver.reject(notPrimary());
     else if (time === undefined) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `no lease ${id}`));
+    else if (time.leftMs <= 0 && isForwarded) receiver.reject(notPrimary("the lease is being revoked"));
     else if (time.leftMs <= 0) this.#wait(id, receiver);
     else if (this.#isShortened(id)) this.#renewShortened(id, receiver);
     else {

@@ -140,12 +140,12 @@ export class LeaseRequests {
   // ---- as leader ----------------------------------------------------------------------------------------------------
 
   /** A renewal counts from its arrival: the answer may have to wait for a slow disk. */
-  renewAsLeader(id: bigint): Promise<number> {
+  renewAsLeader(id: bigint, isForwarded = false): Promise<number> {
     const { expirer, leadership } = this.#d;
     return expirer.whileHolding(id, async () => {
       if (!this.#canAnswerFromMemory()) await this.#catchUp();
       return leadership.unlessChanged(
-        new Promise<number>((resolve, reject) => expirer.renewWithCallback(id, { resolve, reject })),
+        new Promise<number>((resolve, reject) => expirer.renewWithCallback(id, { resolve, reject }, isForwarded)),
       );
     });
   }

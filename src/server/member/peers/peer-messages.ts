@@ -180,7 +180,7 @@ export class PeerMessages implements PeerReceiver {
   }
 
   renewLease(id: bigint): ReturnType<PeerReceiver["renewLease"]> {
-    return this.#d.leases.renewAsLeader(id);
+    return this.#d.leases.renewAsLeader(id, true);
   }
 
   leaseTimeToLive(

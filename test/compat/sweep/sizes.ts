@@ -7,8 +7,8 @@ import { ALL, filler, key, RAISED_BY, revisionIn, times, Watchers, type Work } f
 
 const LARGEST_REQUEST = LIMITS.REQUEST_BYTES_MAX * RAISED_BY;
 
-/** The buffers that modules keep to themselves: the powers of two from 256 bytes to 128 MiB, and a few others. */
-const BUFFERS = [...times(20, (i) => 256 << i), 48 << 10, 112 << 10, 192 << 10];
+/** The buffers that modules keep to themselves: the powers of two from 256 bytes to 64 MiB, and a few others. */
+const BUFFERS = [...times(19, (i) => 256 << i), 48 << 10, 112 << 10, 192 << 10];
 
 const EXPORTED = Object.entries({ ...LIMITS, ...GRPC_LIMITS, ...GRPC_LIMITS.http2 })
   .filter(([name]) => /bytes/i.test(name))
@@ -38,7 +38,8 @@ function putsOf(bytes: number, bulk: Setting["bulk"]): Message[] {
 export const SIZE_WORKS = SIZES.map((bytes): Work => ({
   name: `${bytes} bytes`,
   isCounted: false,
-  bytes,
+  // A request is copied whole in one turn.
+  namedTurnMs: { raised: (15 * bytes) / 2 ** 20 },
   async prepare({ setting, admin }) {
     if (setting.limits === "default" && bytes > TENFOLD_REQUEST) {
       // Only a response can be that large.

@@ -85,7 +85,11 @@ class Pair {
       if (roundsMax === 0) return { isPassed: true, text: "equal" };
       // Below that, no growth can be measured.
       if (each.work.isCounted && costs[0]!.tested.cpuMs > 2 * NOISE_MS) costs.push(await this.#run(each, 1, round));
-      lasting = new Map([...excesses(costs, each.setting)].filter(([rule]) => lasting?.has(rule) ?? true));
+      lasting = new Map(
+        [...excesses(costs, each.setting, each.work.namedTurnMs?.[each.setting.limits])].filter(
+          ([rule]) => lasting?.has(rule) ?? true,
+        ),
+      );
       if (lasting.size > 0 && round < roundsMax) continue;
       const cpu = (side: keyof Costs): string => costs.map((cost) => Math.round(cost[side].cpuMs)).join(" and ");
       const figures = `round ${round} took ${cpu("tested")} ms of CPU time, etcd ${cpu("reference")}`;

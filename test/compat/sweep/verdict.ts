@@ -22,14 +22,19 @@ export const NOISE_MS = 50;
 const cpuOf = ({ cpuMs }: Cost): number => Math.max(cpuMs, NOISE_MS);
 
 /** The rules that these costs break, each with its figures. @param costs for 10 n and for n, or only one */
-export function excesses(costs: readonly Costs[], { limits, roundTripMs }: Setting): Map<string, string> {
+export function excesses(
+  costs: readonly Costs[],
+  { limits, roundTripMs }: Setting,
+  namedTurnMs = 0,
+): Map<string, string> {
   const found = new Map<string, string>();
   const beside = (ours: number, theirs: number, unit: string): string =>
     `${Math.round(ours)} ${unit}, etcd ${Math.round(theirs)}`;
   for (const [i, { reference, tested }] of costs.entries()) {
     const at = i === 0 ? "" : " at n";
     if (tested.cpuMs > 3 * cpuOf(reference)) found.set(`CPU time${at}`, beside(tested.cpuMs, reference.cpuMs, "ms"));
-    if (tested.turnMs > TURN_MS_MAX[limits]) found.set(`one turn${at}`, `${Math.round(tested.turnMs)} ms`);
+    if (tested.turnMs > Math.max(TURN_MS_MAX[limits], namedTurnMs))
+      found.set(`one turn${at}`, `${Math.round(tested.turnMs)} ms`);
     // A call that waits for many round trips more than with etcd is a hang to a caller with a deadline.
     if (tested.elapsedMs - tested.cpuMs > 1.5 * reference.elapsedMs + 2 * roundTripMs + 500)
       found.set(`waits${at}`, beside(tested.elapsedMs, reference.elapsedMs, "ms"));

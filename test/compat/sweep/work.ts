@@ -18,8 +18,8 @@ export interface Work {
   readonly name: string;
   /** Whether it runs with the counts n and 10 n. */
   readonly isCounted: boolean;
-  /** The size of its request, if that is what it is about. */
-  readonly bytes?: number;
+  /** A longer turn of the event loop that `versions.md` names as a difference from etcd. */
+  readonly namedTurnMs?: Partial<Record<Setting["limits"], number>>;
   /** Fills an empty cluster. */
   prepare(scene: Scene): Promise<Act>;
 }

@@ -52,6 +52,13 @@ function httpError(httpStatus: string): GrpcError {
   return new GrpcError(STATUS_OF_HTTP[httpStatus] ?? GrpcStatus.unknown, `Received HTTP status code ${httpStatus}`);
 }
 
+/** For an answer that ends with its body, such as the error page of a proxy. */
+export function errorWithoutTrailers(httpStatus: string): GrpcError {
+  return httpStatus === "200"
+    ? new GrpcError(GrpcStatus.internal, "the answer has no trailers")
+    : httpError(httpStatus);
+}
+
 /** @param cause why the connection has ended, if it has */
 export function errorOf(end: EarlyEnd, cause: Error | undefined): GrpcError {
   switch (end.kind) {

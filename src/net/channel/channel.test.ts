@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createServer as createHttp2Server } from "node:http2";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -303,4 +304,13 @@ test("a proxy connects with the server, or says why not", async (t) => {
   assert.deepEqual(asked, [`CONNECT etcd.invalid:2379 HTTP/1.1 | Host: etcd.invalid:2379 | ${authorization}`]);
   const refused = open(t, "etcd.invalid:2379");
   await assert.rejects(ask(refused, PATHS.echo), failsWith(GrpcStatus.unavailable, /refused .* 403 Forbidden/));
+});
+
+test("the error page of a proxy is reported with its HTTP status", async (t) => {
+  const proxy = createHttp2Server((_, response) => response.writeHead(413).end("<h1>Too large</h1>"));
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  t.after(() => void proxy.close());
+  const { port } = proxy.address() as { port: number };
+  const channel = open(t, `127.0.0.1:${port}`);
+  await assert.rejects(ask(channel, "/t.T/Put"), failsWith(GrpcStatus.unknown, "Received HTTP status code 413"));
 });

@@ -11,7 +11,7 @@ import type { EarlyEnd } from "../http2/client-listener.js";
 import type { FieldBlock } from "../http2/fields.js";
 import { HTTP2_CLIENT_LIMITS } from "../http2/limits.js";
 import type { Http2Stream } from "../http2/stream.js";
-import { errorIn, errorOf } from "./answer-status.js";
+import { errorIn, errorWithoutTrailers, errorOf } from "./answer-status.js";
 import type { Connection, StreamUser } from "./connection.js";
 import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
@@ -134,7 +134,7 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
     if (this.#httpStatus === "200") this.#deframer.push(bytes, start, end);
     this.#refill();
-    if (ended) this.#finish(new GrpcError(GrpcStatus.internal, "the answer has no trailers"));
+    if (ended) this.#finish(errorWithoutTrailers(this.#httpStatus));
   }
 
   /** The message that is read next may arrive as a whole, without a round trip for each window. */

@@ -5,7 +5,7 @@ import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { EarlyEnd } from "../http2/client-listener.js";
 import type { FieldBlock } from "../http2/fields.js";
 import type { Http2Stream } from "../http2/stream.js";
-import { errorIn, errorOf } from "./answer-status.js";
+import { errorIn, errorWithoutTrailers, errorOf } from "./answer-status.js";
 import type { Connection, StreamUser } from "./connection.js";
 import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
@@ -108,7 +108,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
       this.#deframer.push(bytes, start, end);
     }
     this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
-    if (ended) this.#settle(new GrpcError(GrpcStatus.internal, "the answer has no trailers"));
+    if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus));
   }
 
   #onMessage(message: Uint8Array, format: number): void {

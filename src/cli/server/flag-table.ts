@@ -131,7 +131,7 @@ const MEMBER = {
     default: "1572864",
     unit: "bytes",
     option: "member.requestBytesMax",
-    help: "Maximum size of a request.",
+    help: "Maximum size of a request. Use the same value on all members, and an --election-timeout of at least 30 ms for each MiB.",
   },
   "max-concurrent-streams": {
     kind: "number",
@@ -151,7 +151,7 @@ const MEMBER = {
     ...OFF,
     ...OWN,
     option: "member.watchProgressOnCompaction",
-    help: "When autopilot compacts, send a progress notification to every quiet watcher, so that it can resume later. Some clients fail at a response without events. The variable is WALNUT_WATCH_PROGRESS_ON_COMPACTION.",
+    help: "At each compaction, send a progress notification to every quiet watcher, so that it can resume later. Some clients fail at a response without events. The variable is WALNUT_WATCH_PROGRESS_ON_COMPACTION.",
   },
   "gateway-cert-auth": {
     ...OFF,

@@ -120,7 +120,7 @@ export interface MemberOptions {
   readonly slowApplyMs: number;
   /** Interval between progress notifications in milliseconds. */
   readonly watchProgressMs: number;
-  /** Whether quiet watchers that have not asked for progress notifications get one when autopilot compacts. */
+  /** Whether quiet watchers that have not asked for progress notifications get one at each compaction. */
   readonly watchProgressOnCompaction?: boolean;
   /** Events delivered to watchers in one turn of the event loop, and rows that one scan of the history reads for unsynced watchers. */
   readonly watchDeliveriesPerTurnMax: number;

@@ -80,8 +80,8 @@ export class EntryEffects implements ApplierEvents {
     this.#d.watches.endForDeletedUsers(this.#d.current.tables.auth);
   }
 
-  onAutopilotCompaction(revision: number): void {
-    this.#d.watches.keepResumable(revision);
+  onCompaction(revision: number, isOfAutopilot: boolean): void {
+    this.#d.watches.keepResumable(revision, isOfAutopilot);
   }
 
   onQuotaExceeded(): void {

@@ -113,8 +113,8 @@ export interface ApplierEvents {
   onLeaseGranted(seconds: number): void;
   onLeaseRevoked(id: bigint): void;
   onUserDeleted?(): void;
-  /** Autopilot has compacted the history before this revision. */
-  onAutopilotCompaction?(revision: number): void;
+  /** The history before this revision was compacted. */
+  onCompaction?(revision: number, isOfAutopilot: boolean): void;
   /** This member was removed from the cluster and must stop. */
   onRemoved(): void;
 }
@@ -509,7 +509,7 @@ export class Applier {
     this.#assertNotCorrupt();
     if (request.compaction !== undefined) {
       const { response, finished } = applyCompaction(store, request.compaction);
-      if (request.ID !== 0n) this.#events.onAutopilotCompaction?.(request.compaction.revision);
+      this.#events.onCompaction?.(request.compaction.revision, request.ID !== 0n);
       return { kind: "answer", response, finished };
     }
     throw unknownEntry(entry, `contains a request type that this version does not support (${kindOf(request)})`);

@@ -325,8 +325,8 @@ test("after autopilot's compaction, progress goes once to quiet watchers that ha
     stream.create(creation({ reportsProgress: true }));
     s.put("c");
     s.put("b");
-    streams.keepResumable(3);
-    streams.keepResumable(3);
+    streams.keepResumable(3, !progressOnCompaction); // with the flag, any compaction counts
+    streams.keepResumable(3, !progressOnCompaction);
     const unasked = progressOnCompaction ? ["1 progress @3"] : [];
     assert.deepEqual(received.lines.slice(3), ["0 +b@3 @3", ...unasked, "2 progress @3"]);
   }

@@ -171,7 +171,8 @@ export class WatchStreams {
   }
 
   /** Reports progress to the watchers whose clients would resume before this compact revision, although they have missed nothing. */
-  keepResumable(compactRevision: number): void {
+  keepResumable(compactRevision: number, isOfAutopilot = true): void {
+    if (!isOfAutopilot && !this.#callbacks.progressOnCompaction) return;
     for (const stream of this.#streams) stream.keepResumable(compactRevision);
   }
 

@@ -90,7 +90,7 @@ const TRANSACTIONS = [
   onRanges("deletions of the same range", 120_000, (n) => ({
     success: times(n, () => remove({ ...ALL, prev_kv: true })),
   })),
-  onRanges("puts on a lease with keys", 600_000, (n) => ({ success: times(n, (i) => put(i, { lease: LEASE.ID })) })),
+  onRanges("puts on a lease with keys", 1_200_000, (n) => ({ success: times(n, (i) => put(i, { lease: LEASE.ID })) })),
   onRanges(
     "gets of a large value",
     120,
@@ -161,27 +161,31 @@ const KEYS = [
 ];
 
 /** Calls at once, each on its own stream and with its own lease. */
-function crowd(name: string, count: number, call: Call, make: (id: number) => Message): Work {
+function crowd(name: string, count: number, call: Call, make: (id: number) => Message, waves = 1): Work {
   return counted(`crowd: ${name}`, count, async (n, { admin }) => {
     await mustAll(
       admin,
       "LeaseGrant",
       times(n, (i) => ({ ...LEASE, ID: i + 1 })),
     );
-    return async (caller) => [
-      await together(
-        caller,
-        call,
-        times(n, (i) => make(i + 1)),
-      ),
-      await caller.call("LeaseLeases"),
-    ];
+    return async (caller) => {
+      const responses: Message[][] = [];
+      while (responses.length < waves)
+        responses.push(
+          await together(
+            caller,
+            call,
+            times(n, (i) => make(i + 1)),
+          ),
+        );
+      return [responses, await caller.call("LeaseLeases")];
+    };
   });
 }
 
 const CROWDS = [
   crowd("grants", 20, "LeaseGrant", (id) => ({ ...LEASE, ID: 1e6 + id })),
-  crowd("renewals", 70, "LeaseKeepAlive", (ID) => ({ ID })),
+  crowd("renewals", 70, "LeaseKeepAlive", (ID) => ({ ID }), 4),
   crowd("times to live", 20, "LeaseTimeToLive", (ID) => ({ ID })),
   crowd("revocations", 20, "LeaseRevoke", (ID) => ({ ID })),
   crowd("locks", 10, "Lock", (lease) => ({ name: key(lease), lease })),
@@ -287,7 +291,7 @@ function watching(name: string, make: (i: number, revision: number) => Message, 
 function resuming(name: string, count: number, start: (i: number, n: number) => number): Work {
   return counted(`watchers: ${name}`, count, async (n, { admin }) => {
     const first = revisionIn(await admin.must("Range", ALL)) + 1;
-    await mustAll(admin, "Txn", Array<Message>(n).fill({ success: times(20, (i) => put(1e6 + i)) }));
+    await mustAll(admin, "Txn", Array<Message>(n).fill({ success: times(3, (i) => put(1e6 + i)) }));
     await stock(admin, 100);
     const creations = times(100, (i) => ({ key: key(i), start_revision: first + start(i, n) }));
     return async (caller) => (await Watchers.create(caller, creations)).events(100);
@@ -307,7 +311,7 @@ const WATCHERS = [
     }),
     0,
   ),
-  resuming("behind at different revisions", 200, (i, n) => Math.floor((((37 * i) % 100) * n) / 100)),
+  resuming("behind at different revisions", 2_000, (i, n) => Math.floor((((37 * i) % 100) * n) / 100)),
   counted("watchers: behind at one large revision", watchers, async (n, { admin }) => {
     const start_revision = (await stock(admin, n)) + 1;
     await admin.must("DeleteRange", ALL);

@@ -908,3 +908,13 @@ test("watchers that resume at different revisions share two passes over the hist
   assert.equal(seen.notifications.length, 100);
   assert.ok(scans.mock.callCount() <= (2 * revisions) / scanRowsMax + 2, `${scans.mock.callCount()} scans`);
 });
+
+test("thousands of watchers that resume on keys of their own share one pass over the history", async (t) => {
+  const s = await storeFixture(t);
+  for (let i = 0; i < 10; i++) s.put("other", "1");
+  const watchers = watchersOf(s.store);
+  const visits = t.mock.method(s.store, "visitHistory");
+  for (let i = 0; i < 3_000; i++) watch(watchers, one(`key-${i}`), new Recorder(), { startRevision: 2 + (i % 10) });
+  catchUp(watchers);
+  assert.deepEqual([watchers.unsyncedCount, visits.mock.callCount()], [0, 1]);
+});

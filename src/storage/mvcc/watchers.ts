@@ -57,9 +57,9 @@ const LIMITS: WatchLimits = {
   scanRowsMax: WATCH_SCAN_ROWS_MAX,
 };
 
-/** Watchers served by one scan, and watchers of the queue examined for it. */
-const WATCHERS_PER_SCAN_MAX = 512;
-const EXAMINED_PER_SCAN_MAX = 4_096;
+/** Watchers of the queue that one scan examines, and can serve. Fewer may share a key or watch a range, because they multiply each change. */
+const EXAMINED_PER_SCAN_MAX = 8_192;
+const SHARING_PER_SCAN_MAX = 512;
 
 /** Stalled watchers of one receiver that return to the queue together. */
 const REQUEUED_MAX = 32;
@@ -613,10 +613,15 @@ export class Watchers implements Observer {
     const oldest = ready.reduce((a, b) => (b.next < a.next ? b : a));
     const first = this.#isOldestNext ? oldest : ready[0]!;
     const chosen = [first];
+    const keys = new Set([first.span.key]);
+    let sharing = 1;
     for (const watcher of ready) {
-      if (chosen.length === WATCHERS_PER_SCAN_MAX) break;
       const ahead = watcher.next - first.next;
-      if (watcher !== first && ahead >= 0 && ahead <= this.#limits.scanRowsMax) chosen.push(watcher);
+      if (watcher === first || ahead < 0 || ahead > this.#limits.scanRowsMax) continue;
+      const { key, end } = watcher.span;
+      if (end === undefined && !keys.has(key)) keys.add(key);
+      else if (++sharing > SHARING_PER_SCAN_MAX) continue;
+      chosen.push(watcher);
     }
     if (!this.#isOldestNext) this.#queue.moveToEnd(chosen);
     this.#isOldestNext = first !== oldest;

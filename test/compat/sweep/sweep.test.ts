@@ -45,6 +45,10 @@ test(
       ({ work, setting }) => chosen.test(work.name) && setting.limits === "default" && setting.roundTripMs < 300,
     );
     assert.ok(quick.length > 10);
+    quick.push({
+      work: WORKS.find(({ name }) => name.endsWith("a change of members"))!,
+      setting: { ...SETTINGS[0]!, member: "follower" },
+    });
     const failures = await sweep(quick, {
       left: reference(),
       right: asReference(underTest()),

@@ -122,7 +122,19 @@ export class CallConnection implements AnswerListener {
   #watchSilence(): void {
     this.#silence?.cancel();
     if (this.#hasAnswered && this.load > 0)
-      this.#silence = afterSilence(this.#d.clock, this.#d.timeouts.dialMs / 2, () => this.#repeatCalls());
+      this.#silence = afterSilence(this.#d.clock, this.#d.timeouts.dialMs / 2, () => this.#onSilence());
+  }
+
+  /** The first call may be the one that the other member holds back, so nothing is sent behind it again. */
+  #onSilence(): void {
+    this.#pool.delete(this);
+    const first = this.#calls[0]!;
+    if (first.connections.size === 1 && first.connections.has(this)) {
+      const alone = new CallConnection(this.#url, this.#d, this.#pool);
+      alone.send(first);
+      alone.retire();
+    }
+    this.#repeatCalls();
   }
 
   /** Sends the calls that depend on this connection again, on one that takes its place. */

@@ -27,8 +27,8 @@ import { Router } from "./route.js";
 import type { WorkMemory } from "../../base/platform/work-memory.js";
 import { RepeatableMemory } from "./repeatable-messages.js";
 
-/** The window of a stream under a memory limit, where each waiting request holds this much of `waitingBytesMax`. */
-const LIMITED_WINDOW_BYTES = 32 * 1024;
+/** The windows under a memory limit, where all that a waiting request has sent counts towards `waitingBytesMax`. */
+const LIMITED_WINDOWS = { streamWindowBytes: 32 * 1024, connectionWindowBytes: 4 * 1024 * 1024 };
 
 /** Options of a server. Times are in milliseconds. */
 export interface GrpcServerOptions {
@@ -103,7 +103,7 @@ export class GrpcServer {
     this.#wheel = new DeadlineWheel(clock);
     this.#host = {
       limits,
-      http2Limits: { ...limits.http2, streamsMax, ...(memory && { streamWindowBytes: LIMITED_WINDOW_BYTES }) },
+      http2Limits: { ...limits.http2, streamsMax, ...(memory && LIMITED_WINDOWS) },
       messageBytesMax,
       pingGapMsMin,
       keepAliveMs,

@@ -13,6 +13,8 @@
  * Invariants: an address is valid until its span is removed or its owner is notified of a new one; `live` of a block is the total size of its
  * spans in words; a full shared block is at least half in use.
  */
+import { equalBytes } from "./bytes.js";
+import { NATIVE_BYTES_MIN } from "./native-bytes.js";
 import { allocateInMemory, type Allocate } from "./allocate.js";
 import { invariant } from "./errors.js";
 import { keyWord } from "./sort-rows.js";
@@ -109,6 +111,7 @@ export class ByteHeap {
     if (block.words[word + 1] !== size) return false;
     const own = block.bytes;
     const from = (word + HEADER_WORDS) * 4;
+    if (size >= NATIVE_BYTES_MIN) return equalBytes(own.subarray(from, from + size), bytes.subarray(start, end));
     for (let i = 0; i < size; i++) if (own[from + i] !== bytes[start + i]) return false;
     return true;
   }

@@ -291,7 +291,11 @@ function watching(name: string, make: (i: number, revision: number) => Message, 
 function resuming(name: string, count: number, start: (i: number, n: number) => number): Work {
   return counted(`watchers: ${name}`, count, async (n, { admin }) => {
     const first = revisionIn(await admin.must("Range", ALL)) + 1;
-    await mustAll(admin, "Txn", Array<Message>(n).fill({ success: times(3, (i) => put(1e6 + i)) }));
+    await mustAll(
+      admin,
+      "Txn",
+      times(n, () => ({ success: times(3, (i) => put(1e6 + i)) })),
+    );
     await stock(admin, 100);
     const creations = times(100, (i) => ({ key: key(i), start_revision: first + start(i, n) }));
     return async (caller) => (await Watchers.create(caller, creations)).events(100);

@@ -100,7 +100,8 @@ export class Watchers {
     return { write, watchers: Object.fromEntries(Object.entries(this.#received).map(([id, all]) => [id, [...all]])) };
   }
 
-  #receive(stream: number, { header: _, fragment: __, events, ...rest }: Message): void {
+  #receive(stream: number, response: Message): void {
+    const { header: _header, fragment: _fragment, events, ...rest } = response;
     const received = (this.#received[`${stream}/${(rest["watch_id"] as bigint | undefined) ?? 0}`] ??= []);
     for (const each of (events ?? [rest]) as Message[]) received.push(each);
     for (const name of ["created", "canceled", "error"] as const) if (name in rest) this.#counts[name]++;

@@ -19,6 +19,8 @@ import type { InputPace } from "./input-pace.js";
 
 const FORWARDED: ReadonlySet<string> = new Set(["origin", "referer"]);
 const BEARER = "Bearer";
+/** Shared, because thousands of clients may leave in one turn. */
+const DISCONNECTED = new Error("the client has disconnected");
 
 export class GatewaySockets {
   readonly #gateway: Gateway;
@@ -90,7 +92,7 @@ class GatewaySocket {
     });
     socket.on("close", () => {
       this.#isClosed = true;
-      this.#gone.abort(new Error("the client has disconnected"));
+      this.#gone.abort(DISCONNECTED);
       this.#wake();
     });
     // After an invalid or too large frame, the client gets time to read the close frame with the reason.

@@ -161,8 +161,10 @@ const KEYS = [
 ];
 
 /** Calls at once, each on its own stream and with its own lease. */
-function crowd(name: string, count: number, call: Call, make: (id: number) => Message, waves = 1): Work {
-  return counted(`crowd: ${name}`, count, async (n, { admin }) => {
+function crowd(name: string, count: number, call: Call, make: (id: number) => Message, farWaves = 1): Work {
+  return counted(`crowd: ${name}`, count, async (n, { admin, setting }) => {
+    // Far away, several waves show the rate of the calls rather than that of new connections.
+    const waves = setting.roundTripMs === 300 ? farWaves : 1;
     await mustAll(
       admin,
       "LeaseGrant",
@@ -189,7 +191,7 @@ const CROWDS = [
   crowd("times to live", 20, "LeaseTimeToLive", (ID) => ({ ID })),
   crowd("revocations", 20, "LeaseRevoke", (ID) => ({ ID })),
   crowd("locks", 10, "Lock", (lease) => ({ name: key(lease), lease })),
-  crowd("large puts", 8, "Put", (id) => ({ key: key(id), value: filler(1_000_000) })),
+  crowd("large puts", 7, "Put", (id) => ({ key: key(id), value: filler(1_000_000) })),
   counted("crowd: puts and renewals on a lease with keys", 500, async (n, { admin }) => {
     await admin.must("LeaseGrant", LEASE);
     await stock(admin, n, { lease: LEASE.ID });

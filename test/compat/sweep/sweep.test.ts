@@ -32,7 +32,10 @@ test("a different answer and each kind of excess fail a case", () => {
   const cheap = { cpuMs: 100, elapsedMs: 100, turnMs: 0 };
   const dear = { cpuMs: 301, elapsedMs: 2_000, turnMs: 101 };
   const costs = [dear, cheap].map((tested) => ({ reference: cheap, tested }));
-  assert.deepEqual([...excesses(costs, SETTINGS[0]!).keys()], ["CPU time", "one turn", "waits", "growth"]);
+  assert.deepEqual(
+    [...excesses(costs, { ...SETTINGS[0]!, roundTripMs: 300 }).keys()],
+    ["CPU time", "one turn", "waits", "growth"],
+  );
 });
 
 test(

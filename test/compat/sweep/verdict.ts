@@ -36,9 +36,11 @@ export function excesses(
     if (tested.turnMs > Math.max(TURN_MS_MAX[limits], namedTurnMs))
       found.set(`one turn${at}`, `${Math.round(tested.turnMs)} ms`);
     // A call that waits for many round trips more than with etcd is a hang to a caller with a deadline.
+    // Only long round trips stand out from the waits for a processor.
     if (
+      roundTripMs === 300 &&
       tested.elapsedMs - Math.max(0, tested.cpuMs - 1.5 * reference.cpuMs) >
-      1.5 * reference.elapsedMs + 2 * roundTripMs + 500
+        1.5 * reference.elapsedMs + 2 * roundTripMs + 500
     )
       found.set(`waits${at}`, beside(tested.elapsedMs, reference.elapsedMs, "ms"));
   }

@@ -40,7 +40,7 @@ export const CAMPAIGNS = {
   sweep: program(
     "dist/test/compat/sweep/main.js",
     "compares answers and costs with etcd at all sizes, limits and distances; needs nginx",
-    "20 min",
+    "25 min",
   ),
   handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
   kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),

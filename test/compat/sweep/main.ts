@@ -2,7 +2,7 @@
  * Sends the same work to three members of etcd and of Walnut: at all sizes, counts and edges of integers, with default and raised limits,
  * by each way and for each kind of caller (`plan.ts`). It compares the answers and the costs (`verdict.ts`), and needs 16 GB of memory.
  *
- *   npm run campaign -- sweep [--seed S] [--only PATTERN] [--rounds 6] [--left SERVER] [--right SERVER]
+ *   npm run campaign -- sweep [--seed S] [--only PATTERN] [--rounds 12] [--left SERVER] [--right SERVER]
  *
  * `--only` selects cases by a regular expression for their printed names. `--right` also takes the folder of another built checkout.
  */
@@ -11,7 +11,7 @@ import { runComparison } from "../../support/comparison-command.js";
 import { plan } from "./plan.js";
 import { nameOf, sweep, WORKS } from "./sweep.js";
 
-await runComparison({ requests: Infinity, own: { only: "", rounds: "6" } }, async ({ seed, left, right, own }) => {
+await runComparison({ requests: Infinity, own: { only: "", rounds: "12" } }, async ({ seed, left, right, own }) => {
   const only = new RegExp(own("only"));
   const cases = plan(WORKS, new SeededRandom(seed)).filter((each) => only.test(nameOf(each)));
   if (cases.length === 0) throw new Error(`no case of seed ${seed} matches ${only}`);

@@ -63,6 +63,10 @@ export class CallConnection implements AnswerListener {
     return this.#calls.length;
   }
 
+  get isOpening(): boolean {
+    return this.#socket === undefined;
+  }
+
   get answerBytesMax(): number {
     return this.#calls[0]?.answerBytesMax ?? 0;
   }

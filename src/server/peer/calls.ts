@@ -21,6 +21,9 @@ import { PIPELINING_HEADER } from "./headers.js";
 import { afterSilence } from "./timeouts.js";
 import { peerAddress } from "./urls.js";
 
+/** Each TLS handshake takes milliseconds of both event loops, so a burst of calls opens only so many connections to a Walnut member. */
+const OPENING_MAX = 8;
+
 export interface Call extends Pick<DialOptions, "method" | "path" | "headers"> {
   readonly body?: string | Uint8Array;
   /** For the whole call, including a new connection. */
@@ -35,7 +38,8 @@ export class Calls {
   readonly #host: string;
   readonly #d: CallsDependencies;
   readonly #pool = new Set<CallConnection>();
-  #connectionsMax = PEER_CALL_CONNECTIONS_MAX;
+  /** Whether the other member holds back the renewal of an expired lease, and all calls behind it. */
+  #mayBlock = false;
 
   /** @throws PeerError for an invalid URL */
   constructor(url: string, d: CallsDependencies) {
@@ -60,11 +64,7 @@ export class Calls {
         connection.send({ request, answerBytesMax, connections, resolve, reject });
         if (once) connection.retire();
       });
-      if (path === "/leases" && answer.status === 200)
-        this.#connectionsMax =
-          answer.header(PIPELINING_HEADER) === undefined
-            ? BLOCKING_PEER_CALL_CONNECTIONS_MAX
-            : PEER_CALL_CONNECTIONS_MAX;
+      if (path === "/leases" && answer.status === 200) this.#mayBlock = answer.header(PIPELINING_HEADER) === undefined;
       return answer;
     } finally {
       timer?.cancel();
@@ -78,11 +78,17 @@ export class Calls {
   /** A slow answer delays those behind it, so calls share a connection only when no further one is allowed. */
   #maybeKept(): CallConnection | undefined {
     let best: CallConnection | undefined;
+    let opening = 0;
     for (const connection of this.#pool) {
+      if (connection.isOpening) opening++;
       if (connection.load === 0) return connection;
       if (best === undefined || connection.load < best.load) best = connection;
     }
-    return this.#pool.size < this.#connectionsMax ? undefined : best;
+    const { size } = this.#pool;
+    const mayOpen = this.#mayBlock
+      ? size < BLOCKING_PEER_CALL_CONNECTIONS_MAX
+      : size < PEER_CALL_CONNECTIONS_MAX && opening < OPENING_MAX;
+    return mayOpen ? undefined : best;
   }
 
   #encode({ method, path, headers = {}, body }: Call): string {

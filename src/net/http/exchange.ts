@@ -42,6 +42,9 @@ export interface ExchangeConnection {
   onRead(): void;
 }
 
+/** Shared, because thousands of clients may leave in one turn. */
+const DISCONNECTED = new Error("the client has disconnected");
+
 /** Shared by all connections of a server. */
 export interface ExchangeHost {
   readonly clock: Clock;
@@ -116,7 +119,7 @@ export class Exchange {
 
   /** The client has disconnected. */
   abort(): void {
-    if (!this.#disconnected.signal.aborted) this.#disconnected.abort(new Error("the client has disconnected"));
+    if (!this.#disconnected.signal.aborted) this.#disconnected.abort(DISCONNECTED);
     this.wake();
   }
 

@@ -20,6 +20,7 @@ import { mebibytes } from "../../base/units.js";
 import type { RequestHead } from "./http1/index.js";
 import type { Clock, Timer } from "../../base/platform/clock.js";
 import { Http1Connection, type Http1Host } from "./connection.js";
+import { InputPace } from "./input-pace.js";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
 import type { ClientSecurity, HttpAnswer, HttpHead, HttpRequest, HttpTransport } from "./messages.js";
 import { plainAnswer, type StreamedAnswer } from "./messages.js";
@@ -87,12 +88,14 @@ export class HttpServer<Streamed extends StreamedAnswer = never> {
     this.#clock = dependencies.clock;
     this.#table = dependencies.table;
     this.#options = options;
+    const pace = new InputPace(dependencies.clock);
     this.#host = {
       clock: dependencies.clock,
       limits: { ...HTTP_LIMITS, ...withoutUndefined(options.limits) },
       bodyBytesMax: options.bodyBytesMax,
       memory: new HeaderMemory(HEAD_MEMORY_BYTES),
-      answer: (target, request) => this.answer(target, request),
+      answer: (target, request) =>
+        pace.maybeWait(0)?.then(() => this.answer(target, request)) ?? this.answer(target, request),
       upgrade: (connection, head, first) => this.#upgrade(connection, head, first),
       onBroken: (connection, why) => options.onBroken?.(connection.peer, why),
       onClosed: (connection) => this.#onClosed(connection),

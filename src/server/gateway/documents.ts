@@ -2,7 +2,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { BodyFault, type HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
-import type { InputPace } from "./input-pace.js";
+import type { InputPace } from "../../net/http/input-pace.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 
 /** Bytes that are parsed without a look at the clock. A websocket delivers a whole message as one piece. */

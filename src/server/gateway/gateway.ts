@@ -27,7 +27,7 @@ import type { Clock } from "../../base/platform/clock.js";
 import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../../base/versions/index.js";
 import { Documents } from "./documents.js";
 import { GatewayCall, CLIENT_CANCELED, timeoutOf } from "./gateway-call.js";
-import { InputPace } from "./input-pace.js";
+import { InputPace, LARGE_PIECE_BYTES } from "../../net/http/input-pace.js";
 import { JsonError, type JsonDocument } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
@@ -160,7 +160,7 @@ export class Gateway implements HttpTable {
         return await this.#callBidirectional(request, route, handler.handle, call, observed);
       const message = await this.#requestMessage(request, route, room);
       room?.onReceived();
-      await this.pace.maybeWait(message.length);
+      if (message.length >= LARGE_PIECE_BYTES) await this.pace.maybeWait(message.length);
       observed.begin(); // an invalid message is not counted in the metrics
       observed.onReceived(message);
       if (handler.kind === "serverStreaming") return await this.#stream(route, handler.handle, message, call, observed);

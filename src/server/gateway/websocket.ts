@@ -15,7 +15,7 @@ import { GRPC_LIMITS } from "../../net/grpc/limits.js";
 import type { HttpAnswer, HttpRequest, HttpUpgrade, LongChunk } from "../../net/grpc/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Gateway } from "./gateway.js";
-import type { InputPace } from "./input-pace.js";
+import type { InputPace } from "../../net/http/input-pace.js";
 
 const FORWARDED: ReadonlySet<string> = new Set(["origin", "referer"]);
 const BEARER = "Bearer";
@@ -175,13 +175,17 @@ class GatewaySocket {
 
   /** A line arrives in several parts only for lack of memory. It is then one message with several frames. */
   async #sendLines(lines: Uint8Array): Promise<void> {
+    const sent: Promise<void>[] = [];
+    this.#upgrade.socket.cork(); // one system call for all
     for (let at = 0; at < lines.length;) {
       const end = lines.indexOf(0x0a, at);
       const stop = end < 0 ? lines.length : end;
-      if (stop > at || this.#isInLine) await this.#send(lines.subarray(at, stop), end >= 0);
+      if (stop > at || this.#isInLine) sent.push(this.#send(lines.subarray(at, stop), end >= 0));
       this.#isInLine = end < 0;
       at = stop + 1;
     }
+    this.#upgrade.socket.uncork();
+    await Promise.all(sent);
   }
 
   /** Resolves when the frame was written. @param isLast whether it ends the message */

@@ -4,16 +4,17 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { SLICE_MS_MAX } from "../../base/limits.js";
 import { InputPace } from "./input-pace.js";
 
-test("after a slice, large pieces continue one in each turn, and small ones at once", async () => {
+test("after a slice, large pieces continue one in each turn, and small ones in groups", async () => {
   let now = 0;
   const pace = new InputPace({ now: () => now, yield: () => nextTurn() });
   assert.equal(pace.maybeWait(65_536), undefined);
   now += SLICE_MS_MAX;
-  assert.equal(pace.maybeWait(100), undefined);
+  let small = 0;
+  const smallWaits = Array.from({ length: 40 }, () => pace.maybeWait(100)!.then(() => small++));
   const continued: number[] = [];
   const waits = [1, 2].map((reader) => pace.maybeWait(65_536)!.then(() => continued.push(reader)));
   await waits[0];
-  assert.deepEqual(continued, [1]);
+  assert.deepEqual([continued, small], [[1], 32]);
   assert.equal(pace.maybeWait(65_536), undefined);
-  await waits[1];
+  await Promise.all([...waits, ...smallWaits]);
 });

@@ -93,7 +93,10 @@ async function killAll(
   if (!checksTimes) {
     load.stop();
     await fleet.client(leader).put(PutRequest.create({ key: Buffer.from("last") }));
-    await until(async () => (await backupMetric(leader, "last_index")) === (await fleet.status(leader))?.raftIndex);
+    await until(async () => {
+      const uploader = await fleet.leader(); // a busy machine may hold an election meanwhile
+      return (await backupMetric(uploader, "last_index")) === (await fleet.status(uploader))?.raftIndex;
+    });
   }
   const aheadMs = isLeaderFirst ? random.between(500, 2000) : 0;
   if (isLeaderFirst) await Promise.all([leader.end(), pause(aheadMs)]);

@@ -41,7 +41,7 @@ export interface SetAsideFacts extends Offerer {
   readonly quorumTimeoutMs: number;
   readonly backupUrl: string | undefined;
   /** The names of the members that were seen running with a history that lacks entries of this one. */
-  readonly rivals: ReadonlySet<string>;
+  readonly forkedNames: ReadonlySet<string>;
 }
 
 export type SetAside =
@@ -63,7 +63,7 @@ function supporters({ answers, clusterId }: Pick<SetAsideFacts, "answers" | "clu
 }
 
 /** The supporters whose history does not contain the history of this member. */
-export function rivalsAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" | "own">): Answer[] {
+export function forkedAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" | "own">): Answer[] {
   return supporters(facts).filter((answer) => {
     const other = maybeHistoryOf(answer)!;
     const { own } = facts;
@@ -74,11 +74,11 @@ export function rivalsAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" |
 }
 
 export function decideSetAside(facts: SetAsideFacts): SetAside {
-  const { cause, finding, answers, own, backupUrl, rivals } = facts;
-  const [rival] = rivalsAmong(facts);
-  if (rival !== undefined) return otherSideWait(facts, "forked", rival);
-  const emptied = answers.filter((answer) => rivals.has(answer.name) && isEmpty(answer));
-  if (cause === "removed" && rivals.size > 0 && emptied.length === rivals.size) return { kind: "start" };
+  const { cause, finding, answers, own, backupUrl, forkedNames } = facts;
+  const [forked] = forkedAmong(facts);
+  if (forked !== undefined) return otherSideWait(facts, "forked", forked);
+  const emptied = answers.filter((answer) => forkedNames.has(answer.name) && isEmpty(answer));
+  if (cause === "removed" && forkedNames.size > 0 && emptied.length === forkedNames.size) return { kind: "start" };
   const repeats = repeatsWait(facts);
   if (repeats !== undefined) return repeats;
   if (supporters(facts).length > 0) return { kind: "set-aside" };

@@ -1,11 +1,11 @@
 /** Asks the others until a member may give up its files: carries out `decideSetAside`. */
 import { layoutOf } from "../storage/data-directory/index.js";
-import { decideSetAside, rivalsAmong } from "./decide-set-aside.js";
+import { decideSetAside, forkedAmong } from "./decide-set-aside.js";
 import { noteGivenUp, yieldBackup } from "./history/given-up.js";
 import { consistentIndexOfFiles, historyOfFiles } from "./history/own-history.js";
-import { maybeRival } from "./history/rivals.js";
+import { maybeOtherHistory } from "./history/other-history.js";
 import { countInFiles } from "./history/write-counts.js";
-import { obeyDecision, weighedWait } from "./members/conflicts.js";
+import { obeyDecision, waitWithCounts } from "./members/conflicts.js";
 import { GIVEN_UP, type Unusable } from "./next-start.js";
 import type { Run } from "./run.js";
 import { foldersAside, nextSuffix, setAside } from "./set-aside.js";
@@ -37,14 +37,14 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
   const { cause, finding, clusterId } = unusable;
   const own = await historyOfFiles(platform, options);
   const countWrites = countInFiles(platform, layoutOf(dataDir, options.walDir).walDir);
-  const rivals = new Set<string>();
+  const forkedNames = new Set<string>();
   const known = {
     cause,
     finding,
     clusterId,
     dataDir,
     own,
-    rivals,
+    forkedNames,
     backupUrl: backup?.url,
     quorumTimeoutMs: timing.givenUpMs,
   };
@@ -52,7 +52,7 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
     const others = (await lists.refresh()).addresses.filter(({ name }) => name !== options.name);
     const answers = await run.ask(others, () => ({ id: run.self.process, confirm: true }));
     obeyDecision(run, own, answers);
-    for (const { name } of rivalsAmong({ ...known, answers })) rivals.add(name);
+    for (const { name } of forkedAmong({ ...known, answers })) forkedNames.add(name);
     const before = await foldersAside(disk, layoutOf(dataDir, options.walDir));
     const decision = decideSetAside({
       ...known,
@@ -66,10 +66,10 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
       journal.onAction(part, "restart", "the members that had removed this one have given up their data");
       return undefined;
     }
-    const rival = decision.cause === "forked" ? maybeRival(own, rivalsAmong({ ...known, answers })) : undefined;
-    const unappliedWrites = rival && (await countWrites(await consistentIndexOfFiles(platform, options)));
+    const forked = decision.cause === "forked" ? maybeOtherHistory(own, forkedAmong({ ...known, answers })) : undefined;
+    const unappliedWrites = forked && (await countWrites(await consistentIndexOfFiles(platform, options)));
     const wait =
-      rival === undefined ? decision : await weighedWait(run, { ...known, unappliedWrites }, rival, countWrites);
+      forked === undefined ? decision : await waitWithCounts(run, { ...known, unappliedWrites }, forked, countWrites);
     const chosen = await run.waitOrChoice(part, wait);
     if (chosen === "set-aside") return GIVEN_UP;
     if (chosen === "continue") {

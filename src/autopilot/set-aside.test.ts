@@ -91,12 +91,12 @@ const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] =
   ["an older Walnut lacks an entry", { own: historyOf(3, 11) }, "wait forked! set-aside"],
   [
     "the forced member has given up its data",
-    { cause: "removed", answers: [empty(1)], rivals: new Set(["m1"]) },
+    { cause: "removed", answers: [empty(1)], forkedNames: new Set(["m1"]) },
     "start",
   ],
   [
     "the forced member is only silent",
-    { cause: "removed", answers: [silent(1)], rivals: new Set(["m1"]) },
+    { cause: "removed", answers: [silent(1)], forkedNames: new Set(["m1"]) },
     "wait no-quorum",
   ],
   [
@@ -116,7 +116,7 @@ for (const [title, facts, outcome] of CASES) {
       before: [],
       own: historyOf(3),
       backupUrl: undefined,
-      rivals: new Set<string>(),
+      forkedNames: new Set<string>(),
     };
     const times = { wallNow: NOW, waitedMs: 0, quorumTimeoutMs: 10_000 };
     assert.equal(

@@ -73,8 +73,8 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
   ]),
   canary("evicts-living", "a member is replaced although the leader hears it", [
     "members/decide-change",
-    "rivals.find((rival) => !isAlive(facts, rival))",
-    "rivals.find((rival) => rival.id !== facts.selfId)",
+    "holders.find((holder) => !isAlive(facts, holder))",
+    "holders.find((holder) => holder.id !== facts.selfId)",
   ]),
   canary(
     "changes-without-quorum",

@@ -84,7 +84,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     [`${MEMBERS}/conflicts`, "lead > 0 ?", "false ?"],
   ),
   canary("forks-look-alike", "two forced histories do not notice each other", "two-sides-continue", [
-    "autopilot/history/rivals",
+    "autopilot/history/other-history",
     "if (other?.clusterId !== own.clusterId)",
     "if (true)",
   ]),

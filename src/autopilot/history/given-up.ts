@@ -13,7 +13,7 @@ import { foldersAside } from "../set-aside.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import { maybeHistoryOf } from "../survey.js";
 import { STORE_TIMEOUT_MS } from "./backup-check.js";
-import { maybeDecider } from "./rivals.js";
+import { maybeGivenUpOn } from "./other-history.js";
 
 const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
 
@@ -60,7 +60,7 @@ export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
   const others = lists.list.addresses.filter(({ name }) => name !== options.name);
   const answers = await run.ask(others, () => ({ id: run.self.process }));
   const led = answers.filter(hasLeader).map(maybeHistoryOf);
-  const isDecided = maybeDecider(own, orders.decision, answers) !== undefined;
+  const isDecided = maybeGivenUpOn(own, orders.decision, answers) !== undefined;
   if (led.length === 0 && !isDecided) return;
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   const handOver = async (): Promise<boolean> => {

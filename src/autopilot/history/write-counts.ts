@@ -1,4 +1,4 @@
-/** Counts the clients' writes in a member's own log, to weigh its history against another one. */
+/** Counts the clients' writes in a member's own log, to compare its history with another one. */
 import type { Clock, Platform } from "../../base/platform/index.js";
 import { scanWal } from "../../storage/wal/index.js";
 import { isClientWrite } from "../../backup/service/index.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { machineOf } from "../../server/member/testing/fixture.js";
 import { Notes } from "../history/notes.js";
-import { isApart, maybeDecider, sideOf } from "../history/rivals.js";
+import { isApart, maybeGivenUpOn, sideOf } from "../history/other-history.js";
 import type { MemberHistory } from "../report.js";
 import { empty, historyOf, outcomeOf, running } from "../testing/answers.js";
 import { conflictWait } from "./conflicts.js";
@@ -60,11 +60,11 @@ test("only the side that loses obeys a decision, and none if two people disagree
     { kept: sideOf(A), lost: sideOf(B) },
     { kept: sideOf(B), lost: sideOf(A) },
   ];
-  const decider = empty(3, 0n, { decision: forA });
-  assert.equal(maybeDecider(B, undefined, [decider]), decider);
-  assert.equal(maybeDecider(A, undefined, [decider]), undefined);
-  assert.equal(maybeDecider(B, forB, [decider]), undefined);
-  assert.equal(maybeDecider(B, undefined, [decider, empty(4, 0n, { decision: forB })]), undefined);
+  const peer = empty(3, 0n, { decision: forA });
+  assert.equal(maybeGivenUpOn(B, undefined, [peer]), peer);
+  assert.equal(maybeGivenUpOn(A, undefined, [peer]), undefined);
+  assert.equal(maybeGivenUpOn(B, forB, [peer]), undefined);
+  assert.equal(maybeGivenUpOn(B, undefined, [peer, empty(4, 0n, { decision: forB })]), undefined);
 });
 
 test("a stored name holds until the log shows a new fork, or is that of another member", async () => {

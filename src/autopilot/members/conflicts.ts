@@ -2,12 +2,12 @@
  * Two histories of one cluster, as after a forced start during a partition. A person chooses between them with one command on any member of
  * either side. That member tells its decision, and the members of the side that loses move their files aside.
  */
-import { forkIndexOf, maybeDecider, sideOf } from "../history/rivals.js";
+import { forkIndexOf, maybeGivenUpOn, sideOf } from "../history/other-history.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import type { CountWrites } from "../history/write-counts.js";
 import type { Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
-import { byLoss, offer, setAsideEffect, type Offerer, type WeighedChoice } from "../orders/choices.js";
+import { byLoss, offer, setAsideEffect, type Offerer, type CountedChoice } from "../orders/choices.js";
 import type { MemberHistory } from "../report.js";
 import type { Run } from "../run.js";
 import { namesOf, type Answer, type MemberAddress } from "../survey.js";
@@ -20,7 +20,7 @@ export interface ConflictFacts extends Offerer {
   readonly unappliedWrites?: number | undefined;
 }
 
-export interface SideWeights {
+export interface SideCounts {
   /** The clients' writes since the fork; undefined if unknown. */
   readonly ownWrites: number | undefined;
   /** `Report.writes` of the other side; undefined if it obeys no decision, like an earlier release. */
@@ -29,10 +29,10 @@ export interface SideWeights {
   readonly toldMs: number;
 }
 
-/** Returns the wait for a conflict. Both sides list the same choice first. @param rival must include its history */
-export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, other, toldMs }: SideWeights): Wait {
+/** Returns the wait for a conflict. Both sides list the same choice first. @param peer must include its history */
+export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, other, toldMs }: SideCounts): Wait {
   const { own, members, dataDir } = facts;
-  const [name, history] = [namesOf([rival]), rival.report!.history!];
+  const [name, history] = [namesOf([peer]), peer.report!.history!];
   const sides = { own: sideOf(own), other: sideOf(history), toldMs };
   const byHand = `To keep this member's data, stop ${name} and the other members of its side, run \`walnut autopilot set-aside\` on their data directories, and start them again`;
   const situation = [
@@ -41,10 +41,10 @@ export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, o
       ? "Both sides acknowledge writes that the other side never gets, so stop the clients. No member is added or removed"
       : "This member does not serve, and keeps its files",
     ownSide(own, members),
-    peerSide(rival),
+    peerSide(peer),
     other === undefined ? byHand : "One command on one member settles this for all members that run",
   ];
-  const choices: WeighedChoice[] = [
+  const choices: CountedChoice[] = [
     {
       kind: "set-aside",
       effect: `keeps the history of ${name}. It ${setAsideEffect(`joins ${name}`)}. The other members of this side do the same`,
@@ -68,19 +68,19 @@ export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, o
 }
 
 /** Counts the writes on both sides for `conflictWait`. @throws the cause of the run's end */
-export async function weighedWait(run: Run, facts: ConflictFacts, rival: Answer, count: CountWrites): Promise<Wait> {
-  const writesAfter = forkIndexOf(facts.own, rival.report!.history!);
-  const [answer] = await run.ask([rival], () => ({ id: run.self.process, writesAfter }));
+export async function waitWithCounts(run: Run, facts: ConflictFacts, peer: Answer, count: CountWrites): Promise<Wait> {
+  const writesAfter = forkIndexOf(facts.own, peer.report!.history!);
+  const [answer] = await run.ask([peer], () => ({ id: run.self.process, writesAfter }));
   // A lost answer must not take away the choice that loses less.
   const other = answer!.report === undefined ? {} : answer!.report.writes;
   const ownWrites = await run.race(count(writesAfter));
-  return conflictWait(facts, rival, { ownWrites, other, toldMs: 3 * run.context.timing.givenUpMs });
+  return conflictWait(facts, peer, { ownWrites, other, toldMs: 3 * run.context.timing.givenUpMs });
 }
 
 /** Ends the run if a person has given up this member's history on another member. */
 export function obeyDecision(run: Run, own: MemberHistory, answers: readonly Answer[]): void {
-  const decider = maybeDecider(own, run.context.orders.decision, answers);
-  if (decider === undefined) return;
-  const finding = `an operator has chosen, on ${namesOf([decider])}, to keep another history than this member's`;
+  const peer = maybeGivenUpOn(own, run.context.orders.decision, answers);
+  if (peer === undefined) return;
+  const finding = `an operator has chosen, on ${namesOf([peer])}, to keep another history than this member's`;
   run.startAgain({ ...GIVEN_UP, finding });
 }

@@ -8,7 +8,7 @@
 import { majorityOf } from "../../base/majority.js";
 import { computeClusterId, initialMembers, memberIdText, type Member } from "../../storage/membership/member.js";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
-import { maybeRival } from "../history/rivals.js";
+import { maybeOtherHistory } from "../history/other-history.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { backupsWait } from "../restore/agreement.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
@@ -101,11 +101,11 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
 /** Returns a wait if two histories of the cluster serve: this member could otherwise join the one that a person gives up. */
 function splitWait(running: readonly Answer[]): Wait | undefined {
   for (const one of running.filter(hasLeader)) {
-    const rival = one.report!.history && maybeRival(one.report!.history, running);
-    if (rival === undefined) continue;
+    const forked = one.report!.history && maybeOtherHistory(one.report!.history, running);
+    if (forked === undefined) continue;
     return askFor(
       "forked",
-      `${namesOf([one])} and ${namesOf([rival])} serve different histories of this cluster. This member joins once a person has chosen one: ` +
+      `${namesOf([one])} and ${namesOf([forked])} serve different histories of this cluster. This member joins once a person has chosen one: ` +
         "`walnut doctor --endpoints` with the client URLs prints the commands",
     );
   }

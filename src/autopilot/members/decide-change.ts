@@ -104,7 +104,7 @@ function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
 }
 
 /** The members that have the name or a URL of this address. */
-const rivalsOf = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
+const membersAt = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
   members.filter((member) => isSameMember(member, address));
 
 /** Whether the member runs with the part `members`. */
@@ -129,15 +129,15 @@ function differingLists(facts: ClusterFacts): Wait | undefined {
 
 /** Removes the ID of a member that has come back without its data. */
 function replace(facts: ClusterFacts): Change | Wait | undefined {
-  const rivals = admissible(facts).flatMap((newcomer) => rivalsOf(facts, newcomer));
-  const gone = rivals.find((rival) => !isAlive(facts, rival));
+  const holders = admissible(facts).flatMap((newcomer) => membersAt(facts, newcomer));
+  const gone = holders.find((holder) => !isAlive(facts, holder));
   if (gone !== undefined)
     return {
       kind: "remove",
       id: gone.id,
       reason: `${describe(gone)} does not respond, and a member without data has started in its place`,
     };
-  const [living] = rivals;
+  const [living] = holders;
   return (
     living &&
     waitFor("old-id-alive", `an empty member has the name or URL of ${describe(living)}, which still responds`)
@@ -149,7 +149,7 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   const learners = members.filter((member) => member.isLearner && isListed(list, member));
   const ready = learners.find(({ clientUrls, keptUpMs }) => clientUrls.length > 0 && keptUpMs >= timing.stableMs);
   if (ready !== undefined) return { kind: "promote", id: ready.id, reason: `${describe(ready)} keeps up with the log` };
-  const isInTheWay = admissible(facts).some((newcomer) => rivalsOf(facts, newcomer).length === 0);
+  const isInTheWay = admissible(facts).some((newcomer) => membersAt(facts, newcomer).length === 0);
   const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // without the doubling, two slow learners would displace each other for ever
   const stuck = learners.find(({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs);
   if (isInTheWay && stuck !== undefined) {
@@ -269,7 +269,7 @@ function makeWay(facts: ClusterFacts): Change | Wait | undefined {
 
 function admit(facts: ClusterFacts): Change | undefined {
   if (facts.members.some(({ isLearner }) => isLearner)) return undefined;
-  const newcomer = admissible(facts).find((each) => rivalsOf(facts, each).length === 0);
+  const newcomer = admissible(facts).find((each) => membersAt(facts, each).length === 0);
   if (newcomer === undefined) return undefined;
   const { process, peerUrls, name } = newcomer;
   return {
@@ -325,7 +325,7 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
   const other = otherCluster(facts) ?? wrongAddress(facts);
   if (other !== undefined) return other;
   const isMissing = (answer: Answer): boolean =>
-    !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
+    !hasAnswered(answer) && membersAt(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
   const missing = answers.filter(isMissing);
   if (missing.length === 0) return undefined;
   return (

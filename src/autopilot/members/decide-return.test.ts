@@ -34,7 +34,7 @@ const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
   backup: { url: "s3://b", relation, end: END, replaced: [], ...more },
 });
 const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
-const weighed = (own: number, other: number, owner?: BackupFacts["owner"]) =>
+const counted = (own: number, other: number, owner?: BackupFacts["owner"]) =>
   backup("forked", {
     end: { ...END, voters: [["m1"]], memberIds: ["1"] },
     weights: { own, backup: other, taker: "elsewhere" },
@@ -149,15 +149,15 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { ...flag, ...backup("ahead", { owner: "alive" }) },
   ],
   ["an order, and no leader answers", gone, "force", { ...order, ...backup("same", { owner: "silent" }) }],
-  ["a silent clone without writes has the backup", gone, "wait forked! continue set-aside", weighed(20, 0, "silent")],
+  ["a silent clone without writes has the backup", gone, "wait forked! continue set-aside", counted(20, 0, "silent")],
   [
     "a silent restored cluster has the backup, and neither has known writes",
     gone,
     "wait replaced! set-aside continue",
     backup("replaced", { weights: { own: 0, backup: 0, taker: "elsewhere" }, owner: "silent" }),
   ],
-  ["the backup has fewer writes", gone, "wait forked! continue set-aside", weighed(20, 19)],
-  ["the backup has more writes", gone, "wait forked! set-aside continue", weighed(19, 20)],
+  ["the backup has fewer writes", gone, "wait forked! continue set-aside", counted(20, 19)],
+  ["the backup has more writes", gone, "wait forked! set-aside continue", counted(19, 20)],
   [
     "the writes cannot be counted, and its revision is higher",
     gone,
@@ -168,13 +168,13 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "the backup has more writes, and its side was set aside",
     [gaveUp(1), silent(2)],
     "wait forked! continue set-aside",
-    weighed(1, 20),
+    counted(1, 20),
   ],
   [
     "it has more writes, and a fellow member was set aside",
     [silent(1), gaveUp(2)],
     "wait forked! set-aside continue",
-    weighed(20, 1),
+    counted(20, 1),
   ],
   [
     "the backup replaces a write that a majority has",
@@ -217,7 +217,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "the backup has more writes from a copy of a member that was set aside",
     [empty(1, 0n, { givenUp: { clusterId: "4d", memberId: "1", forkCount: 0 } }), silent(2)],
     "wait forked! set-aside continue",
-    weighed(1, 20),
+    counted(1, 20),
   ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
   ["the store stays down", gone, "start", backup("unknown")],

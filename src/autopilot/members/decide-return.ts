@@ -6,7 +6,7 @@ import { majorityOf } from "../../base/majority.js";
 import { memberIdText, parseMemberId } from "../../storage/membership/member.js";
 import { isContained, relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
-import { isApart, maybeRival } from "../history/rivals.js";
+import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
@@ -54,11 +54,11 @@ export function removalAmong(
   answers: readonly Answer[],
   clusterId: bigint,
 ): { readonly kind: "removed"; readonly reason: string } | undefined {
-  const witness = answers.find((answer) => {
+  const reporter = answers.find((answer) => {
     const peer = runningOf(answer);
     return peer?.clusterId === clusterId && peer.asker.isRemoved;
   });
-  return witness && { kind: "removed", reason: `${witness.name} reports that this member was removed` };
+  return reporter && { kind: "removed", reason: `${reporter.name} reports that this member was removed` };
 }
 
 /** Whether another member of this member's history has a leader. */
@@ -167,9 +167,9 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   const peers = answers.filter((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
   const isForcedOut = (answer: Answer): boolean =>
     own.forks?.some(({ removed }) => removed.includes(maybeHistoryOf(answer)?.memberId ?? "")) === true;
-  const rival = peers.find((answer) => isOnlyVoter && hasLeader(answer) && isForcedOut(answer));
-  if (rival !== undefined) return otherSideWait(facts, "forked", rival);
-  const other = maybeRival(own, answers);
+  const forked = peers.find((answer) => isOnlyVoter && hasLeader(answer) && isForcedOut(answer));
+  if (forked !== undefined) return otherSideWait(facts, "forked", forked);
+  const other = maybeOtherHistory(own, answers);
   if (other !== undefined) {
     if (!isContained(relate(own, maybeHistoryOf(other)))) return otherSideWait(facts, "forked", other);
     return {

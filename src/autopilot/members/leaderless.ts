@@ -4,7 +4,7 @@ import { AutopilotError } from "../errors.js";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
-import { maybeRival } from "../history/rivals.js";
+import { maybeOtherHistory } from "../history/other-history.js";
 import { waitFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
@@ -40,7 +40,7 @@ export class Leaderless {
     const isElecting = leaderlessMs < timing.givenUpMs / 2 || durableIndex === 0;
     const own = historyOfMember(this.#member, this.#notes);
     // The leader of another history never reaches this member. A restart compares the two histories.
-    if (!isElecting && maybeRival(own, answers) !== undefined && !isSideServed(own, answers))
+    if (!isElecting && maybeOtherHistory(own, answers) !== undefined && !isSideServed(own, answers))
       return this.#run.startAgain();
     const wait = isElecting ? waitFor("election", "the cluster is electing a leader") : await this.#decide(answers);
     if (this.#member.leadership.hasLeader) return true;

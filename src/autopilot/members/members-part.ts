@@ -3,7 +3,7 @@ import type { Member as ClusterMember } from "../../storage/membership/member.js
 import type { Member } from "../../server/member/index.js";
 import type { Notes } from "../history/notes.js";
 import { adoptName, historyOfMember } from "../history/own-history.js";
-import { maybeRival } from "../history/rivals.js";
+import { maybeOtherHistory } from "../history/other-history.js";
 import { countInLog, type CountWrites } from "../history/write-counts.js";
 import { askFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
@@ -13,7 +13,7 @@ import type { Run } from "../run.js";
 import { runningOf, type Answer } from "../survey.js";
 import { isListed } from "../wanted-list.js";
 import type { Admissions } from "./admissions.js";
-import { obeyDecision, weighedWait } from "./conflicts.js";
+import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { decideChange, type Change, type ClusterFacts, type Newcomer } from "./decide-change.js";
 import { Leaderless } from "./leaderless.js";
 import { movedMembers } from "./moved-members.js";
@@ -80,11 +80,11 @@ export class MembersPart implements RunningPart {
     const { platform, options, orders } = this.#context;
     const own = historyOfMember(this.#member, this.#notes);
     obeyDecision(this.#run, own, answers);
-    const rival = maybeRival(own, answers);
+    const rival = maybeOtherHistory(own, answers);
     if (rival === undefined || !this.#member.leadership.hasLeader) return false;
     this.#ledAt = platform.clock.now();
     const facts = { dataDir: options.dataDir, own, members: this.#member.steering.members(), isServing: true };
-    const wait = await weighedWait(this.#run, facts, rival, this.#countWrites);
+    const wait = await waitWithCounts(this.#run, facts, rival, this.#countWrites);
     if ((await orders.onWait("members", wait)) !== undefined) this.#run.startAgain(GIVEN_UP);
     return true;
   }

@@ -5,14 +5,14 @@ import { AutopilotError } from "../errors.js";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
-import { maybeRival } from "../history/rivals.js";
+import { maybeOtherHistory } from "../history/other-history.js";
 import { backupSide } from "../history/sides.js";
 import { countInLog } from "../history/write-counts.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { withUnlisted } from "../survey.js";
-import { obeyDecision, weighedWait } from "./conflicts.js";
+import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 const CLUSTER_ALIVE =
@@ -77,8 +77,8 @@ export class Returns {
           await notes.save({ isForceFlagSpent: options.forceNewCluster });
           break;
         case "wait": {
-          const rival = verdict.cause === "forked" ? maybeRival(own, answers) : undefined;
-          const wait = rival === undefined ? verdict : await weighedWait(run, known, rival, countWrites);
+          const rival = verdict.cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
+          const wait = rival === undefined ? verdict : await waitWithCounts(run, known, rival, countWrites);
           const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;

@@ -36,14 +36,14 @@ export function offer(
 }
 
 /** A choice between two histories. `lostWrites`: the clients' writes since the fork in the history that it gives up; undefined if unknown. */
-export interface WeighedChoice {
+export interface CountedChoice {
   readonly kind: OrderKind;
   readonly effect: string | undefined;
   readonly lostWrites: number | undefined;
 }
 
 /** The effects for `offer`, each with its loss, and the one that loses fewer writes first. The given order stays if the counts do not tell. */
-export function byLoss(choices: readonly WeighedChoice[]): Partial<Record<OrderKind, string | undefined>> {
+export function byLoss(choices: readonly CountedChoice[]): Partial<Record<OrderKind, string | undefined>> {
   const isKnown = choices.every(({ lostWrites }) => lostWrites !== undefined);
   const ordered = isKnown ? choices.toSorted((a, b) => a.lostWrites! - b.lostWrites!) : choices;
   return Object.fromEntries(

@@ -22,7 +22,7 @@ const CASES: [title: string, hashes: Hash[], outcome: string, more?: Partial<Com
   ["the same, for long", [8, 7, undefined], "alarm", { isOverdue: true }],
   ["all differ", [7, 8, 9], "alarm"],
   ["the same, with the alarm", [7, 8, 9], "wait no-majority!", { alarms: [0n] }],
-  ["a learner is no witness", [8, 7, 7], "alarm", withLearner],
+  ["a learner does not count", [8, 7, 7], "alarm", withLearner],
   ["two of five are no majority", [8, 7, 7, undefined, undefined], "wait undecided", five],
   ["three of five are", [8, 8, 7, 7, 7], "repair", five],
   ["the alarm names the odd one", [8, 7, 7], "repair", { alarms: [1n] }],

@@ -14,7 +14,7 @@ import { poolThreads, threadAdvice } from "../thread-limit.js";
 import type { Conditions } from "./conditions.js";
 import type { EtcdProcess } from "./etcd-process.js";
 import type { AcceptedSettings } from "./read-settings.js";
-import type { Comparison, Rehearsal } from "./rehearsal.js";
+import type { Comparison, DryRun } from "./dry-run.js";
 import type { Service } from "./service.js";
 
 /** What can be read once the settings are accepted. */
@@ -25,7 +25,7 @@ export interface MemberReading {
   readonly health: ClusterReport;
   /** The member of this process; undefined if it does not answer. */
   readonly own: Answering | undefined;
-  readonly rehearsal: Rehearsal | Unknown;
+  readonly dryRun: DryRun | Unknown;
 }
 
 /** All that was read. */
@@ -201,18 +201,18 @@ function checkService({ etcd, service, conditions, member }: SwitchFacts): Outco
   return { seen: name, findings, gaps };
 }
 
-const started = ({ rehearsal }: MemberReading): Extract<Rehearsal, { kind: "starts" }> | undefined =>
-  isKnown(rehearsal) && rehearsal.kind === "starts" ? rehearsal : undefined;
+const started = ({ dryRun }: MemberReading): Extract<DryRun, { kind: "starts" }> | undefined =>
+  isKnown(dryRun) && dryRun.kind === "starts" ? dryRun : undefined;
 
 /** Whether etcd has withheld its hash from a user who is not root. */
 export function needsRoot(member: MemberReading): boolean {
-  const rehearsal = started(member);
-  return rehearsal?.hasAuth === true && !isKnown(rehearsal.fromDatabase);
+  const dryRun = started(member);
+  return dryRun?.hasAuth === true && !isKnown(dryRun.fromDatabase);
 }
 
-function dataGaps({ rehearsal }: MemberReading): string[] {
-  if (!isKnown(rehearsal)) return [rehearsal.unknown];
-  return rehearsal.kind === "refused" ? ["the data directory must be repaired first"] : [];
+function dataGaps({ dryRun }: MemberReading): string[] {
+  if (!isKnown(dryRun)) return [dryRun.unknown];
+  return dryRun.kind === "refused" ? ["the data directory must be repaired first"] : [];
 }
 
 function checkMemory(member: MemberReading): Outcome {
@@ -273,25 +273,25 @@ function checkClients(member: MemberReading): Outcome {
 }
 
 function checkData(member: MemberReading): Outcome {
-  const { rehearsal, settings } = member;
-  if (!isKnown(rehearsal)) return { seen: "", gaps: dataGaps(member) };
-  if (rehearsal.kind === "refused") {
-    const summary = `Walnut would not start on this data directory. ${rehearsal.reason}.`;
+  const { dryRun, settings } = member;
+  if (!isKnown(dryRun)) return { seen: "", gaps: dataGaps(member) };
+  if (dryRun.kind === "refused") {
+    const summary = `Walnut would not start on this data directory. ${dryRun.reason}.`;
     const advice = "Save a snapshot while etcd still runs. Then stop etcd, and run `walnut doctor` on the directory";
     return { seen: "rejected", findings: [problem("critical", "directory-rejected", summary, advice)] };
   }
   const summary =
     "The member has keys of the v2 API. Walnut keeps them for a return to etcd, but no client can read them meanwhile.";
   return {
-    seen: `${counted(rehearsal.keyCount, "key")} in ${settings.layout.dataDir}`,
-    findings: rehearsal.hasV2Keys ? [problem("warning", "v2-keys", summary, SWITCH_WARNINGS["v2-keys"].advice)] : [],
+    seen: `${counted(dryRun.keyCount, "key")} in ${settings.layout.dataDir}`,
+    findings: dryRun.hasV2Keys ? [problem("warning", "v2-keys", summary, SWITCH_WARNINGS["v2-keys"].advice)] : [],
   };
 }
 
 function checkReplay(member: MemberReading): Outcome {
-  const rehearsal = started(member);
-  if (rehearsal === undefined) return { seen: "", gaps: dataGaps(member) };
-  const { fromDatabase, fromHistory = fromDatabase } = rehearsal;
+  const dryRun = started(member);
+  if (dryRun === undefined) return { seen: "", gaps: dataGaps(member) };
+  const { fromDatabase, fromHistory = fromDatabase } = dryRun;
   if (!isKnown(fromDatabase))
     return { seen: "", gaps: [fromDatabase.unknown + (needsRoot(member) ? "; check again with --user root" : "")] };
   if (fromDatabase.ownHash !== fromDatabase.etcdHash) {
@@ -313,7 +313,7 @@ function checkReplay(member: MemberReading): Outcome {
   return {
     seen: `etcd's hash at revision ${fromHistory.revision}, after ${counted(fromHistory.entries, "entry", "entries")}`,
     findings:
-      rehearsal.fromHistory === undefined
+      dryRun.fromHistory === undefined
         ? [problem("note", "replay-short", summary, "To replay more, give an earlier snapshot with --base")]
         : [],
   };

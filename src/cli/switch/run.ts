@@ -24,7 +24,7 @@ import { fail, findEtcd, openFiles, type SwitchFlags } from "./etcd-process.js";
 import { judgeSwitch, type MemberReading, type SwitchFacts } from "./judge-switch.js";
 import { planSwitch } from "./plan.js";
 import { type AcceptedSettings, readSettings } from "./read-settings.js";
-import { maybeMemberId, rehearse } from "./rehearsal.js";
+import { maybeMemberId, runOnCopy } from "./dry-run.js";
 import { switchReport, switchText } from "./report.js";
 import { serviceOf, walnutProgram } from "./service.js";
 import { offlinePlatform } from "../sources/source.js";
@@ -95,8 +95,8 @@ async function readMember(
     singleClient(endpoint, { ...(isDowngrade(endpoint, options) ? withoutUser(options) : options), callTimeoutMs });
   try {
     const source = { layout, connection: client ? { client, endpoint } : { unknown: "the member does not answer" } };
-    const rehearsal = await rehearse(platform, source, flags.base && resolve(flags.base));
-    return { settings, cluster, health: judgeCluster(facts, connection), own, rehearsal };
+    const dryRun = await runOnCopy(platform, source, flags.base && resolve(flags.base));
+    return { settings, cluster, health: judgeCluster(facts, connection), own, dryRun };
   } finally {
     client?.close();
   }

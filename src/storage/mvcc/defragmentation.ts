@@ -119,7 +119,7 @@ export class CopyUpdater {
 
   /** Applies some changes, and commits when the transaction has many. New changes may be made before this resolves. */
   async step(): Promise<void> {
-    for (const fetched of this.#missed.rehearse(this.#write, this.#current, CHANGES_PER_STEP)) await fetched;
+    for (const fetched of this.#missed.prefetch(this.#write, this.#current, CHANGES_PER_STEP)) await fetched;
     const count = this.#repeat(CHANGES_PER_STEP);
     if (this.#uncommitted >= CHANGES_PER_COMMIT) {
       await this.commit();

@@ -96,7 +96,7 @@ export class MissedChanges {
   }
 
   /** Reads the pages of the copy that the next `changesMax` changes need, and those of `db`. */
-  *rehearse(write: BoltWrite, current: CurrentBuckets, changesMax: number): Steps<void> {
+  *prefetch(write: BoltWrite, current: CurrentBuckets, changesMax: number): Steps<void> {
     for (const { bucket, key } of this.#notes.slice(this.#repeated, this.#repeated + changesMax))
       if (key !== undefined) yield* untilRead(() => write.bucket(bytesFromLatin1(bucket))?.prepare?.(key));
     let from = this.#end;

@@ -1,4 +1,4 @@
-/** Rehearses the switch on a scratch copy of the data directory: judges it as a start does, replays its log, and compares the hash with etcd's. */
+/** Tries the switch on a scratch copy of the data directory: judges it as a start does, replays its log, and compares the hash with etcd's. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../base/errors.js";
@@ -40,7 +40,7 @@ export interface Comparison {
 }
 
 /** What a start would do with the directory. */
-export type Rehearsal =
+export type DryRun =
   | { readonly kind: "refused"; readonly reason: string }
   | {
       readonly kind: "starts";
@@ -74,9 +74,9 @@ export function maybeMemberId(platform: Platform, walDir: string): Promise<strin
 }
 
 /** @param base an earlier snapshot of the cluster */
-export function rehearse(platform: Platform, source: Source, base: string | undefined): Promise<Rehearsal | Unknown> {
+export function runOnCopy(platform: Platform, source: Source, base: string | undefined): Promise<DryRun | Unknown> {
   const d = { ...platform, log: silentLog };
-  const work = async (folder: string): Promise<Rehearsal> => {
+  const work = async (folder: string): Promise<DryRun> => {
     const copy = layoutOf(folder);
     const target = await withHeldLog(d, source.layout.walDir, (held) => copyMember(held, source, copy));
     const { refusal } = judge(
@@ -125,7 +125,7 @@ async function replayCopy(
   copy: Layout,
   target: Target | Unknown,
   base: string | undefined,
-): Promise<Rehearsal> {
+): Promise<DryRun> {
   const { comparison: fromDatabase, keyCount } = await compare(d, copy, copy.dbPath, target);
   const hasAuth = await withDatabaseFile(d, replayedPath(copy), (read) => isAuthEnabledIn(tableOf(read)));
   let fromHistory: Comparison | Unknown | undefined;

@@ -17,7 +17,7 @@ export function isApart(own: MemberHistory, { report }: Answer): boolean {
 }
 
 /** The first member that has another history of this cluster and a leader. */
-export function maybeRival(own: MemberHistory, answers: readonly Answer[]): Answer | undefined {
+export function maybeOtherHistory(own: MemberHistory, answers: readonly Answer[]): Answer | undefined {
   return answers.find((answer) => (runningOf(answer)?.leader ?? 0n) !== 0n && isApart(own, answer));
 }
 
@@ -37,7 +37,7 @@ export function forkIndexOf(a: History, b: History): number {
  *
  * @param decided on this member
  */
-export function maybeDecider(
+export function maybeGivenUpOn(
   own: History,
   decided: Decision | undefined,
   answers: readonly Answer[],

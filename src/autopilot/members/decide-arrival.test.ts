@@ -59,7 +59,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { mayFound: false, backup: { kind: "restore" } },
   ],
   ["its last files are the only data", [empty(1), empty(2), empty(3)], "wait files-kept!", { keptFolder: "/kept" }],
-  ["alone on its list, just after its start", [empty(3)], "wait listening", { list: listOf(3), listenedMs: 1_000 }],
+  ["alone on its list, just after its start", [empty(3)], "wait agreement", { list: listOf(3), listenedMs: 1_000 }],
   [
     "alone on its list, and sought for long",
     [empty(3)],

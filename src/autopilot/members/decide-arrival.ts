@@ -68,6 +68,8 @@ export type Arrival =
 /** The cause of the wait that `walnut autopilot restore` ends. */
 export const STATE_EXISTING = "state-existing";
 
+const AGREEMENT = waitFor("agreement", "all listed members are empty, and are about to bootstrap a new cluster");
+
 export function decideArrival(facts: ArrivalFacts): Arrival {
   const { self, list, answers, agreed } = facts;
   const duplicate = duplicateWait(self, answers);
@@ -158,10 +160,7 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
   const agrees = ({ report }: Answer): boolean =>
     report!.standing.kind === "empty" && report!.standing.agreed === cluster.clusterId;
   if (others.every(agrees)) return found(self, cluster);
-  return waitFor(
-    "agreement",
-    "all listed members are empty; they bootstrap a new cluster once every member has confirmed this",
-  );
+  return AGREEMENT;
 }
 
 function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }: ArrivalFacts): Wait | undefined {
@@ -182,11 +181,7 @@ function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }:
     );
   }
   // The list of a cluster's first member often has only that member. The others then find it within one of their rounds.
-  if (list.addresses.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
-  return waitFor(
-    "listening",
-    "this member has no data and is the only listed member; it bootstraps a new cluster unless a running cluster contacts it first",
-  );
+  return list.addresses.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs ? undefined : AGREEMENT;
 }
 
 function found(self: Self, cluster: RemoteCluster): Arrival {

@@ -126,13 +126,9 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   [
     "a learner has only just caught up",
     { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 500 })] },
-    "wait catching-up",
+    "wait learner",
   ],
-  [
-    "a learner does not serve yet",
-    { members: [up(1), up(2), learner(3, THREE, { clientUrls: [] })] },
-    "wait catching-up",
-  ],
+  ["a learner does not serve yet", { members: [up(1), up(2), learner(3, THREE, { clientUrls: [] })] }, "wait learner"],
   [
     "one voter has the old list",
     { list: FIVE, members: [...all(FIVE, 1, 2), up(3)], newcomers: [newcomer(4, FIVE)] },
@@ -141,7 +137,7 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   [
     "one learner at a time",
     { list: FIVE, members: [...all(FIVE, 1, 2, 3), learner(4, FIVE, { keptUpMs: 0 })], newcomers: [newcomer(5, FIVE)] },
-    "wait catching-up",
+    "wait learner",
   ],
   [
     "a silent learner is in the way",
@@ -160,7 +156,7 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   [
     "a slow learner is in nobody's way",
     { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 0, knownMs: 400_000 })] },
-    "wait catching-up",
+    "wait learner",
   ],
   ["five shrink to three", { members: all(THREE, 1, 2, 3, 4, 5) }, "remove 4"],
   ["the same, and one that leaves is down", { members: [...all(THREE, 1, 2, 3, 4), down(5)] }, "remove 5"],
@@ -177,7 +173,7 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   [
     "a removal would leave too few",
     { members: [up(1), up(2, THREE, { silentMs: 1_500 }), up(3, THREE, { silentMs: 1_500 }), up(4), up(5)] },
-    "wait too-few-voters",
+    "wait successor",
   ],
   ["a successor has not come yet", { list: swapped, members: all(swapped, 1, 2, 3) }, "wait successor"],
   [

@@ -161,8 +161,7 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   }
   const [learner] = learners;
   return (
-    learner &&
-    waitFor("catching-up", `the learner ${memberIdText(learner.id)} is promoted when it keeps up with the log`)
+    learner && waitFor("learner", `the learner ${memberIdText(learner.id)} is promoted when it keeps up with the log`)
   );
 }
 
@@ -236,18 +235,15 @@ function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   const useless = unlisted.find((member) => member.isLearner || !isAlive(facts, member));
   if (useless !== undefined) return removal(useless);
   const voters = votersOf(facts);
-  if (voters.length <= list.addresses.length) {
-    return waitFor(
-      "successor",
-      `not on the list: ${names}. A working voter is removed only after the listed members have joined`,
-    );
-  }
+  const wait = waitFor(
+    "successor",
+    `not on the list: ${names}. A working voter stays until enough listed members work`,
+  );
+  if (voters.length <= list.addresses.length) return wait;
   const leaving = unlisted.find(({ id }) => id !== selfId);
   if (leaving === undefined) return undefined; // see `makeWay`
-  if (workingVoters(facts).filter(({ id }) => id !== leaving.id).length < majorityOf(voters.length - 1)) {
-    return waitFor("too-few-voters", `not on the list: ${names}. Too few working voters would remain`);
-  }
-  return removal(leaving);
+  const remaining = workingVoters(facts).filter(({ id }) => id !== leaving.id);
+  return remaining.length < majorityOf(voters.length - 1) ? wait : removal(leaving);
 }
 
 /** A leader that is not on the list transfers its leadership first, because new members ask only listed members. */

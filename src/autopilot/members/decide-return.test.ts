@@ -135,7 +135,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],
   ["it is cut off, and the backup grows", gone, "start", { ...backup("behind"), caughtUpTo: 10 }],
   ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
-  ["an order, and the owner may answer", gone, "wait asking-owner", { ...order, ...backup("same", { owner: "open" }) }],
+  ["an order, and the owner may answer", gone, "wait before-force", { ...order, ...backup("same", { owner: "open" }) }],
   [
     "an order, and a leader answers through the store",
     gone,

@@ -47,6 +47,7 @@ export type Return =
 /** The cause of the wait that `walnut autopilot continue` answers with a forced start without the backup. */
 export const BACKUP_UNREAD = "backup-unread";
 
+const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
 const FORKED = "has another history than this member";
 
 /** Returns the removal if a member of this cluster has answered that this member was removed. */
@@ -217,11 +218,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   const { backup } = facts;
   if (backup === undefined) return { kind: "look" };
   if (backup === "none") return undefined;
-  if (backup.owner === "open")
-    return waitFor(
-      "asking-owner",
-      `this member asks through the backup at ${backup.url} whether its cluster still runs`,
-    );
+  if (backup.owner === "open") return BEFORE_FORCE;
   switch (backup.relation) {
     case "same":
     case "ahead":
@@ -428,10 +425,6 @@ function goOn(facts: ReturnFacts): Return {
   if (force === undefined) return { kind: "start" };
   if (facts.isOnlyVoter) return { kind: "force" };
   // After a power cut the others may only be slower to boot. A command comes from a person who has looked at them.
-  if (waitedMs >= (force === "flag" && silentVoters(facts).length > 0 ? timing.givenUpMs : timing.silentMs))
-    return { kind: "force" };
-  return waitFor(
-    "before-force",
-    "this member becomes the only voter in a few seconds, unless the other members answer",
-  );
+  const pauseMs = force === "flag" && silentVoters(facts).length > 0 ? timing.givenUpMs : timing.silentMs;
+  return waitedMs >= pauseMs ? { kind: "force" } : BEFORE_FORCE;
 }

@@ -51,7 +51,7 @@ const STOPPED: [title: string, facts: Partial<RepairFacts & Diagnosis>, outcome:
   ["db, and the log is purged", {}, "fetch"],
   ["the same, with repair alone", { mayRejoin: false }, "fetch"],
   ["the same, before the hashes are known", { hashes: undefined }, "compare"],
-  ["the same, and one hash is missing", { hashes: hashes(7) }, "wait comparing"],
+  ["the same, and one hash is missing", { hashes: hashes(7) }, "wait checking"],
   ["the same, and the others differ", { hashes: hashes(7, 8) }, "wait others-differ!"],
   ["the same, and one still reads its files", { answers: [checked(1), checked(2, "checking")] }, "wait checking"],
   ["the same, and one runs with damage", { answers: [checked(1), checked(2, "damaged")] }, "wait others-damaged!"],

@@ -82,13 +82,14 @@ export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
         `check the disks. Then stop the damaged members: ${facts.doctor} prints the ways out`,
     );
   }
-  if (sound.length < quorum) return waitFor("checking", `${finding}. The other members check their own files first`);
+  const checking = waitFor("checking", `${finding}. The other members check their own files and keys first`);
+  if (sound.length < quorum) return checking;
   if (hashes === undefined) return { kind: "compare", clusterId: view.clusterId, peers: sound };
   const groups = groupsByHash(sound, hashes);
   const group = maybeMajority(groups, voterCount);
   const isUnanimous = groups.length < 2;
   if (group === undefined) {
-    if (isUnanimous) return waitFor("comparing", `${finding}. The other members compare their keys first`);
+    if (isUnanimous) return checking;
     return askFor(
       "others-differ",
       `${finding}, and the keys of the other members differ. Nothing is changed. Stop all members, and run \`walnut doctor\` with their directories`,

@@ -122,7 +122,7 @@ export class Repairs {
         case "fetch": {
           const failure = await this.#fetch(run, examination, decision, failures);
           if (failure === undefined) return undefined;
-          journal.onWait("repair", waitFor("fetch-failed", `${finding}. ${failure}; it is fetched again`));
+          journal.onWait("repair", waitFor("fetching", `${finding}. ${failure}; it is fetched again`));
           await run.pause(Math.min(timing.busyRoundMs * 2 ** failures++, timing.catchUpMs));
         }
       }

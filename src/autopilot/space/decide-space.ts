@@ -66,7 +66,7 @@ export function decideSpace(given: SpaceFacts): SpaceDecision | undefined {
   const facts = given.misjudged < FRUITLESS_MAX ? given : { ...given, packedBytes: given.usedBytes };
   const decision = decideClearing(facts) ?? decideDefragmentation(facts) ?? explainAlarm(facts) ?? decideHourly(facts);
   if (decision === undefined || !facts.isCorrupt) return decision;
-  return waitFor("corrupt", "the database is not compacted or defragmented while the CORRUPT alarm is active");
+  return waitFor("corrupt-alarm", "the database is not compacted or defragmented while the CORRUPT alarm is active");
 }
 
 /** Work for the whole cluster is left to one member: the one with the lowest ID that can do it. */
@@ -144,7 +144,7 @@ function decideDefragmentation(facts: SpaceFacts): SpaceDecision | undefined {
 function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
   const { selfId, alarms, peers, quotaBytes } = facts;
   if (alarms.length === 0) return undefined;
-  if (!facts.isCurrent) return waitFor("no-leader", "the NOSPACE alarm cannot be cleared without a leader");
+  if (!facts.isCurrent) return waitFor("election", "the NOSPACE alarm cannot be cleared without a leader");
   if (alarms.includes(selfId)) {
     if (facts.isMakingRoom || facts.packedBytes <= CLEAR_SHARE * quotaBytes) return { kind: "busy" };
     return askFor(
@@ -165,12 +165,8 @@ function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
         "or defragment it and run `walnut alarm disarm`",
     );
   }
-  return named.length === 0
-    ? { kind: "busy" }
-    : waitFor(
-        "other-alarm",
-        `the NOSPACE alarm was raised by ${namesOf(named)}, where autopilot clears it once there is room`,
-      );
+  if (named.length === 0) return { kind: "busy" };
+  return waitFor("foreign-alarm", `autopilot on ${namesOf(named)} clears its NOSPACE alarm once there is room`);
 }
 
 function decideHourly(facts: SpaceFacts): SpaceDecision | undefined {

@@ -1,5 +1,5 @@
 /** Turns the rows of autopilot's journal into sentences. A row has a code, and a reason only for clients that may read the member list. */
-import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/autopilot-codes.js";
+import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS, FORMER_WAITS } from "../../../base/autopilot-codes.js";
 import type { JournalRow } from "./facts.js";
 
 /** `lead` says what a member did or waits for. With `rest` appended, it is one or more whole sentences. */
@@ -19,7 +19,7 @@ export function actionSentence(member: string, row: Row): PilotSentence {
 /** For example `m3 cannot reach m1.` */
 export function waitSentence(member: string, row: Row): PilotSentence {
   if (row.unreached) return { lead: `${member} cannot reach ${row.unreached.names}`, rest: `${row.unreached.rest}.` };
-  return sentenceOf(member, row, AUTOPILOT_WAITS, `waits because of "${row.name}"`);
+  return sentenceOf(member, row, { ...FORMER_WAITS, ...AUTOPILOT_WAITS }, `waits because of "${row.name}"`);
 }
 
 function sentenceOf(member: string, { name, reason }: Row, predicates: Predicates, otherwise: string): PilotSentence {

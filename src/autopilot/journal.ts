@@ -22,6 +22,9 @@ export interface Wait {
   readonly sides?: { readonly own: string; readonly other: string; readonly toldMs: number } | undefined;
 }
 
+/** After this time without service, any wait asks for a person. */
+export const OVERDUE_MS = 60_000;
+
 /** A wait that ends by itself. */
 export const waitFor = (cause: WaitCause, reason: string): Wait => ({ ...askFor(cause, reason), needsPerson: false });
 /** A wait that a person has to end. */
@@ -103,25 +106,26 @@ export class Journal {
 
   /** Records a wait if it differs from the part's last wait. @param wait undefined when there is nothing to do */
   onWait(part: AutopilotPart, wait: Wait | undefined): void {
-    this.#total("walnut_autopilot_needs_person", { part }).value = wait?.needsPerson === true ? 1 : 0;
-    if (wait === undefined) {
-      this.#waits.delete(part);
-      return;
+    const last = this.#waits.get(part);
+    if (wait === undefined) this.#waits.delete(part);
+    else if (last?.reason !== wait.reason) {
+      const { cause, reason, needsPerson, choices, situation, unreached } = wait;
+      const details = { ...(choices && { choices, situation }), ...(unreached && { unreached }) };
+      this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson: false, ...details });
+      this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
+      if (!needsPerson) this.#log.info("autopilot waits", { part, cause, reason });
     }
-    const { cause, reason, needsPerson, choices, situation, unreached } = wait;
-    if (this.#waits.get(part)?.reason === reason) return;
-    this.#waits.set(part, {
-      at: this.#clock.wallNow(),
-      part,
-      name: cause,
-      reason,
-      needsPerson,
-      ...(choices && { choices, situation }),
-      ...(unreached && { unreached }),
-    });
-    this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
-    if (needsPerson) this.#log.warn("autopilot waits", { part, cause, reason });
-    else this.#log.info("autopilot waits", { part, cause, reason });
+    if (last?.reason !== wait?.reason) this.#total("walnut_autopilot_needs_person", { part }).value = 0;
+    if (wait?.needsPerson === true) this.askPerson(part);
+  }
+
+  /** Turns the current wait of a part into a warning, once. */
+  askPerson(part: AutopilotPart): void {
+    const row = this.#waits.get(part);
+    if (row?.needsPerson !== false) return;
+    this.#waits.set(part, { ...row, needsPerson: true });
+    this.#total("walnut_autopilot_needs_person", { part }).value = 1;
+    this.#log.warn("autopilot waits", { part, cause: row.name, reason: row.reason });
   }
 
   content(): JournalContent {

@@ -1,7 +1,7 @@
 /** One start of the member: its ports, the questions that it asks through them, and its end. */
 import type { Timer } from "../base/platform/index.js";
 import type { AbortSignalLike, Member, MemberHooks, MemberOptions } from "../server/member/index.js";
-import type { Wait } from "./journal.js";
+import { OVERDUE_MS, type Wait } from "./journal.js";
 import type { NextStart, RunEnd } from "./next-start.js";
 import type { OrderKind } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
@@ -35,6 +35,7 @@ export class Run implements AbortSignalLike {
   readonly ended: Promise<RunEnd>;
   #resolve!: (end: RunEnd) => void;
   #end: { readonly cause: unknown } | undefined;
+  #waitsSince: number | undefined;
   readonly #listeners = new Set<() => void>();
 
   constructor(context: PilotContext, ports: Ports) {
@@ -113,23 +114,20 @@ export class Run implements AbortSignalLike {
 
   /** Records a wait of a member with files, and pauses until the next round. @returns at once with a person's choice */
   async waitOrChoice(part: AutopilotPart, wait: Wait): Promise<OrderKind | undefined> {
-    const { orders, timing } = this.context;
-    const choice = await orders.onWait(part, wait);
-    if (choice === undefined) await this.pause(wait.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+    const choice = await this.context.orders.onWait(part, wait);
+    if (choice === undefined) await this.pauseAfter(part, wait);
     return choice?.kind;
   }
 
-  async pause(ms: number): Promise<void> {
-    this.throwIfAborted();
-    await new Promise<void>((resolve) => {
-      const resume = (): void => {
-        timer.cancel();
-        this.#listeners.delete(resume);
-        resolve();
-      };
-      const timer = this.context.platform.clock.after(ms, resume);
-      this.#listeners.add(resume);
-    });
-    this.throwIfAborted();
+  /** Pauses after the journal has got a wait of a member that does not serve. */
+  pauseAfter(part: AutopilotPart, wait: Wait, busyMs = this.context.timing.busyRoundMs): Promise<void> {
+    const { platform, journal, timing } = this.context;
+    this.#waitsSince ??= platform.clock.now();
+    if (platform.clock.now() - this.#waitsSince >= OVERDUE_MS) journal.askPerson(part);
+    return this.pause(wait.needsPerson ? timing.calmRoundMs : busyMs);
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.within(ms, new Promise<void>(() => undefined));
   }
 }

@@ -81,7 +81,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
         break;
       case "wait":
         journal.onWait("members", arrival);
-        await run.pause(arrival.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+        await run.pauseAfter("members", arrival);
         break;
       case "found":
       case "join": {

@@ -3,7 +3,10 @@ import { test } from "node:test";
 import type { WaitCause } from "../../base/autopilot-codes.js";
 import { SimDisk } from "../../../sim/index.js";
 import { machineOf } from "../../server/member/testing/fixture.js";
-import { Journal } from "../journal.js";
+import { Journal, OVERDUE_MS, waitFor } from "../journal.js";
+import type { PilotContext } from "../part.js";
+import { Run, type Ports } from "../run.js";
+import { timingOf } from "../settings.js";
 import { historyOf } from "../testing/answers.js";
 import { byLoss, offer } from "./choices.js";
 import { giveOrder } from "./order-files.js";
@@ -60,4 +63,15 @@ test("the choice that loses fewer writes comes first, and each names its loss", 
     "goes on. This choice loses no client write",
   ]);
   assert.deepEqual(effects(undefined, undefined), ["gives up", "goes on"]);
+});
+
+test("a wait without service asks for a person once it is overdue, and not for a choice", async () => {
+  const { platform, clock } = machineOf(new SimDisk());
+  const [journal, timing] = [new Journal(platform), timingOf({ electionMs: 1000 })];
+  const orders = new Orders(platform, journal, "/m1");
+  const run = new Run({ platform, journal, orders, timing } as PilotContext, {} as Ports);
+  for (const needsPerson of [false, true, true]) {
+    await Promise.all([run.waitOrChoice("members", waitFor("no-answer", "why")), clock.run(OVERDUE_MS + 1000)]);
+    assert.equal(journal.content().waits[0]!.needsPerson, needsPerson);
+  }
 });

@@ -92,7 +92,7 @@ export class Repairs {
       if (decision.kind === "wait") {
         journal.onWait("repair", decision);
         hasAsked ||= decision.needsPerson;
-        await run.pause(decision.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+        await run.pauseAfter("repair", decision);
         continue;
       }
       if (hasAsked) {
@@ -122,8 +122,9 @@ export class Repairs {
         case "fetch": {
           const failure = await this.#fetch(run, examination, decision, failures);
           if (failure === undefined) return undefined;
-          journal.onWait("repair", waitFor("fetching", `${finding}. ${failure}; it is fetched again`));
-          await run.pause(Math.min(timing.busyRoundMs * 2 ** failures++, timing.catchUpMs));
+          const wait = waitFor("fetching", `${finding}. ${failure}; it is fetched again`);
+          journal.onWait("repair", wait);
+          await run.pauseAfter("repair", wait, Math.min(timing.busyRoundMs * 2 ** failures++, timing.catchUpMs));
         }
       }
     }

@@ -50,7 +50,9 @@ const replacing = backup("behind", {
   replacedWrite: { index: 10, term: 2 },
   weights: { own: 1, backup: 0, taker: "twin" },
 });
-const forcedFromIt = backup("behind", { end: { ...END, memberIds: ["3"] } });
+const listing = (relation: Relation, ...memberIds: string[]) => backup(relation, { end: { ...END, memberIds } });
+const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, ...listing(relation, ...ids) });
+const forcedFromIt = listing("behind", "3");
 
 const FORK = { index: 10, term: 2, removed: ["2"] };
 const named = (historyName: string, n: number, more = {}): Answer =>
@@ -68,6 +70,10 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["a clone runs at its URL", [hasSeen(11), silent(2), running(3, {}, { process: 9n })], "wait duplicate!"],
   ["the only voter, and the new members are empty", [empty(1), empty(2), starting(3)], "start", alone],
   ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer", alone],
+  ["the only voter, also by the backup", gone, "start", aloneBeside("same", "3")],
+  ["the only voter, but not by the backup", gone, "wait no-answer", aloneBeside("behind", "1", "3")],
+  ["the only voter by the backup, and another has files", [returning(1)], "wait no-answer", aloneBeside("same", "3")],
+  ["the only voter, and the store is down", gone, "wait no-answer", { ...alone, ...backup("unknown") }],
   ["the only voter by force", [silent(1), silent(2), starting(3)], "start", { ...alone, hasRemovedAny: true }],
   [
     "the only voter, and another is ahead",
@@ -118,12 +124,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["the backup has another history", gone, "wait forked! set-aside continue", backup("forked")],
   ["it is behind the backup", gone, "catch-up", backup("behind")],
   ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
-  [
-    "the backup has gone on without it",
-    gone,
-    "wait behind-backup! set-aside continue",
-    backup("behind", { end: { ...END, memberIds: ["1"] } }),
-  ],
+  ["the backup has gone on without it", gone, "wait behind-backup! set-aside continue", listing("behind", "1")],
   [
     "the backup has gone on without it, and without its last write",
     gone,

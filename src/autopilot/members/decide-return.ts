@@ -203,14 +203,19 @@ function byMembers(facts: ReturnFacts): Return | undefined {
     !hasAnswered(answer) && facts.list.addresses.some((address) => sharesUrl(address, answer));
   const silent = facts.hasRemovedAny || force !== undefined ? [] : answers.filter(isSilent);
   if (silent.length === 0) return undefined;
-  return (
-    tlsWait(silent) ??
-    severalClustersWait(facts, silent) ??
-    noAnswerWait(
-      silent,
-      ". This member has been the only voter so far, and its directory could be a copy from before the " +
-        "cluster grew. Start the others. Take them off the list only if they do not exist",
-    )
+  return tlsWait(silent) ?? severalClustersWait(facts, silent) ?? whenListIsLonger(facts, silent);
+}
+
+/** The directory of the only voter may be a copy from before the silent members joined. The backup would then list them. */
+function whenListIsLonger({ own, backup }: ReturnFacts, silent: readonly Answer[]): Return | undefined {
+  if (backup !== "none" && silent.every(({ report }) => report === undefined)) {
+    if (backup === undefined) return { kind: "look" };
+    if (backup.end?.clusterId === own.clusterId && backup.end.memberIds?.join() === own.memberId) return undefined;
+  }
+  return noAnswerWait(
+    silent,
+    ". If they have never run, take them off the list of members: this member then serves, and nothing is lost. Otherwise start them, " +
+      "because this directory could be a copy from before they joined",
   );
 }
 

@@ -53,6 +53,8 @@ const replacing = backup("behind", {
 const listing = (relation: Relation, ...memberIds: string[]) => backup(relation, { end: { ...END, memberIds } });
 const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, ...listing(relation, ...ids) });
 const forcedFromIt = listing("behind", "3");
+const UNUSED = { last: { index: 3, term: 1 }, revision: 9 };
+const unused = { own: historyOf(3, 3, UNUSED), ...backup("behind") };
 
 const FORK = { index: 10, term: 2, removed: ["2"] };
 const named = (historyName: string, n: number, more = {}): Answer =>
@@ -122,6 +124,8 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["the backup is another cluster's", [], "start", { ...alone, ...backup("unrelated") }],
   ["it was replaced by a restore", [], "wait replaced! set-aside continue", { ...alone, ...backup("replaced") }],
   ["the backup has another history", gone, "wait forked! set-aside continue", backup("forked")],
+  ["a majority was restored again", [returning(1, 3, UNUSED)], "wait behind-backup! continue set-aside", unused],
+  ["only it has not run since the restore", [returning(1)], "catch-up", unused],
   ["it is behind the backup", gone, "catch-up", backup("behind")],
   ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
   ["the backup has gone on without it", gone, "wait behind-backup! set-aside continue", listing("behind", "1")],

@@ -49,6 +49,12 @@ export const BACKUP_UNREAD = "backup-unread";
 
 const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
 const FORKED = "has another history than this member";
+const RESTORED_AGAIN = {
+  kind: "continue",
+  sentence:
+    "This member was just restored, with the cluster ID of an earlier cluster. To keep the restored data, continue. If clients such as " +
+    "Patroni reject a lower term, restore all members again with a new --initial-cluster-token instead",
+};
 
 /** Returns the removal if a member of this cluster has answered that this member was removed. */
 export function removalAmong(
@@ -282,16 +288,13 @@ function withoutAnswer(facts: ReturnFacts, { url, failure, owner }: BackupFacts)
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
   const { own, members, answers, isOnlyVoter, force, caughtUpTo } = facts;
   const { failure, end } = backup;
+  const wait = (clause: string): Wait => backupWait(facts, backup, "behind-backup", clause);
+  if (isRestoredAgain(facts, backup)) return wait(FORKED);
   const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
   if (isMember && end!.memberIds?.includes(own.memberId) === false)
-    return backupWait(facts, backup, "behind-backup", "shows that the cluster has gone on without this member");
+    return wait("shows that the cluster has gone on without this member");
   if (mayBeForcedCopy(facts, end!.memberIds))
-    return backupWait(
-      facts,
-      backup,
-      "behind-backup",
-      "shows that the cluster has gone on without a majority of its voters",
-    );
+    return wait("shows that the cluster has gone on without a majority of its voters");
   if (caughtUpTo === undefined && failure === undefined)
     return replacedWriteWait(facts, backup) ?? { kind: "catch-up" };
   const hasGrown = caughtUpTo !== undefined && end!.index > caughtUpTo;
@@ -304,7 +307,7 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
   if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
   const why = hasGrown ? "another process is writing to it" : (failure?.detail ?? "a part of them cannot be read");
-  return backupWait(facts, backup, "behind-backup", `has newer entries, which this member cannot take (${why})`);
+  return wait(`has newer entries, which this member cannot take (${why})`);
 }
 
 /**
@@ -327,43 +330,42 @@ function mayBeForcedCopy(facts: ReturnFacts, memberIds: readonly string[] | unde
  * the backup then comes from a copy of the cluster, and the write may have been acknowledged.
  */
 function replacedWriteWait(facts: ReturnFacts, backup: BackupFacts): Wait | undefined {
-  const { own, members, answers, waitedMs, timing } = facts;
+  const { waitedMs, timing } = facts;
   const write = backup.replacedWrite;
   if (write === undefined) return undefined;
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const histories = [own, ...answers.flatMap((answer) => maybeHistoryOf(answer) ?? [])];
-  const holders = voters.filter(({ id }) =>
-    histories.some(
-      ({ clusterId, memberId, last }) =>
-        clusterId === own.clusterId &&
-        memberId === memberIdText(id) &&
-        last.term === write.term &&
-        last.index >= write.index,
-    ),
-  );
-  const majority = majorityOf(voters.length);
-  if (holders.length >= majority) return backupWait(facts, backup, "forked", FORKED);
-  if (holders.length + silentVoters(facts).length < majority || waitedMs >= timing.givenUpMs / 2) return undefined;
+  const lacking = shortOfMajority(facts, ({ last }) => last.term === write.term && last.index >= write.index);
+  if (lacking <= 0) return backupWait(facts, backup, "forked", FORKED);
+  if (silentVoters(facts).length < lacking || waitedMs >= timing.givenUpMs / 2) return undefined;
   return waitFor(
     "behind-backup",
     `the backup at ${backup.url} replaces this member's write at entry ${write.index}. This member is asking the other members whether they have that write`,
   );
 }
 
-function backupWait(
-  facts: ReturnFacts,
-  { url, end, failure, weights }: BackupFacts,
-  cause: Wait["cause"],
-  clause: string,
-): Wait {
+/** How many more voters would have to show such a history to be a majority. */
+function shortOfMajority({ own, members, answers }: ReturnFacts, fits: (history: MemberHistory) => boolean): number {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const histories = [own, ...answers.flatMap((answer) => maybeHistoryOf(answer) ?? [])];
+  const ids = histories.filter((each) => each.clusterId === own.clusterId && fits(each)).map((each) => each.memberId);
+  return majorityOf(voters.length) - voters.filter(({ id }) => ids.includes(memberIdText(id))).length;
+}
+
+/** Only a restore has keys before its first election. If a majority is in that state, the backup is that of an earlier restore. */
+function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
+  const isUnused = ({ last, revision }: MemberHistory): boolean => last.term === 1 && revision > 1;
+  return end!.clusterId === facts.own.clusterId && isUnused(facts.own) && shortOfMajority(facts, isUnused) <= 0;
+}
+
+function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"], clause: string): Wait {
+  const { url, end, failure, weights } = backup;
   const { own, members, answers, waitedMs, timing } = facts;
   const finding = `the backup at ${url} ${clause}`;
   if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
     return waitFor(cause, `${finding}. This member is asking the other members for their state`);
   const mayRestore = failure?.code !== "BACKUP_WRONG_KEY";
-  const decided = maybeDecided(facts, end!, cause);
+  const decided = isRestoredAgain(facts, backup) ? RESTORED_AGAIN : maybeDecided(facts, end!, cause);
   const situation = [
-    `${finding}. This member does not serve its old data, and changes nothing`,
+    `${finding}. This member does not serve, and changes nothing`,
     ownSide(own, members),
     backupSide(end!),
     decided?.sentence ?? "If a volume or a member with the backup's data still exists, start that one",

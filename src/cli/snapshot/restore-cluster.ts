@@ -25,7 +25,13 @@ export async function restoredCluster(flags: RestoreFlags, clusterDir: string | 
   const members = isDefault ? await membersIn(clusterDir) : [];
   if (members.length === 0) return given;
   const { peerUrls } = mustFind(members, name, clusterDir!);
-  return { ...given, initialCluster: initialClusterOf(members), initialAdvertisePeerUrls: peerUrls };
+  // Several machines must arrive at the same IDs. One alone can avoid those of an earlier restore of the same file.
+  const isRandom = members.length === 1 && initialClusterToken === "etcd-cluster";
+  return {
+    initialCluster: initialClusterOf(members),
+    initialAdvertisePeerUrls: peerUrls,
+    initialClusterToken: isRandom ? randomUUID() : initialClusterToken,
+  };
 }
 
 /** A copy has a random ID, which no second machine could repeat, so it begins with one member. */

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import test from "node:test";
 import { parseAllDocuments } from "yaml";
+import { withClusterDir } from "../../src/cli/cluster-dir/server.js";
+import { parseArguments } from "../../src/cli/server/arguments.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { SecureSite } from "../support/secure-site.js";
 
@@ -118,4 +120,19 @@ test("a program reaches its own member, which issues its certificate", async (t)
   } finally {
     await walnut.stop();
   }
+});
+
+test("each restore of a single member gets new IDs and the folder's wal-dir; a drill keeps its own log", async (t) => {
+  const site = new SecureSite(t);
+  await (await Walnut.start({ dataDir: site.path("source"), listenClientUrls: ["http://127.0.0.1:0"] })).stop();
+  await site.must(`walnut init prod m1=127.0.0.1; echo "wal-dir: ${site.path("log")}" >> prod/walnut.yml`);
+  const restore = "walnut snapshot restore source/member/snap/db --skip-hash-check --cluster-dir prod";
+  const again = `rm -rf data log; ${restore} --name m1 --data-dir data 2>&1`;
+  assert.notEqual(await site.must(again), await site.must(again));
+  await site.must(`${restore} --copy --data-dir drill && ls log/*.wal drill/member/wal/*.wal`);
+  const walDirOf = (dataDir: string): string | undefined => {
+    const flags = [`--cluster-dir=${site.path("prod")}`, "--name=m1", `--data-dir=${site.path(dataDir)}`];
+    return withClusterDir(parseArguments(flags).given).given.get("wal-dir");
+  };
+  assert.deepEqual([walDirOf("data"), walDirOf("drill")], [site.path("log"), ""]);
 });

@@ -1,8 +1,10 @@
 /** Reads `walnut.yml` of a cluster directory. */
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { GivenFlags, Warning } from "../server/arguments.js";
 import { parseConfigFile } from "../server/config-file.js";
 import { decodeConfigText } from "../server/config-text.js";
+import type { FlagName } from "../server/flags.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { ClusterDirError, FILES, refuse } from "./layout.js";
 
@@ -36,6 +38,13 @@ export function readConfiguration(folder: ClusterDir): Settings {
     ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
   );
   return { given: new Map(placed), warnings };
+}
+
+/** Undefined if the setting or the whole file is missing. @throws ClusterDirError, ArgumentError */
+export function maybeSettingIn(clusterDir: string, name: FlagName): string | undefined {
+  const folder = new ClusterDir(clusterDir);
+  if (!existsSync(folder.pathOf(FILES.configuration))) return undefined;
+  return readConfiguration(folder).given.get(name) || undefined;
 }
 
 /** Undefined if the cluster has no backup. @throws ClusterDirError, ArgumentError */

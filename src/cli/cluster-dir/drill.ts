@@ -31,6 +31,9 @@ export function maybeDrillFlags(
     ["advertise-client-urls", clientUrls],
     ["listen-client-http-urls", ""],
     ["listen-metrics-urls", ""],
+    // On the machine of a member, these folders are in use.
+    ["wal-dir", ""],
+    ["backup-scratch-dir", ""],
     // By this URL, the member itself sees that it must run alone.
     ["initial-advertise-peer-urls", sourceUrl],
   ]);

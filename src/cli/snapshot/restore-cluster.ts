@@ -1,5 +1,6 @@
 /** Which members a restored cluster has, by the flags of `snapshot restore` and the cluster directory. */
 import { randomUUID } from "node:crypto";
+import { resolve } from "node:path";
 import { initialClusterOf, type ListedMember } from "../../base/member-list.js";
 import type { RestoreOptions } from "../../recovery/restore/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
@@ -9,7 +10,7 @@ import type { Point } from "../command-line/flag-values.js";
 
 type ClusterSettings = Pick<
   RestoreOptions,
-  "initialCluster" | "initialAdvertisePeerUrls" | "initialClusterToken" | "copyOf"
+  "initialCluster" | "initialAdvertisePeerUrls" | "initialClusterToken" | "copyOf" | "walDir"
 >;
 
 /** What to do with the directory of a copy. */
@@ -20,9 +21,16 @@ export const COPY_ADVICE =
 /** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
 export async function restoredCluster(flags: RestoreFlags, clusterDir: string | undefined): Promise<ClusterSettings> {
   const { name, initialCluster, initialAdvertisePeerUrls, initialClusterToken } = flags;
-  const given = { initialCluster, initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(","), initialClusterToken };
+  const listed = await membersIn(clusterDir);
+  const walDir = listed.length === 0 ? undefined : await maybeWalDirIn(clusterDir!);
+  const given = {
+    initialCluster,
+    initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(","),
+    initialClusterToken,
+    walDir,
+  };
   const isDefault = initialCluster === `default=${PEER_URL_DEFAULT}` && initialAdvertisePeerUrls === PEER_URL_DEFAULT;
-  const members = isDefault ? await membersIn(clusterDir) : [];
+  const members = isDefault ? listed : [];
   if (members.length === 0) return given;
   const { peerUrls } = mustFind(members, name, clusterDir!);
   // Several machines must arrive at the same IDs. One alone can avoid those of an earlier restore of the same file.
@@ -31,6 +39,7 @@ export async function restoredCluster(flags: RestoreFlags, clusterDir: string | 
     initialCluster: initialClusterOf(members),
     initialAdvertisePeerUrls: peerUrls,
     initialClusterToken: isRandom ? randomUUID() : initialClusterToken,
+    walDir,
   };
 }
 
@@ -53,6 +62,7 @@ export async function copyCluster(flags: RestoreFlags, clusterDir: string | unde
       .join(","),
     initialAdvertisePeerUrls: ownUrls(),
     initialClusterToken: randomUUID(),
+    walDir: isDrill || members.length === 0 ? undefined : await maybeWalDirIn(clusterDir!),
     copyOf: {
       peerUrls: isDrill ? members.flatMap(({ peerUrls }) => peerUrls) : [],
       backupUrl: backupUrl?.replace(/\/+$/, ""),
@@ -65,6 +75,12 @@ async function membersIn(clusterDir: string | undefined): Promise<ListedMember[]
   if (clusterDir === undefined) return [];
   const folder = new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
   return folder.maybeEndpoints() === undefined ? [] : folder.members();
+}
+
+/** Where a member of this folder looks for its log. */
+async function maybeWalDirIn(clusterDir: string): Promise<string | undefined> {
+  const path = (await import("../cluster-dir/configuration.js")).maybeSettingIn(clusterDir, "wal-dir");
+  return path && resolve(path);
 }
 
 function mustFind(members: readonly ListedMember[], name: string, clusterDir: string): ListedMember {

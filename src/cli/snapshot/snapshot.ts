@@ -47,12 +47,11 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     throw new CommandFailure(ExitCode.badArguments, "--mark-compacted required if --revision-bump > 0");
   }
   const dataDir = resolve(localPath("--data-dir", flags.dataDir || `${flags.name}.etcd`));
-  const walDir = flags.walDir ? resolve(localPath("--wal-dir", flags.walDir)) : undefined;
   const options = {
     dataDir,
-    walDir,
     name: flags.name,
     ...(await (flags.copy === true ? copyCluster(flags, clusterDir) : restoredCluster(flags, clusterDir))),
+    ...(flags.walDir ? { walDir: resolve(localPath("--wal-dir", flags.walDir)) } : {}),
     skipHashCheck: flags.skipHashCheck === true,
     bumpRevision,
     emulate: emulatedVersion(globals.emulateFlag, io.env),

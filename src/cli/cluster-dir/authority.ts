@@ -138,9 +138,7 @@ function stepsAfter(step: Step, { ports, secrets }: Parts, dir: string): string[
   };
   const ofSecrets = {
     "backup-key":
-      step === "add"
-        ? []
-        : [`Keep ${FILES.oldBackupKeys}. As --backup-identity-file, it opens the earlier moments of the backup.`],
+      step === "add" ? [] : [`Keep ${FILES.oldBackupKeys} in the folder. It opens the earlier moments of the backup.`],
     "root-password":
       step === "add"
         ? []

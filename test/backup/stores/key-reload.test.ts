@@ -71,11 +71,14 @@ test("an empty, invalid or missing file is reported, and the former key stays in
   assert.deepEqual([await openedBy(codec), codec.keyFault!.kind], [[true, false], "unusable"]);
 });
 
-test("a wrong key in a cluster directory names the file of the replaced keys, if there is one", async () => {
+test("the replaced keys of a cluster directory decrypt as soon as their file is there, and never encrypt", async () => {
   const packed = await buffer((await openCodec([], former.file)).pack([Uint8Array.of(1)]));
   writeFileSync(`${folder}/backup-key.txt`, added.identity);
   const codec = await openCodec([], `${folder}/backup-key.txt`);
   await assert.rejects(buffer(codec.unpack([packed], true)), { code: "BACKUP_WRONG_KEY", detail: /opens it$/ });
+  writeFileSync(`${folder}/backup-key.old.txt`, "damaged");
+  await assert.rejects(buffer(codec.unpack([packed], true)), { detail: /line 1 of .*backup-key\.old\.txt/ });
   writeFileSync(`${folder}/backup-key.old.txt`, former.identity);
-  await assert.rejects(buffer(codec.unpack([packed], true)), { detail: /replaced are in \/.*\/backup-key\.old\.txt$/ });
+  assert.deepEqual([...(await buffer(codec.unpack([packed], true)))], [1]);
+  assert.deepEqual(await openedBy(codec), [false, true]);
 });

@@ -17,14 +17,6 @@ export async function newIdentityText(): Promise<string> {
   return `# public key: ${await identityToRecipient(identity)}\n${identity}\n`;
 }
 
-/** In a cluster directory, `walnut authority` moves the replaced keys of `backup-key.txt` to `backup-key.old.txt`. */
-function wrongKeyClause(identityFile: string): string {
-  const clause = `no identity in ${printable(identityFile)} opens it`;
-  const former = identityFile.replace(/\bbackup-key\.txt$/, "backup-key.old.txt");
-  if (former === identityFile || !existsSync(former)) return clause;
-  return `${clause}. The keys that \`walnut authority\` has replaced are in ${printable(former)}`;
-}
-
 export class AgeKeys {
   readonly identityFile: string | undefined;
   /** Whether objects are also encrypted for former keys, none of which is in the file any more. */
@@ -32,6 +24,7 @@ export class AgeKeys {
   /** The recipients of the settings, and the lines of the file. */
   readonly #given: readonly string[];
   readonly #identities: string[] = [];
+  readonly #replaced = new Set<string>();
   readonly #recipients = new Set<string>();
   /** The public keys of the identities. */
   readonly #own = new Set<string>();
@@ -100,6 +93,7 @@ export class AgeKeys {
   /** @throws BackupError `BACKUP_WRONG_KEY`, `BACKUP_DAMAGED`, or the error of `parts` */
   async *decrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
     const source = new Source(parts, HEADER_BYTES_MAX);
+    const unusable = this.#addReplacedKeys();
     let fault = "it has no valid age header";
     try {
       const stream = await this.#decrypter.decrypt(source.stream);
@@ -109,9 +103,24 @@ export class AgeKeys {
     } catch (error) {
       if (source.failure !== undefined) throw source.failure.error;
       if (!isWrongKey(error)) throw new BackupError("BACKUP_DAMAGED", fault);
-      throw new BackupError("BACKUP_WRONG_KEY", wrongKeyClause(this.identityFile ?? ""));
+      throw new BackupError("BACKUP_WRONG_KEY", `no identity in ${printable(this.identityFile!)} opens it${unusable}`);
     } finally {
       source.close();
+    }
+  }
+
+  /** `walnut authority` moves replaced keys to `backup-key.old.txt`. They only decrypt. @returns a clause if that file is unusable */
+  #addReplacedKeys(): string {
+    const path = this.identityFile!.replace(/\bbackup-key\.txt$/, "backup-key.old.txt");
+    if (path === this.identityFile || !existsSync(path)) return "";
+    try {
+      readIdentities(path, (identity) => {
+        if (!this.#replaced.has(identity)) this.#decrypter.addIdentity(identity);
+        this.#replaced.add(identity);
+      });
+      return "";
+    } catch (error) {
+      return `, and ${(error as BackupError).detail}`;
     }
   }
 

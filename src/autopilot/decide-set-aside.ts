@@ -89,10 +89,15 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
   if (facts.waitedMs < facts.quorumTimeoutMs) return waitFor("no-quorum", reason);
   if (cause === "damaged" || answers.some(({ cluster }) => cluster !== undefined))
     return askFor("no-quorum", `${reason}. \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
-  return offer(facts, "no-quorum", `${reason}. ${ownSide(own)}. Go on only if the other members are gone for good`, {
-    "set-aside": backupUrl && setAsideEffect(`restores the backup at ${backupUrl} once all members are empty`),
-    continue: forceEffect(own, backupUrl && "any newer entries from the backup"),
-  });
+  return offer(
+    facts,
+    "no-quorum",
+    `${reason}. ${ownSide(own)}. Start the other members, and go on only if they are gone for good`,
+    {
+      "set-aside": backupUrl && setAsideEffect(`restores the backup at ${backupUrl} once all members are empty`),
+      continue: forceEffect(own, backupUrl && "any newer entries from the backup"),
+    },
+  );
 }
 
 /** Returns a wait if files were moved aside too often, for any cause. */

@@ -42,6 +42,8 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
+  /** Whether the check still runs, and the one before it has not failed. */
+  readonly isSlow?: boolean;
   /** Set by `catchUp`: a client's write at the end of the log, not known to be committed, in whose place the backup has other entries. */
   readonly replacedWrite?: LogPoint | undefined;
   /** Set by `investigate`, if each side has entries that the other one lacks. */
@@ -57,6 +59,7 @@ export class BackupCheck {
   readonly #notes: Notes;
   /** A comparison that has timed out. It keeps running, so that even a slow store answers eventually. */
   #pending: Promise<BackupFacts> | undefined;
+  #hasFailed = false;
   #isTooFarBehind = false;
   #weighed: { readonly weights: Weights; readonly at: number } | undefined;
   /** The cluster whose owner is being asked, and when the owner last answered. */
@@ -74,7 +77,9 @@ export class BackupCheck {
   async look(final: LogPoint): Promise<BackupFacts> {
     this.#pending ??= this.#compare(final).finally(() => (this.#pending = undefined));
     const facts = await this.#run.within(STORE_TIMEOUT_MS, this.#pending);
-    return facts ?? this.#unknown(new BackupError("BACKUP_UNREACHABLE", "the store has not answered in time"));
+    if (facts !== undefined) this.#hasFailed = facts.failure !== undefined;
+    const failure = { code: "BACKUP_UNREACHABLE", detail: "the store has not answered in time" };
+    return facts ?? { ...this.#unknown(failure), isSlow: !this.#hasFailed };
   }
 
   /**

@@ -40,6 +40,7 @@ const counted = (own: number, other: number, owner?: BackupFacts["owner"]) =>
     weights: { own, backup: other, taker: "elsewhere" },
     owner,
   });
+const slow = backup("unknown", { isSlow: true });
 const gaveUp = (n: number): Answer => empty(n, 0n, { givenUp: { clusterId: "4d", memberId: String(n) } });
 const restoredAlone = (index: number): Answer => returning(1, index, { clusterId: "5" });
 const gone = [silent(1), silent(2)];
@@ -225,6 +226,8 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     counted(1, 20),
   ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
+  ["an order, and the store is slow", gone, "wait backup-unreachable", { ...order, ...slow, waitedMs: 30_000 }],
+  ["an order, and the store stays slow", gone, "wait backup-unread! continue", { ...order, ...slow }],
   ["the store stays down", gone, "start", backup("unknown")],
   ["an order, and the store stays down", gone, "wait backup-unread! continue", { ...order, ...backup("unknown") }],
 ];
@@ -269,4 +272,9 @@ test("a forced start with a read-only store says that only the question has fail
   assert.equal(outcomeOf(wait), "wait backup-unread! continue");
   assert.match((wait as Wait).reason, /the question whether its cluster still runs cannot be written to it \(EROFS\)/);
   assert.doesNotMatch((wait as Wait).reason, /cannot be read|writes in the backup are lost/);
+});
+
+test("a way that loses nothing is named before any command", () => {
+  for (const facts of [unreadable("BACKUP_WRONG_KEY"), unreadable("BACKUP_DENIED"), alone])
+    assert.match((decide(gone, facts) as Wait).reason, /^[^`]*nothing is lost/i);
 });

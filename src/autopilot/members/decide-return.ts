@@ -8,7 +8,7 @@ import { isContained, relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
-import { askFor, waitFor, type Wait } from "../journal.js";
+import { askFor, OVERDUE_MS, waitFor, type Wait } from "../journal.js";
 import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
 import type { OrderKind } from "../orders/order.js";
 import type { Orders } from "../orders/orders.js";
@@ -257,32 +257,22 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   }
 }
 
-function withoutAnswer(facts: ReturnFacts, { url, failure, owner }: BackupFacts): Wait | undefined {
+function withoutAnswer(facts: ReturnFacts, { url, failure, owner, isSlow }: BackupFacts): Wait | undefined {
+  const wouldForce = facts.force !== undefined && !facts.isOnlyVoter;
+  if (facts.waitedMs < (wouldForce && isSlow === true ? OVERDUE_MS : STORE_TIMEOUT_MS))
+    return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
+  if (!wouldForce) return undefined;
   const detail = failure?.detail ?? "it has lost its records";
-  const texts =
-    owner === "unasked"
-      ? {
-          early: "has not accepted the question to its owner yet",
-          finding: `has no newer writes than this member, but the question whether its cluster still runs cannot be written to it (${detail})`,
-          until: "the store accepts writes and no leader responds",
-          risk: "First make sure that the other members do not run",
-        }
-      : {
-          early: "does not answer yet",
-          finding: `cannot be read (${detail}), and may have newer writes than this member`,
-          until: "the backup store responds",
-          risk: "Newer writes in the backup are lost, too",
-        };
-  if (facts.waitedMs < STORE_TIMEOUT_MS) return waitFor("backup-unreachable", `the backup at ${url} ${texts.early}`);
-  if (facts.force === undefined || facts.isOnlyVoter) return undefined;
-  return offer(
-    facts,
-    BACKUP_UNREAD,
-    `the backup at ${url} ${texts.finding}. The member continues as the only voter as soon as ${texts.until}`,
-    {
-      continue: `does not wait for the backup store. It ${forceEffect(facts.own)}. ${texts.risk}`,
-    },
-  );
+  const isRead = owner === "unasked";
+  const finding = isRead
+    ? `has no newer writes than this member, but the question whether its cluster still runs cannot be written to it (${detail})`
+    : `cannot be read (${detail}), and may have newer writes than this member`;
+  const risk = isRead
+    ? "First make sure that the other members do not run"
+    : "Newer writes in the backup are lost, too";
+  const situation = `the backup at ${url} ${finding}. It is safest to wait for the store or to repair it: the member then goes on by itself`;
+  const effect = `does not wait for the backup store. It ${forceEffect(facts.own)}. ${risk}`;
+  return offer(facts, BACKUP_UNREAD, situation, { continue: effect });
 }
 
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
@@ -368,7 +358,7 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
     `${finding}. This member does not serve, and changes nothing`,
     ownSide(own, members),
     backupSide(end!),
-    decided?.sentence ?? "If a volume or a member with the backup's data still exists, start that one",
+    decided?.sentence ?? losslessWay(backup),
   ];
   const choices = [
     {
@@ -392,6 +382,14 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
   const isLonger = end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
   const effects = byLoss(isLonger ? choices.toReversed() : choices);
   return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
+}
+
+function losslessWay({ failure }: BackupFacts): string {
+  if (failure?.code === "BACKUP_WRONG_KEY")
+    return "Nothing is lost if you bring the key: copy the newest cluster directory to this machine, or add the key to --backup-identity-file";
+  if (failure?.code === "BACKUP_UNREACHABLE" || failure?.code === "BACKUP_DENIED")
+    return "Nothing is lost if you repair the access to the store: this member then catches up by itself";
+  return "First check --backup-url and the mounts. If a volume or a member with the backup's data still exists, start that one";
 }
 
 /** The choice that agrees with what a person has already given up on other members. It comes first, whatever it loses. */

@@ -43,8 +43,12 @@ export type RestoreDecision = { readonly kind: "no-backup" } | { readonly kind: 
 
 export function decideRestore(facts: RestoreFacts): RestoreDecision {
   const { url, view, electionMs, notePath } = facts;
-  if (view.kind === "failed")
-    return failureWait("the backup cannot be read, and may hold data, so no empty cluster is bootstrapped", view);
+  if (view.kind === "failed") {
+    const wait = failureWait("the backup cannot be used, and may hold data, so no empty cluster is bootstrapped", view);
+    if (!["BACKUP_UNREACHABLE", "BACKUP_DENIED", "BACKUP_FULL"].includes(view.code)) return wait;
+    const byHand = `If the store only rejects writes and the backup's cluster is gone, a restore by hand loses nothing: stop one member, run ${restoreCommand(url, "", "alone")}, and start it again`;
+    return { ...wait, reason: `${wait.reason}. ${byHand}` };
+  }
   if (view.kind === "empty") return { kind: "no-backup" };
   if (view.owner === "noted") {
     return askFor(

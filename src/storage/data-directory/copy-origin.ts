@@ -10,13 +10,7 @@ import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { layoutOf } from "./layout.js";
 
-const ID_PREFIX = "636f7079";
-
-/** The ID of a copy, with the low half of a random one. */
-export const copyIdFrom = (random: bigint): bigint => (BigInt(`0x${ID_PREFIX}`) << 32n) | BigInt.asUintN(32, random);
-
-/** @param clusterId in hexadecimal */
-export const isCopyId = (clusterId: string): boolean => clusterId.length === 16 && clusterId.startsWith(ID_PREFIX);
+export { copyIdFrom, isCopyId } from "../../base/copy-id.js";
 
 /** The source of a copy. */
 export interface CopyOrigin {

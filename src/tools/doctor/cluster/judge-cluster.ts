@@ -3,6 +3,7 @@
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
+import { isCopyId } from "../../../base/copy-id.js";
 import type { Incident } from "../../../base/incidents/incidents.js";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.js";
 import { checkAutopilot } from "./checks/autopilot.js";
@@ -93,7 +94,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Judge
     load: facts.members.some(showsLoad),
     timeouts: facts.members.filter(showsTimeouts).length > 1,
     autopilot: facts.autopilot.length > 0,
-    backup: facts.members.some(backupOf),
+    backup: facts.members.some(backupOf) || isCopyId(facts.clusterId ?? ""),
   };
   const names = CHECK_NAMES.filter((check) => applies[check] ?? true);
   return {

@@ -104,3 +104,9 @@ test("a choice between two histories comes first, and no hand-over is advised wh
     assert.doesNotMatch(JSON.stringify(findings), /hand-over/);
   }
 });
+
+test("a copy that serves without a backup is a warning", () => {
+  const facts = sampleFacts([{ backup: null }], { clusterId: "636f707900000001" });
+  const { verdict, findings } = judgeCluster(facts, { flags: {}, variables: [] });
+  assert.deepEqual([verdict, findings[0]?.code], ["warning", "backup-not-on-copy"]);
+});

@@ -93,6 +93,12 @@ function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[
   const lacking = cluster.answering.filter(({ state }) => state.backup === null);
   if (lacking.length === 0) return [];
   const members = idsOf(lacking);
+  // Without any backup, only a copy is checked.
+  if (all.length === 0) {
+    const summary = "This cluster is a copy, and nothing is backed up: a copy ignores the backup URL of its source.";
+    const steps = [step("A drill needs no backup. To keep this cluster, restart it with a --backup-url of its own")];
+    return [{ code: "backup-not-on-copy", severity: "warning", members, summary, steps }];
+  }
   const restart = step(`Restart ${namesOf(lacking)} with the --backup-* flags of the others, one at a time`);
   const leader = lacking.find(({ state }) => state.isLeader);
   if (leader === undefined) {

@@ -28,13 +28,13 @@ for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^merged/, /^log/, /^(log|
   });
 }
 
-for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^snapshots/, /^/]) {
+for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^snapshots/, /^log.*2$/, /^/]) {
   test(`an idle leader heals the loss of ${String(lost)} long before its next pass`, async () => {
     const f = await BackupFixture.start({ timing: { upkeepMs: 300_000 } });
     await f.write(2);
     f.store.requests.length = 0;
     await f.pass(65);
-    assert.equal(f.store.requests.filter((request) => !request.startsWith("read owner-")).length, 2);
+    assert.equal(f.store.requests.filter((request) => !request.startsWith("read owner-")).length, 4);
     lose(f, lost);
     await f.pass(35);
     await f.assertComplete();

@@ -22,6 +22,8 @@ export interface Listing {
   readonly unmerged: readonly Named<number>[];
 }
 
+type Frames = Pick<Listing, "merged" | "unmerged">;
+
 /** @throws BackupError */
 export async function listTimeline(store: ObjectStore, timeline: Timeline): Promise<Listing> {
   // In this order, a frame that another writer merges or lets expire meanwhile does not look lost.
@@ -58,7 +60,7 @@ export function completeSnapshots(listing: Listing): Named<SnapshotName>[] {
 }
 
 /** The first of the frames `first` to `last` that is in no object. */
-export function maybeMissingFrame({ merged, unmerged }: Listing, first: number, last: number): number | undefined {
+export function maybeMissingFrame({ merged, unmerged }: Frames, first: number, last: number): number | undefined {
   const spans = [...merged.map(({ name }) => name), ...unmerged.map(({ name }) => ({ first: name, last: name }))];
   let next = first;
   for (const span of spans.sort((a, b) => a.first - b.first))

@@ -24,7 +24,7 @@ import type { Tasks } from "../tasks.js";
 import { Upkeep } from "./upkeep.js";
 import { Pacer } from "../pacer.js";
 
-/** Without its snapshot nothing can be restored, so the leader also looks for it between two passes. */
+/** The leader also looks for its snapshot and its newest frames between two passes. */
 const SNAPSHOT_LOOK_MS = 30_000;
 
 /** The writer of the log. */
@@ -56,8 +56,8 @@ export class TimelineMaintainer {
   readonly #pacer: Pacer;
   readonly #upkeep: Upkeep;
   readonly #taker: SnapshotTaker;
-  /** The last pass and the last sweep, on the monotonic clock. */
-  #pass = { at: -Infinity, sweptAt: -Infinity };
+  /** The last pass and the last sweep, on the monotonic clock, and the newest frame before that pass. */
+  #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0 };
   /** The last look for `snapshot` between two passes, on the monotonic clock. */
   #lookedAt = -Infinity;
   /** The frame before the newest snapshot whose loss was logged last. */
@@ -93,7 +93,7 @@ export class TimelineMaintainer {
     const { clock, codec, options, tasks } = this.#d;
     if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
     else if (clock.now() - Math.max(this.#pass.at, this.#lookedAt) >= SNAPSHOT_LOOK_MS)
-      tasks.begin("upkeep", () => this.#lookForSnapshot());
+      tasks.begin("upkeep", () => this.#lookForLoss(head.sequence));
     const flaw = this.snapshot && (this.flaw ?? maybeOtherRecipients(codec, this.snapshot, head.position));
     if (flaw) this.#onFlaw(flaw);
     // Snapshots and rehearsals share the scratch space for one copy of `db`.
@@ -134,12 +134,14 @@ export class TimelineMaintainer {
       await this.#upkeep.sweep();
       sweptAt = clock.now();
     }
-    this.#pass = { at: clock.now(), sweptAt };
+    this.#pass = { at: clock.now(), sweptAt, sequence };
   }
 
-  /** More than the snapshot may be lost, so a loss makes the next pass due. */
-  async #lookForSnapshot(): Promise<void> {
+  /** A store that was put back to an older state lacks the newest frames. More may be lost, so a loss makes the next pass due. */
+  async #lookForLoss(sequence: number): Promise<void> {
     const { clock, store } = this.#d;
+    const frames = { merged: [], unmerged: await this.timeline.unmerged() };
+    if (maybeMissingFrame(frames, Math.max(1, this.#pass.sequence), sequence) !== undefined) this.#pass.at = -Infinity;
     if (this.snapshot && !(await hasSnapshot(store, this.timeline, this.snapshot))) this.#pass.at = -Infinity;
     this.#lookedAt = clock.now();
   }

@@ -60,3 +60,13 @@ for (const name of ["backup-unread", "behind-backup"] as const)
     assert.doesNotMatch(advice({}, {}, "down"), /autopilot continue/);
     assert.match(advice("down", "down", "down"), /autopilot continue/);
   });
+
+test("a member that waits during its start is not told to continue unless it offers that", () => {
+  const members = [{ hasLeader: false, isLeader: false, read: { failure: "no leader" } }, "down", "down"] as const;
+  const advice = (name: string): string => {
+    const autopilot = [samplePilot(1, { isServing: false, waits: [{ ...waiting(false, "why").waits![0]!, name }] })];
+    return JSON.stringify(judge(sampleFacts([...members], { autopilot })).findings);
+  };
+  assert.doesNotMatch(advice("no-answer"), /autopilot continue/);
+  assert.match(advice("election"), /autopilot continue/);
+});

@@ -164,6 +164,9 @@ function bestSurvivor(cluster: ClusterView): Answering {
 function continueAlone(cluster: ClusterView, best: Answering): Step[] {
   const pilot = cluster.pilotOf(best)!;
   const offered = offersToContinue(cluster).find((each) => each.pilot === pilot)?.choice;
+  // A member that waits during its start rejects a command that it has not offered.
+  if (offered === undefined && !pilot.isServing && pilot.waits.some(({ name }) => name !== "election"))
+    return [cluster.checkAgain(`Or do what autopilot on ${pilotName(pilot)} says in this report. Then check again`)];
   return [
     step(
       "Go on only if a majority is lost for good. A member that is merely cut off must be stopped first: there would be two clusters",

@@ -4,7 +4,7 @@ import { isContained, relate } from "../backup/service/index.js";
 import { UNKNOWN_ID } from "./history/own-history.js";
 import { ownSide } from "./history/sides.js";
 import { askFor, waitFor, type Wait } from "./journal.js";
-import { otherSideWait } from "./members/waits.js";
+import { managesMembers, otherSideWait } from "./members/waits.js";
 import { forceEffect, offer, setAsideEffect, type Offerer } from "./orders/choices.js";
 import { REPEAT_WINDOW_MS } from "./recent-events.js";
 import { FOLDERS_KEPT, type AsideCause, type FolderAside } from "./set-aside.js";
@@ -31,7 +31,7 @@ export interface SetAsideFacts extends Offerer {
   /** What is wrong with the files, as a clause. */
   readonly finding: string;
   /** Undefined if the files do not show the cluster ID. */
-  readonly clusterId: bigint | undefined;
+  readonly clusterId?: bigint | undefined;
   /** The answers to a question with `confirm`. This member was not running, so a confirmed quorum does not include it. */
   readonly answers: readonly Answer[];
   readonly before: readonly FolderAside[];
@@ -51,19 +51,15 @@ export type SetAside =
   | Wait;
 
 /** The members that have confirmed a quorum, and can add this one again. */
-function supporters({ answers, clusterId }: Pick<SetAsideFacts, "answers" | "clusterId">): Answer[] {
+function supporters({ answers, clusterId }: SetAsideFacts): Answer[] {
   return answers.filter((answer) => {
     const peer = runningOf(answer);
-    return (
-      peer?.hasQuorum === true &&
-      peer.clusterId === (clusterId ?? peer.clusterId) &&
-      answer.report!.parts.includes("members")
-    );
+    return peer?.hasQuorum === true && peer.clusterId === (clusterId ?? peer.clusterId) && managesMembers(answer);
   });
 }
 
 /** The supporters whose history does not contain the history of this member. */
-export function forkedAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" | "own">): Answer[] {
+export function forkedAmong(facts: SetAsideFacts): Answer[] {
   return supporters(facts).filter((answer) => {
     const other = maybeHistoryOf(answer)!;
     const { own } = facts;

@@ -22,3 +22,9 @@ export class AutopilotError extends CodedError<
 
 /** The error for JSON of another member or of a file that cannot be read. */
 export const malformed = (detail: string): AutopilotError => new AutopilotError("AUTOPILOT_MALFORMED", detail);
+
+/** For `catch`, where a failure of the disk, a peer or the store only means that there is no result. */
+export function ignoreFailure(error: unknown): undefined {
+  if (!(error instanceof CodedError)) throw error;
+  return undefined;
+}

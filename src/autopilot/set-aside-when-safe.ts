@@ -34,39 +34,25 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
   const { platform, options, lists, journal, orders, timing, backup } = run.context;
   const { disk, clock } = platform;
   const { dataDir } = options;
-  const { cause, finding, clusterId } = unusable;
+  const layout = layoutOf(dataDir, options.walDir);
   const own = await historyOfFiles(platform, options);
-  const countWrites = countInFiles(platform, layoutOf(dataDir, options.walDir).walDir);
+  const countWrites = countInFiles(platform, layout.walDir);
   const forkedNames = new Set<string>();
-  const known = {
-    cause,
-    finding,
-    clusterId,
-    dataDir,
-    own,
-    forkedNames,
-    backupUrl: backup?.url,
-    quorumTimeoutMs: timing.givenUpMs,
-  };
+  const known = { ...unusable, dataDir, own, forkedNames, backupUrl: backup?.url, quorumTimeoutMs: timing.givenUpMs };
   for (const began = clock.now(); ;) {
     const others = (await lists.refresh()).addresses.filter(({ name }) => name !== options.name);
     const answers = await run.ask(others, () => ({ id: run.self.process, confirm: true }));
     obeyDecision(run, own, answers);
-    for (const { name } of forkedAmong({ ...known, answers })) forkedNames.add(name);
-    const before = await foldersAside(disk, layoutOf(dataDir, options.walDir));
-    const decision = decideSetAside({
-      ...known,
-      answers,
-      before,
-      wallNow: clock.wallNow(),
-      waitedMs: clock.now() - began,
-    });
+    const before = await foldersAside(disk, layout);
+    const facts = { ...known, answers, before, wallNow: clock.wallNow(), waitedMs: clock.now() - began };
+    for (const { name } of forkedAmong(facts)) forkedNames.add(name);
+    const decision = decideSetAside(facts);
     if (decision.kind === "set-aside") return unusable;
     if (decision.kind === "start") {
       journal.onAction(part, "restart", "the members that had removed this one have given up their data");
       return undefined;
     }
-    const forked = decision.cause === "forked" ? maybeOtherHistory(own, forkedAmong({ ...known, answers })) : undefined;
+    const forked = maybeOtherHistory(own, forkedAmong(facts));
     const unappliedWrites = forked && (await countWrites(await consistentIndexOfFiles(platform, options)));
     const wait =
       forked === undefined ? decision : await waitWithCounts(run, { ...known, unappliedWrites }, forked, countWrites);

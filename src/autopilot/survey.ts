@@ -1,8 +1,8 @@
 /** Asks the other members who they are, all at once. */
-import { CodedError } from "../base/errors.js";
 import { memberIdText, type Member } from "../storage/membership/member.js";
 import type { AutopilotTransport, PeerTransport, RemoteCluster } from "../storage/membership/peer-transport.js";
 import { decodeReport, encode, type MemberHistory, type Question, type Report, type Running } from "./report.js";
+import { ignoreFailure } from "./errors.js";
 
 /** What autopilot needs of a peer port. */
 export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fetchVersions" | "fetchHashKv"> {
@@ -65,7 +65,9 @@ export function survey(
 ): Promise<Answer[]> {
   const ask = async (address: MemberAddress): Promise<Answer> => {
     const { name, peerUrls } = address;
-    const found = transport && (await askOne(transport, peerUrls, questionFor(address), timeoutMs));
+    // After a failure, whatever is there has not said that it is empty.
+    const found =
+      transport && (await askOne(transport, peerUrls, questionFor(address), timeoutMs).catch(ignoreFailure));
     return { name, peerUrls, ...found };
   };
   return Promise.all(addresses.map(ask));
@@ -77,20 +79,15 @@ async function askOne(
   question: Question,
   timeoutMs: number,
 ): Promise<Omit<Answer, keyof MemberAddress> | undefined> {
-  try {
-    const answer = await transport.autopilot.ask(urls, encode(question), timeoutMs);
-    if (answer === undefined) {
-      const tlsFailure = transport.autopilot.maybeTlsFailure?.(urls);
-      return tlsFailure === undefined ? undefined : { tlsFailure };
-    }
-    if (answer === "absent") {
-      const cluster = await transport.fetchCluster(urls, undefined, timeoutMs);
-      return cluster && { cluster };
-    }
-    const report = decodeReport(answer.text);
-    return report.standing.kind === "running" ? { report, cluster: report.standing } : { report };
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    return undefined; // whatever is there has not said that it is empty
+  const answer = await transport.autopilot.ask(urls, encode(question), timeoutMs);
+  if (answer === undefined) {
+    const tlsFailure = transport.autopilot.maybeTlsFailure?.(urls);
+    return tlsFailure === undefined ? undefined : { tlsFailure };
   }
+  if (answer === "absent") {
+    const cluster = await transport.fetchCluster(urls, undefined, timeoutMs);
+    return cluster && { cluster };
+  }
+  const report = decodeReport(answer.text);
+  return report.standing.kind === "running" ? { report, cluster: report.standing } : { report };
 }

@@ -2,7 +2,6 @@
  * Applies a person's `set-aside` to the rest of a conflict. The member tells the others whose files were given up, so that none of them advises
  * to drop the side that was chosen, and it hands its backup to the side that it will join.
  */
-import { CodedError } from "../../base/errors.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { maybeForkFrom, relate, type BackupComparison } from "../../backup/service/index.js";
@@ -14,6 +13,7 @@ import { maybeReadJson, writeJson } from "../setting-files.js";
 import { maybeHistoryOf } from "../survey.js";
 import { STORE_TIMEOUT_MS } from "./backup-check.js";
 import { maybeGivenUpOn } from "./other-history.js";
+import { ignoreFailure } from "../errors.js";
 
 const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
 
@@ -75,9 +75,4 @@ export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
       "hand-over",
       `the side that an operator has chosen continues the backup at ${backup.url}`,
     );
-}
-
-function ignoreFailure(error: unknown): undefined {
-  if (!(error instanceof CodedError)) throw error;
-  return undefined;
 }

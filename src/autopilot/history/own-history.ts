@@ -1,5 +1,4 @@
 /** The history on this member's disk: from the member if it has booted, and otherwise from its files. */
-import { CodedError } from "../../base/errors.js";
 import { silentLog, type Platform } from "../../base/platform/index.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { layoutOf, readDatabasePoint } from "../../storage/data-directory/index.js";
@@ -9,6 +8,7 @@ import { readHistory, salvageHistory } from "../../storage/wal/history.js";
 import type { Member, MemberOptions } from "../../server/member/index.js";
 import type { MemberHistory } from "../report.js";
 import { Notes } from "./notes.js";
+import { ignoreFailure } from "../errors.js";
 
 /** Stands for a cluster ID or a member ID that the files do not show. */
 export const UNKNOWN_ID = "0";
@@ -27,13 +27,13 @@ export async function historyOfFiles(
   const d = { disk: platform.disk, clock: platform.clock, log: silentLog };
   const { walDir, dbPath } = layoutOf(options.dataDir, options.walDir);
   const log =
-    (await readHistory(d, walDir, { segmentBytes: options.segmentBytes }).catch(ignoreDamage)) ??
-    (await salvageHistory(d, walDir).catch(ignoreDamage))?.history;
+    (await readHistory(d, walDir, { segmentBytes: options.segmentBytes }).catch(ignoreFailure)) ??
+    (await salvageHistory(d, walDir).catch(ignoreFailure))?.history;
   const {
     consistentIndex = 0,
     term = 0,
     revision = 0,
-  } = (await readDatabasePoint(d, dbPath).catch(ignoreDamage)) ?? {};
+  } = (await readDatabasePoint(d, dbPath).catch(ignoreFailure)) ?? {};
   const index = Math.max(log?.hardState.commit ?? 0, consistentIndex);
   const lastIndex = Math.max(log?.lastIndex ?? 0, index);
   const notes = await Notes.read(d, options.dataDir);
@@ -57,7 +57,7 @@ export async function consistentIndexOfFiles(
   { dataDir, walDir }: Pick<MemberOptions, "dataDir" | "walDir">,
 ): Promise<number> {
   const point = readDatabasePoint({ disk, clock, log: silentLog }, layoutOf(dataDir, walDir).dbPath);
-  return (await point.catch(ignoreDamage))?.consistentIndex ?? 0;
+  return (await point.catch(ignoreFailure))?.consistentIndex ?? 0;
 }
 
 function originOf({
@@ -82,10 +82,4 @@ export function isAlone({ steering, log, memberId }: Member): boolean {
     const { members } = steering.logged(index);
     return members.length === 1 && members[0]!.id === memberId;
   });
-}
-
-/** Ignores the error of a read from files that may be damaged. */
-export function ignoreDamage(error: unknown): undefined {
-  if (!(error instanceof CodedError)) throw error;
-  return undefined;
 }

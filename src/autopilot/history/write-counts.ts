@@ -3,7 +3,7 @@ import type { Clock, Platform } from "../../base/platform/index.js";
 import { scanWal } from "../../storage/wal/index.js";
 import { isClientWrite } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
-import { ignoreDamage } from "./own-history.js";
+import { ignoreFailure } from "../errors.js";
 
 /** The writes after an entry; undefined if the log does not reach back to it. */
 export type CountWrites = (afterIndex: number) => Promise<number | undefined>;
@@ -47,7 +47,7 @@ export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, 
     return writes.length;
   };
   return async (afterIndex) => {
-    if (!counts.has(afterIndex)) counts.set(afterIndex, await count(afterIndex).catch(ignoreDamage));
+    if (!counts.has(afterIndex)) counts.set(afterIndex, await count(afterIndex).catch(ignoreFailure));
     return counts.get(afterIndex);
   };
 }

@@ -165,10 +165,8 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   );
 }
 
-function hasSameList({ list, selfId }: ClusterFacts, { id, answer }: MemberFacts): boolean {
-  return (
-    id === selfId || (answer?.cluster !== undefined && managesMembers(answer) && answer.report!.list === list.text)
-  );
+function hasSameList({ list, selfId }: ClusterFacts, member: MemberFacts): boolean {
+  return member.id === selfId || (isPilot(member) && member.answer!.report!.list === list.text);
 }
 
 /** Whether a majority has the same list. The settings of one member never decide for the cluster. */

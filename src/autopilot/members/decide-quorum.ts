@@ -28,7 +28,7 @@ export function isOfCluster(clusterId: string, answer: Answer): boolean {
 }
 
 /** The other voters that have not answered with their data. */
-export function missingVoters({ own, members, answers }: QuorumFacts): Member[] {
+function missingVoters({ own, members, answers }: QuorumFacts): Member[] {
   const present = answers.filter((answer) => isOfCluster(own.clusterId, answer));
   const isAt = (member: Member, answer: Answer): boolean =>
     answer.report === undefined
@@ -38,6 +38,11 @@ export function missingVoters({ own, members, answers }: QuorumFacts): Member[] 
     (member) =>
       !member.isLearner && memberIdText(member.id) !== own.memberId && !present.some((each) => isAt(member, each)),
   );
+}
+
+/** The other voters that have answered neither with their data nor as empty. */
+export function silentVoters(facts: QuorumFacts): Member[] {
+  return missingVoters(facts).filter((voter) => !facts.answers.some((each) => isEmpty(each) && sharesUrl(voter, each)));
 }
 
 /**
@@ -84,7 +89,7 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
 
 function lossOf(facts: QuorumFacts): string {
   const empty = facts.answers.filter(isEmpty);
-  const silent = missingVoters(facts).filter((voter) => !empty.some((answer) => sharesUrl(voter, answer)));
+  const silent = silentVoters(facts);
   const clauses = [
     "the cluster has no leader",
     ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not run at ${peerUrls.join(",")}`),

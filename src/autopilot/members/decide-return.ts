@@ -15,7 +15,7 @@ import type { Orders } from "../orders/orders.js";
 import type { MemberHistory } from "../report.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
-import { isOfCluster, missingVoters, objectionToForce, type QuorumFacts } from "./decide-quorum.js";
+import { isOfCluster, objectionToForce, silentVoters, type QuorumFacts } from "./decide-quorum.js";
 import { duplicateWait, hasLeader, noAnswerWait, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
 
 export interface ReturnFacts extends QuorumFacts {
@@ -234,10 +234,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
     case "same":
     case "ahead":
       if (backup.owner !== "alive" || facts.force === undefined) return undefined;
-      return {
-        kind: "skip-force",
-        reason: `the cluster has answered through the backup at ${backup.url}, so only this member is cut off`,
-      };
+      return cutOff(`has answered through the backup at ${backup.url}`);
     case "unrelated": // the member serves without a backup, and says so
       return undefined;
     case "unknown":
@@ -255,6 +252,10 @@ function byBackup(facts: ReturnFacts): Return | undefined {
         "belongs to a new cluster that has replaced this one, as after a restore",
       );
   }
+}
+
+function cutOff(sign: string): Return {
+  return { kind: "skip-force", reason: `the cluster ${sign}, so only this member is cut off` };
 }
 
 function withoutAnswer(facts: ReturnFacts, { url, failure, owner, isSlow }: BackupFacts): Wait | undefined {
@@ -288,11 +289,7 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   if (caughtUpTo === undefined && failure === undefined)
     return replacedWriteWait(facts, backup) ?? { kind: "catch-up" };
   const hasGrown = caughtUpTo !== undefined && end!.index > caughtUpTo;
-  if (hasGrown && force !== undefined)
-    return {
-      kind: "skip-force",
-      reason: `the cluster still writes to the backup at ${backup.url}, so only this member is cut off`,
-    };
+  if (hasGrown && force !== undefined) return cutOff(`still writes to the backup at ${backup.url}`);
   // A member that runs has passed this check, so it has the entries.
   const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
   if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
@@ -418,11 +415,6 @@ function maybeDecided(
     };
   if (ours.length === 0 || theirs.length > 0) return undefined;
   return { kind: "set-aside", sentence: `An operator has already set this member's history aside on ${namesOf(ours)}` };
-}
-
-/** The other voters that have answered neither with their data nor as empty. */
-function silentVoters(facts: ReturnFacts): ReturnFacts["members"] {
-  return missingVoters(facts).filter((voter) => !facts.answers.some((each) => isEmpty(each) && sharesUrl(voter, each)));
 }
 
 function goOn(facts: ReturnFacts): Return {

@@ -1,10 +1,10 @@
 /** Reads hashes of the keys that can be compared: at one revision, and after one compaction. It uses etcd's request, so every member answers. */
 import { groupsOf } from "../../base/majority.js";
-import { CodedError } from "../../base/errors.js";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { Member as ClusterMember } from "../../storage/membership/member.js";
 import type { LocalIdentity, Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
+import { ignoreFailure } from "../errors.js";
 
 /** By member ID, without those that cannot be compared. `behind` has applied all entries, and still lacks the revision or the compaction. */
 export type Hashes = ReadonlyMap<bigint, number | "behind">;
@@ -29,7 +29,7 @@ export async function readHashes(
 ): Promise<Hashes> {
   const { timing } = run.context;
   const hashOf = ({ peerUrls }: ClusterMember, revision: number): Promise<HashKVResponse | undefined> =>
-    run.ports.transport!.fetchHashKv(peerUrls, revision, local, timing.hashMs).catch(unknownIfCoded);
+    run.ports.transport!.fetchHashKv(peerUrls, revision, local, timing.hashMs).catch(ignoreFailure);
   const first = peers[turn % peers.length];
   const base = first && (await hashOf(first, 0));
   if (base === undefined) return new Map();
@@ -51,13 +51,8 @@ export async function readHashes(
   };
   await Promise.all([
     ...peers.filter((peer) => peer !== first).map(async (peer) => note(peer.id, await hashOf(peer, asked))),
-    own && readOwn(own).catch(unknownIfCoded),
+    own && readOwn(own).catch(ignoreFailure),
   ]);
   run.throwIfAborted();
   return hashes;
-}
-
-function unknownIfCoded(error: unknown): undefined {
-  if (!(error instanceof CodedError)) throw error;
-  return undefined;
 }

@@ -7,11 +7,11 @@
  * The entries FIRST to LAST arrived at TIME, in milliseconds since 1970, or at most WITHIN milliseconds earlier. A later line replaces earlier
  * ones for the same entries: a change of leaders can replace entries that were not committed. A last line without a line break is incomplete.
  */
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/text.js";
 import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import type { SegmentName } from "../../storage/wal/index.js";
 import { ArchiveError } from "./errors.js";
-import { listTimes, TIMES_FOLDER, timesName } from "./layout.js";
+import { listTimes, TIMES_FOLDER, timesName, maybeReadText } from "./layout.js";
 import { isInOrder, selectByTime } from "./time-order.js";
 
 /** The entries `first` to `last`, and the time span in which they arrived, in milliseconds since 1970. */
@@ -59,16 +59,7 @@ export async function readArrivals(
   bytesMax = Number.POSITIVE_INFINITY,
 ): Promise<Arrival[]> {
   const path = joinPath(archive, TIMES_FOLDER, timesName(segment));
-  if ((await disk.stat(path)) === undefined) return [];
-  const file = await disk.open(path, "read");
-  try {
-    const size = await file.size();
-    const bytes = new Uint8Array(Math.min(size, bytesMax));
-    const count = await file.read(bytes, size - bytes.length);
-    return parseArrivals(textFromUtf8(bytes.subarray(0, count)));
-  } finally {
-    await file.close();
-  }
+  return parseArrivals((await maybeReadText(disk, path, bytesMax)) ?? "");
 }
 
 /** The last entry in the archive that had certainly arrived by a time; undefined when there is none. Reads few files, whatever their number. */

@@ -7,7 +7,7 @@
  *
  * The open segment and its times are carried as partial copies (`partial-names.ts`). The list names only the newest copy, until the file is finished.
  */
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import { listSegments, parseSegmentName } from "../../storage/wal/index.js";
@@ -23,6 +23,7 @@ import {
   timesName,
   UNFINISHED,
   WAL_FOLDER,
+  maybeReadText,
 } from "./layout.js";
 import { copyOpenSegment, copyOpenTimes, removePartials } from "./partial-copy.js";
 import { finishedName, nextPartialName, withCarried } from "./partial-names.js";
@@ -46,15 +47,7 @@ export function isCarriedName(name: string): boolean {
 
 /** Reads the lines of a list of carried files, oldest first, unchecked; none if there is no list. */
 export async function readListLines(disk: Disk, path: string): Promise<string[]> {
-  if ((await disk.stat(path)) === undefined) return [];
-  const file = await disk.open(path, "read");
-  try {
-    const bytes = new Uint8Array(await file.size());
-    await file.read(bytes, 0);
-    return textFromUtf8(bytes).split("\n");
-  } finally {
-    await file.close();
-  }
+  return (await maybeReadText(disk, path))?.split("\n") ?? [];
 }
 
 export class Carrier {

@@ -13,7 +13,7 @@
  *
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are incomplete.
  */
-import { hexText } from "../../base/text.js";
+import { hexText, textFromUtf8 } from "../../base/text.js";
 import { DiskError, joinPath, type Disk } from "../../base/platform/disk.js";
 import { parseSegmentName, type SegmentName } from "../../storage/wal/index.js";
 
@@ -85,5 +85,18 @@ export async function listNames(disk: Disk, folder: string): Promise<string[]> {
   } catch (error) {
     if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") return [];
     throw error;
+  }
+}
+
+/** The text of a file, or of its last `bytesMax` bytes; undefined if it does not exist. */
+export async function maybeReadText(disk: Disk, path: string, bytesMax = Infinity): Promise<string | undefined> {
+  if ((await disk.stat(path)) === undefined) return undefined;
+  const file = await disk.open(path, "read");
+  try {
+    const size = await file.size();
+    const bytes = new Uint8Array(Math.min(size, bytesMax));
+    return textFromUtf8(bytes.subarray(0, await file.read(bytes, size - bytes.length)));
+  } finally {
+    await file.close();
   }
 }

@@ -1,11 +1,11 @@
 /** The archive's own small file: what cannot be read from the archived files themselves. */
 import { maybeJson } from "../../base/json.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import type { AgeMark } from "./age-marks.js";
 import { ArchiveError } from "./errors.js";
-import { STATE_FILE, UNFINISHED } from "./layout.js";
+import { STATE_FILE, UNFINISHED, maybeReadText } from "./layout.js";
 
 /** Entries `[low, high)` that are in no segment of the archive. Later states can be recovered only from a snapshot after the gap. */
 export interface Gap {
@@ -31,16 +31,10 @@ export interface ArchiveState {
 /** Reads the state; undefined when the folder has no archive yet. @throws ArchiveError when the file is damaged */
 export async function readState(disk: Disk, archive: string): Promise<ArchiveState | undefined> {
   const path = joinPath(archive, STATE_FILE);
-  if ((await disk.stat(path)) === undefined) return undefined;
-  const file = await disk.open(path, "read");
-  try {
-    const bytes = new Uint8Array(await file.size());
-    await file.read(bytes, 0);
-    const state = maybeJson(textFromUtf8(bytes)) as ArchiveState | undefined;
-    if (state?.format === 1 && Array.isArray(state.gaps)) return state;
-  } finally {
-    await file.close();
-  }
+  const text = await maybeReadText(disk, path);
+  if (text === undefined) return undefined;
+  const state = maybeJson(text) as ArchiveState | undefined;
+  if (state?.format === 1 && Array.isArray(state.gaps)) return state;
   throw new ArchiveError("ARCHIVE_NOT_FOUND", `${path} is not the state of an archive: choose another folder`);
 }
 

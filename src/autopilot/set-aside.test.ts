@@ -73,6 +73,7 @@ const forcedAt = (index: number) => {
   const history = historyOf(1, 99, { forks: [{ index, term: 2, removed: ["2", "3"] }] });
   return { cause: "removed" as const, answers: [running(1, { hasQuorum: true }, { history })] };
 };
+const forcedOut = { cause: "removed", forkedNames: new Set(["m1"]) } as const;
 const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] = [
   ["the others have a quorum", {}, "set-aside"],
   ["they have a leader, but it is not confirmed", { answers: [running(1)] }, "wait no-quorum"],
@@ -89,16 +90,8 @@ const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] =
   ["a forced member lacks an entry", forcedAt(9), "wait forked! set-aside"],
   ["the same for damaged files", { ...forcedAt(9), cause: "damaged" }, "wait forked! set-aside"],
   ["an older Walnut lacks an entry", { own: historyOf(3, 11) }, "wait forked! set-aside"],
-  [
-    "the forced member has given up its data",
-    { cause: "removed", answers: [empty(1)], forkedNames: new Set(["m1"]) },
-    "start",
-  ],
-  [
-    "the forced member is only silent",
-    { cause: "removed", answers: [silent(1)], forkedNames: new Set(["m1"]) },
-    "wait no-quorum",
-  ],
+  ["the forced member has given up its data", { ...forcedOut, answers: [empty(1)] }, "start"],
+  ["the forced member is only silent", { ...forcedOut, answers: [silent(1)] }, "wait no-quorum"],
   [
     "only the backup is left",
     { answers: [empty(1)], waitedMs: 60_000, backupUrl: "s3://b" },

@@ -36,6 +36,9 @@ const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFa
 
 const neverServed = [1, 2, 3].map((n) => memberOf(n, { clientUrls: [] }));
 const withLearner = [memberOf(1), memberOf(2), memberOf(3, { id: 103n, isLearner: true })];
+const EMPTY = [empty(1), empty(2), empty(3)];
+const founder = running(1, { term: 1, members: neverServed });
+const named = (n: number, historyName: string) => running(n, {}, { history: historyOf(n, 10, { historyName }) });
 const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 
 const withKeys = (...keyIds: string[]): BackupReport => ({ url: "s3://bucket/new", keyIds });
@@ -45,20 +48,10 @@ const told = (backups: (BackupReport | undefined)[]): Answer[] =>
   backups.map((backup, i) => empty(i + 1, 0n, { backup }));
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
-  [
-    "its files are one level down",
-    [empty(1), empty(2), empty(3)],
-    "wait files-nearby!",
-    { nearbyFolder: "/data/etcd/member", backup: { kind: "restore" } },
-  ],
-  ["the cluster should exist", [empty(1), empty(2), empty(3)], "wait state-existing!", { mayFound: false }],
-  [
-    "the cluster should exist, and has a backup",
-    [empty(1), empty(2), empty(3)],
-    "restore",
-    { mayFound: false, backup: { kind: "restore" } },
-  ],
-  ["its last files are the only data", [empty(1), empty(2), empty(3)], "wait files-kept!", { keptFolder: "/kept" }],
+  ["its files are one level down", EMPTY, "wait files-nearby!", { nearbyFolder: "/data/etcd/member", ...RESTORE }],
+  ["the cluster should exist", EMPTY, "wait state-existing!", { mayFound: false }],
+  ["the cluster should exist, and has a backup", EMPTY, "restore", { mayFound: false, ...RESTORE }],
+  ["its last files are the only data", EMPTY, "wait files-kept!", { keptFolder: "/kept" }],
   ["alone on its list, just after its start", [empty(3)], "wait agreement", { list: listOf(3), listenedMs: 1_000 }],
   [
     "alone on its list, and sought for long",
@@ -67,10 +60,10 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { list: listOf(3), isExpected: true, listenedMs: 60_000 },
   ],
   ["a certificate is rejected", [{ ...silent(1), tlsFailure: "expired" }, empty(2), empty(3)], "wait peer-tls!"],
-  ["all are empty", [empty(1), empty(2), empty(3)], "agree"],
-  ["all are empty, and a cluster asks for it", [empty(1), empty(2), empty(3)], "wait expected", { isExpected: true }],
-  ["all are empty, and the backup is unknown", [empty(1), empty(2), empty(3)], "look", { backup: undefined }],
-  ["all are empty, with a backup", [empty(1), empty(2), empty(3)], "restore", { backup: { kind: "restore" } }],
+  ["all are empty", EMPTY, "agree"],
+  ["all are empty, and a cluster asks for it", EMPTY, "wait expected", { isExpected: true }],
+  ["all are empty, and the backup is unknown", EMPTY, "look", { backup: undefined }],
+  ["all are empty, with a backup", EMPTY, "restore", RESTORE],
   ["one has a former backup URL", told([OLD, NEW, NEW]), "wait backups-differ!", RESTORE],
   ["one has no backup URL", told([NEW, NONE, NEW]), "wait backups-differ!", RESTORE],
   ["nothing is at its own backup URL, and the others have another", told([NEW, NEW, OLD]), "wait backups-differ!"],
@@ -81,7 +74,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["a key is being removed", told([withKeys("b"), withKeys("a", "b"), withKeys("b")]), "restore", RESTORE],
   ["an earlier release tells no backup URL", told([NEW, undefined, NEW]), "restore", RESTORE],
   ["two differ beside an earlier release", told([OLD, undefined, NEW]), "wait backups-differ!", RESTORE],
-  ["one is silent, with a backup", [empty(1), silent(2), empty(3)], "wait no-answer", { backup: { kind: "restore" } }],
+  ["one is silent, with a backup", [empty(1), silent(2), empty(3)], "wait no-answer", RESTORE],
   ["one is silent", [empty(1), silent(2), empty(3)], "wait no-answer"],
   ["one has files", [empty(1), starting(2), empty(3)], "wait no-answer"],
   ["its own URL leads nowhere", [empty(1), empty(2), silent(3)], "wait no-answer"],
@@ -98,23 +91,12 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     [running(1, { isRemoved: true }), running(2, { members: withLearner }), empty(3)],
     "renumber",
   ],
-  [
-    "two histories of one cluster",
-    [
-      ...["a", "b"].map((historyName, at) => running(at + 1, {}, { history: historyOf(at + 1, 10, { historyName }) })),
-      empty(3),
-    ],
-    "wait forked!",
-  ],
+  ["two histories of one cluster", [named(1, "a"), named(2, "b"), empty(3)], "wait forked!"],
   ["two clusters", [running(1), running(2, { clusterId: 5n }), empty(3)], "wait two-clusters!"],
   ["an election", [running(1, { leader: 0n }), running(2, { leader: 0n }), empty(3)], "wait election"],
   ["two of three are empty", [running(1, { leader: 0n }), empty(2), empty(3)], "wait no-quorum!"],
-  ["an interrupted founding", [running(1, { term: 1, members: neverServed }), empty(2), empty(3)], "join"],
-  [
-    "the same, and one is silent",
-    [running(1, { term: 1, members: neverServed }), silent(2), empty(3)],
-    "wait admission",
-  ],
+  ["an interrupted founding", [founder, empty(2), empty(3)], "join"],
+  ["the same, and one is silent", [founder, silent(2), empty(3)], "wait admission"],
   [
     "an election after the founding",
     [running(1, { members: neverServed }), running(2, { members: neverServed }), empty(3)],
@@ -138,7 +120,7 @@ for (const [title, answers, outcome, more] of CASES) {
 }
 
 test("a cluster is founded when all agree on the same one, also late; a restarted member makes it another", () => {
-  const first = decideArrival(factsOf([empty(1), empty(2), empty(3)]));
+  const first = decideArrival(factsOf(EMPTY));
   assert.ok(first.kind === "agree");
   const { clusterId } = first.cluster;
   const next = (...others: Answer[]) =>

@@ -33,26 +33,27 @@ const etcd = (n: number): MemberFacts => up(n, THREE, { answer: plain(n) });
 
 const [swapped, withoutSelf] = [listOf(1, 2, 4), listOf(2, 3, 4)];
 
-const mistyped = { ...silent(3), peerUrls: ["http://typo:2380"] };
+const mistyped = { answers: [running(2), { ...silent(3), peerUrls: ["http://typo:2380"] }] };
+const twoAnd = (...others: MemberFacts[]) => ({ members: [up(1), up(2), ...others] });
+const onlySelfListed = (...others: MemberFacts[]) => ({ list: listOf(1), members: [up(1, listOf(1)), ...others] });
+const backEmpty = (third: MemberFacts, process = newcomer(3)) => ({ ...twoAnd(third), newcomers: [process] });
+const addedByHand = (fourth: MemberFacts) => ({ ...twoAnd(up(3), fourth), listedUrls: [] });
+const growing = (fourth: MemberFacts) => ({
+  list: FIVE,
+  members: [...all(FIVE, 1, 2, 3), fourth],
+  newcomers: [newcomer(5, FIVE)],
+});
+const unreached = (unreachedMs: number) => ({
+  ...twoAnd(up(3, THREE, { answer: undefined, unreachedMs })),
+  answers: [silent(3)],
+});
 
 const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = [
   ["all is well", {}, "nothing"],
   ["a member is down", { members: [up(1), up(2), down(3)], answers: [silent(3)] }, "wait no-answer"],
-  [
-    "only the leader is on its list",
-    { list: listOf(1), members: [up(1, listOf(1)), up(2), up(3)] },
-    "wait list-incomplete!",
-  ],
-  [
-    "the same, and another voter restarts",
-    { list: listOf(1), members: [up(1, listOf(1)), etcd(2), down(3)] },
-    "wait list-incomplete!",
-  ],
-  [
-    "the same for a follower of etcd",
-    { list: listOf(1), leader: 2n, members: [up(1, listOf(1)), etcd(2), etcd(3)] },
-    "wait list-incomplete!",
-  ],
+  ["only the leader is on its list", onlySelfListed(up(2), up(3)), "wait list-incomplete!"],
+  ["the same, and another voter restarts", onlySelfListed(etcd(2), down(3)), "wait list-incomplete!"],
+  ["the same for a follower of etcd", { ...onlySelfListed(etcd(2), etcd(3)), leader: 2n }, "wait list-incomplete!"],
   [
     "three shrink to one, and a majority knows",
     { list: listOf(1), members: [...all(listOf(1), 1, 2), up(3)] },
@@ -63,36 +64,12 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     { members: all(THREE, 1, 2, 3, 4, 5), listedUrls: [] },
     "wait list-incomplete!",
   ],
-  [
-    "a learner that was added by hand runs",
-    { members: [...all(THREE, 1, 2, 3), learner(4, THREE)], listedUrls: [] },
-    "wait list-incomplete!",
-  ],
-  [
-    "a member that was added by hand never starts",
-    { members: [...all(THREE, 1, 2, 3), down(4, { clientUrls: [] })], listedUrls: [] },
-    "remove 4",
-  ],
-  [
-    "the list has a mistyped address for a member that serves",
-    { answers: [running(2), mistyped] },
-    "wait wrong-address!",
-  ],
-  [
-    "the same, and that member has the right list",
-    { answers: [running(2), mistyped], members: [up(1), up(2), up(3, swapped)] },
-    "wait wrong-address!",
-  ],
-  [
-    "a member follows, but listens elsewhere",
-    { answers: [silent(3)], members: [up(1), up(2), up(3, THREE, { answer: undefined, unreachedMs: 60_000 })] },
-    "wait wrong-address!",
-  ],
-  [
-    "a member follows, and one answer is lost",
-    { answers: [silent(3)], members: [up(1), up(2), up(3, THREE, { answer: undefined, unreachedMs: 0 })] },
-    "nothing",
-  ],
+  ["a learner that was added by hand runs", addedByHand(learner(4, THREE)), "wait list-incomplete!"],
+  ["a member that was added by hand never starts", addedByHand(down(4, { clientUrls: [] })), "remove 4"],
+  ["the list has a mistyped address for a member that serves", mistyped, "wait wrong-address!"],
+  ["the same, and that member has the right list", { ...mistyped, ...twoAnd(up(3, swapped)) }, "wait wrong-address!"],
+  ["a member follows, but listens elsewhere", unreached(60_000), "wait wrong-address!"],
+  ["a member follows, and one answer is lost", unreached(0), "nothing"],
   ["a voter has moved", { moved: new Map([[2n, ["http://new:2380"]]]) }, "update 2"],
   ["a voter has moved to the stored URL of another", { moved: new Map([[2n, ["http://m3:2380"]]]) }, "nothing"],
   [
@@ -100,76 +77,32 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     { moved: new Map([[1n, ["http://new:2380"]]]), members: [up(1), etcd(2), etcd(3)] },
     "nothing",
   ],
-  ["a silent member is back empty", { members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] }, "remove 3"],
-  [
-    "the same, a moment after it was heard",
-    { members: [up(1), up(2), down(3, { silentMs: 1_500 })], newcomers: [newcomer(3)] },
-    "wait old-id-alive",
-  ],
-  [
-    "the same, with another list",
-    { members: [up(1), up(2), down(3)], newcomers: [newcomer(3, FIVE)] },
-    "wait lists-differ!",
-  ],
-  [
-    "the same, without root's password",
-    { members: [up(1), up(2), down(3)], newcomers: [newcomer(3, THREE, false)] },
-    "wait no-credentials!",
-  ],
+  ["a silent member is back empty", backEmpty(down(3)), "remove 3"],
+  ["the same, a moment after it was heard", backEmpty(down(3, { silentMs: 1_500 })), "wait old-id-alive"],
+  ["the same, with another list", backEmpty(down(3), newcomer(3, FIVE)), "wait lists-differ!"],
+  ["the same, without root's password", backEmpty(down(3), newcomer(3, THREE, false)), "wait no-credentials!"],
   [
     "two of three are back empty",
     { members: [up(1), down(2), down(3)], newcomers: [newcomer(2), newcomer(3)] },
     "wait no-quorum!",
   ],
   ["its old ID is gone", { members: [up(1), up(2)], newcomers: [newcomer(3)] }, "add 103"],
-  ["a learner has kept up", { members: [up(1), up(2), learner(3, THREE)] }, "promote 3"],
-  [
-    "a learner has only just caught up",
-    { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 500 })] },
-    "wait learner",
-  ],
-  ["a learner does not serve yet", { members: [up(1), up(2), learner(3, THREE, { clientUrls: [] })] }, "wait learner"],
+  ["a learner has kept up", twoAnd(learner(3, THREE)), "promote 3"],
+  ["a learner has only just caught up", twoAnd(learner(3, THREE, { keptUpMs: 500 })), "wait learner"],
+  ["a learner does not serve yet", twoAnd(learner(3, THREE, { clientUrls: [] })), "wait learner"],
   [
     "one voter has the old list",
     { list: FIVE, members: [...all(FIVE, 1, 2), up(3)], newcomers: [newcomer(4, FIVE)] },
     "wait lists-differ!",
   ],
-  [
-    "one learner at a time",
-    { list: FIVE, members: [...all(FIVE, 1, 2, 3), learner(4, FIVE, { keptUpMs: 0 })], newcomers: [newcomer(5, FIVE)] },
-    "wait learner",
-  ],
-  [
-    "a silent learner is in the way",
-    { list: FIVE, members: [...all(FIVE, 1, 2, 3), down(4, { isLearner: true })], newcomers: [newcomer(5, FIVE)] },
-    "give-up 4",
-  ],
-  [
-    "a slow learner is in the way",
-    {
-      list: FIVE,
-      members: [...all(FIVE, 1, 2, 3), learner(4, FIVE, { keptUpMs: 0, knownMs: 400_000 })],
-      newcomers: [newcomer(5, FIVE)],
-    },
-    "give-up 4",
-  ],
-  [
-    "a slow learner is in nobody's way",
-    { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 0, knownMs: 400_000 })] },
-    "wait learner",
-  ],
+  ["one learner at a time", growing(learner(4, FIVE, { keptUpMs: 0 })), "wait learner"],
+  ["a silent learner is in the way", growing(down(4, { isLearner: true })), "give-up 4"],
+  ["a slow learner is in the way", growing(learner(4, FIVE, { keptUpMs: 0, knownMs: 400_000 })), "give-up 4"],
+  ["a slow learner is in nobody's way", twoAnd(learner(3, THREE, { keptUpMs: 0, knownMs: 400_000 })), "wait learner"],
   ["five shrink to three", { members: all(THREE, 1, 2, 3, 4, 5) }, "remove 4"],
   ["the same, and one that leaves is down", { members: [...all(THREE, 1, 2, 3, 4), down(5)] }, "remove 5"],
-  [
-    "the same, and one that stays is down",
-    { members: [up(1), up(2), down(3), up(4), up(5)] },
-    "wait list-unconfirmed!",
-  ],
-  [
-    "the same, and one that stays is etcd",
-    { members: [up(1), up(2), etcd(3), up(4), up(5)] },
-    "wait list-unconfirmed!",
-  ],
+  ["the same, and one that stays is down", twoAnd(down(3), up(4), up(5)), "wait list-unconfirmed!"],
+  ["the same, and one that stays is etcd", twoAnd(etcd(3), up(4), up(5)), "wait list-unconfirmed!"],
   [
     "a removal would leave too few",
     { members: [up(1), up(2, THREE, { silentMs: 1_500 }), up(3, THREE, { silentMs: 1_500 }), up(4), up(5)] },
@@ -187,14 +120,10 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     { list: listOf(4, 5, 6), newcomers: [newcomer(4, listOf(4, 5, 6))] },
     "wait list-foreign!",
   ],
-  ["a voter has a higher priority", { members: [up(1), up(2), eager(3)] }, "transfer 3"],
-  ["the same, and it lags", { members: [up(1), up(2), eager(3, { keptUpMs: 0 })] }, "nothing"],
+  ["a voter has a higher priority", twoAnd(eager(3)), "transfer 3"],
+  ["the same, and it lags", twoAnd(eager(3, { keptUpMs: 0 })), "nothing"],
   ["the same, after many transfers", { members: [up(1), up(2), eager(3)], transfers: 6 }, "nothing"],
-  [
-    "another leader has autopilot",
-    { leader: 2n, members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] },
-    "nothing",
-  ],
+  ["another leader has autopilot", { ...backEmpty(down(3)), leader: 2n }, "nothing"],
   ["etcd leads, and all is well", { leader: 2n, members: [up(1), etcd(2), up(3)] }, "nothing"],
   [
     "etcd leads, and a member is back empty",

@@ -62,6 +62,10 @@ const named = (historyName: string, n: number, more = {}): Answer =>
   running(n, more, { history: historyOf(n, 20, { historyName, forks: [FORK] }) });
 const ownNamed = (index: number) => ({ own: historyOf(3, index, { historyName: "a" }) });
 
+const BEHIND = "wait behind-backup! set-aside continue";
+const [KEEP_OWN, KEEP_BACKUP] = ["wait forked! continue set-aside", "wait forked! set-aside continue"];
+const forcing = (relation: Relation, owner: BackupFacts["owner"]) => ({ ...order, ...backup(relation, { owner }) });
+
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ReturnFacts>][] = [
   ["nobody answers", [silent(1), silent(2), silent(3)], "start"],
   ["the others are ahead", [running(1, { storedIndex: 99 }), silent(2), starting(3)], "start"],
@@ -124,70 +128,45 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["it is ahead of the backup", [], "start", { ...alone, ...backup("ahead") }],
   ["the backup is another cluster's", [], "start", { ...alone, ...backup("unrelated") }],
   ["it was replaced by a restore", [], "wait replaced! set-aside continue", { ...alone, ...backup("replaced") }],
-  ["the backup has another history", gone, "wait forked! set-aside continue", backup("forked")],
+  ["the backup has another history", gone, KEEP_BACKUP, backup("forked")],
   ["a majority was restored again", [returning(1, 3, UNUSED)], "wait behind-backup! continue set-aside", unused],
   ["only it has not run since the restore", [returning(1)], "catch-up", unused],
   ["it is behind the backup", gone, "catch-up", backup("behind")],
   ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
-  ["the backup has gone on without it", gone, "wait behind-backup! set-aside continue", listing("behind", "1")],
+  ["the backup has gone on without it", gone, BEHIND, listing("behind", "1")],
   [
     "the backup has gone on without it, and without its last write",
     gone,
     "wait behind-backup! continue set-aside",
     { own: historyOf(3, 10, { revision: 9 }), ...backup("behind", { end: { ...END, memberIds: ["1"], revision: 8 } }) },
   ],
-  ["the missing entries are gone", gone, "wait behind-backup! set-aside continue", unreadable("BACKUP_NOT_FOUND")],
+  ["the missing entries are gone", gone, BEHIND, unreadable("BACKUP_NOT_FOUND")],
   ["it lacks the key of the missing entries", gone, "wait behind-backup! continue", unreadable("BACKUP_WRONG_KEY")],
   ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],
   ["it is cut off, and the backup grows", gone, "start", { ...backup("behind"), caughtUpTo: 10 }],
   ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
-  ["an order, and the owner may answer", gone, "wait before-force", { ...order, ...backup("same", { owner: "open" }) }],
-  [
-    "an order, and a leader answers through the store",
-    gone,
-    "skip-force",
-    { ...order, ...backup("same", { owner: "alive" }) },
-  ],
-  [
-    "the flag, and a leader answers through the store",
-    gone,
-    "skip-force",
-    { ...flag, ...backup("ahead", { owner: "alive" }) },
-  ],
-  ["an order, and no leader answers", gone, "force", { ...order, ...backup("same", { owner: "silent" }) }],
-  ["a silent clone without writes has the backup", gone, "wait forked! continue set-aside", counted(20, 0, "silent")],
+  ["an order, and the owner may answer", gone, "wait before-force", forcing("same", "open")],
+  ["an order, and a leader answers through the store", gone, "skip-force", forcing("same", "alive")],
+  ["the flag, and a leader answers through the store", gone, "skip-force", { ...forcing("ahead", "alive"), ...flag }],
+  ["an order, and no leader answers", gone, "force", forcing("same", "silent")],
+  ["a silent clone without writes has the backup", gone, KEEP_OWN, counted(20, 0, "silent")],
   [
     "a silent restored cluster has the backup, and neither has known writes",
     gone,
     "wait replaced! set-aside continue",
     backup("replaced", { weights: { own: 0, backup: 0, taker: "elsewhere" }, owner: "silent" }),
   ],
-  ["the backup has fewer writes", gone, "wait forked! continue set-aside", counted(20, 19)],
-  ["the backup has more writes", gone, "wait forked! set-aside continue", counted(19, 20)],
+  ["the backup has fewer writes", gone, KEEP_OWN, counted(20, 19)],
+  ["the backup has more writes", gone, KEEP_BACKUP, counted(19, 20)],
   [
     "the writes cannot be counted, and its revision is higher",
     gone,
-    "wait forked! continue set-aside",
+    KEEP_OWN,
     { own: historyOf(3, 10, { revision: 9 }), ...backup("forked", { end: { ...END, revision: 8 } }) },
   ],
-  [
-    "the backup has more writes, and its side was set aside",
-    [gaveUp(1), silent(2)],
-    "wait forked! continue set-aside",
-    counted(1, 20),
-  ],
-  [
-    "it has more writes, and a fellow member was set aside",
-    [silent(1), gaveUp(2)],
-    "wait forked! set-aside continue",
-    counted(20, 1),
-  ],
-  [
-    "the backup replaces a write that a majority has",
-    [returning(1), silent(2)],
-    "wait forked! continue set-aside",
-    replacing,
-  ],
+  ["the backup has more writes, and its side was set aside", [gaveUp(1), silent(2)], KEEP_OWN, counted(1, 20)],
+  ["it has more writes, and a fellow member was set aside", [silent(1), gaveUp(2)], KEEP_BACKUP, counted(20, 1)],
+  ["the backup replaces a write that a majority has", [returning(1), silent(2)], KEEP_OWN, replacing],
   [
     "the backup replaces a write that only it has",
     [returning(1, 9), empty(2)],
@@ -201,18 +180,8 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { ...replacing, waitedMs: 0 },
   ],
   ["the backup replaces a write, and a voter stays down", [leaderless(1, 9), silent(2)], "catch-up", replacing],
-  [
-    "the backup was forced from it, and a voter has its files",
-    [returning(1), empty(2)],
-    "wait behind-backup! set-aside continue",
-    forcedFromIt,
-  ],
-  [
-    "the backup was forced from it, and the voters are silent",
-    gone,
-    "wait behind-backup! set-aside continue",
-    forcedFromIt,
-  ],
+  ["the backup was forced from it, and a voter has its files", [returning(1), empty(2)], BEHIND, forcedFromIt],
+  ["the backup was forced from it, and the voters are silent", gone, BEHIND, forcedFromIt],
   [
     "the backup was forced from it, and the voters have lost their files",
     [empty(1), returning(2, 20, { memberId: "7" })],
@@ -222,7 +191,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   [
     "the backup has more writes from a copy of a member that was set aside",
     [empty(1, 0n, { givenUp: { clusterId: "4d", memberId: "1", forkCount: 0 } }), silent(2)],
-    "wait forked! set-aside continue",
+    KEEP_BACKUP,
     counted(1, 20),
   ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],

@@ -70,10 +70,7 @@ class FakeServer implements SnapshotSource {
     write.createBucketIfNotExists(utf8FromText("key")).put(revisionBytes(this.index + 1, 0), index);
     await write.commit();
     await database.close();
-    const file = await disk.open(path, "read");
-    const bytes = new Uint8Array(await file.size());
-    await file.read(bytes, 0);
-    await file.close();
+    const bytes = disk.readAll(path);
     yield bytes.subarray(0, 1000);
     yield bytes.subarray(1000);
     const hash = createHash("sha256").update(bytes).digest();
@@ -310,10 +307,7 @@ class Remote {
   }
 
   readonly carry = async (path: string, name: string): Promise<void> => {
-    const file = await this.#fixture.disk.open(`${ARCHIVE}/${path}`, "read");
-    const bytes = new Uint8Array(await file.size());
-    await file.read(bytes, 0);
-    await file.close();
+    const bytes = this.#fixture.disk.readAll(`${ARCHIVE}/${path}`);
     const isTorn = this.isTearing && name.includes(".wal.partial");
     this.files.set(name, isTorn ? bytes.subarray(0, 10) : bytes);
     if (isTorn) throw new Error("ended by SIGKILL");

@@ -10,15 +10,18 @@ import { ARCHIVE, ArchiveFixture, numbers } from "./testing/fixture.js";
 const SMALL = { segmentBytes: 1024 };
 const CONF_STATE = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 
+async function emptyLog(fixture = new ArchiveFixture()): Promise<{ fixture: ArchiveFixture; wal: WalWriter }> {
+  await fixture.makeFolders();
+  return { fixture, wal: await fixture.create(SMALL) };
+}
+
 /** Saves the entries `[from, to)`, one at a time, with a state after each. */
 async function save(wal: WalWriter, from: number, to: number, bytes = 100): Promise<void> {
   for (const each of entries(from, to, bytes)) await wal.save(state(1, each.index), [each]);
 }
 
 test("a growing log is copied completely, across segments and restarts of the archiver", async () => {
-  const fixture = new ArchiveFixture();
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
+  const { fixture, wal } = await emptyLog();
   await save(wal, 1, 3);
   const copier = fixture.copier();
   await copier.copyNew();
@@ -38,9 +41,7 @@ test("a growing log is copied completely, across segments and restarts of the ar
 });
 
 test("the copy continues in a segment whose first entry is longer than what is read at once", async () => {
-  const fixture = new ArchiveFixture();
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
+  const { fixture, wal } = await emptyLog();
   await save(wal, 1, 5, 20_000); // each fills a segment
   await fixture.copyOnce();
   assert.deepEqual(await fixture.archived(), numbers(1, 4));
@@ -49,9 +50,7 @@ test("the copy continues in a segment whose first entry is longer than what is r
 });
 
 test("segments that the server deletes before they were read are finished; those deleted earlier are a gap", async () => {
-  const fixture = new ArchiveFixture();
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
+  const { fixture, wal } = await emptyLog();
   await save(wal, 1, 5);
   const copier = fixture.copier();
   await copier.copyNew();
@@ -91,10 +90,8 @@ test("segments that the server deletes before they were read are finished; those
 });
 
 test("arrival times are noted for each range, also for entries that were copied before the archiver was killed", async () => {
-  const fixture = new ArchiveFixture();
+  const { fixture, wal } = await emptyLog();
   const { clock, disk } = fixture;
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
   await save(wal, 1, 3);
   const copier = fixture.copier();
   await copier.copyNew();
@@ -122,9 +119,7 @@ test("arrival times are noted for each range, also for entries that were copied 
 });
 
 test("the log of another member or of a restored one is rejected, and the archive stays as it is", async () => {
-  const fixture = new ArchiveFixture();
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
+  const { fixture, wal } = await emptyLog();
   await save(wal, 1, 30);
   await fixture.copyOnce();
   await wal.close();
@@ -140,10 +135,8 @@ test("the log of another member or of a restored one is rejected, and the archiv
 });
 
 test("after any failed write, sync, rename or read the copy continues without a hole", async () => {
-  const fixture = new ArchiveFixture();
+  const { fixture, wal } = await emptyLog();
   const { disk } = fixture;
-  await fixture.makeFolders();
-  const wal = await fixture.create(SMALL);
   const copier = fixture.copier();
   let index = 1;
   let failures = 0;

@@ -210,7 +210,8 @@ export class Backup implements BackupService {
     for (const warning of warnings) d.log.warn("a part of the backup cannot be used", { warning });
     d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
     const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
-    const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };
+    // The new cluster's random ID proves that its log begins here.
+    const start = { index: copy.index, at: copy.at, tailCrc: 0, voters: [peerUrls], logBytes: 0 };
     const restore = { at: copy.at, stateAt, index };
     const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start, restore });
     await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_POSITION, this.#pacer.pace));

@@ -38,6 +38,8 @@ export interface Position {
   readonly at: number;
   /** The last entry with a request, as far as it is known. */
   readonly mark?: Mark | undefined;
+  /** See `proof.ts`. Releases before 0.4.0 have not written it, and their timelines may lack entries. */
+  readonly tailCrc?: number | undefined;
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
   /** The IDs of all members and the revision, at that entry or shortly after it, if the writer knew them. */
@@ -117,6 +119,7 @@ const position = object({
   index: count,
   at: time,
   mark: optional(object({ index: count, request: id })),
+  tailCrc: optional(count),
   voters: list(list(matching(/^\P{Cc}{0,2000}$/u))),
   memberIds: optional(list(id)),
   revision: optional(count),

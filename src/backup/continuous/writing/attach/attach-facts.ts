@@ -1,7 +1,6 @@
 /** Gathers the facts for `decideAttach`. */
 import { joinPath, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
-import { mebibytes } from "../../../../base/units.js";
 import {
   BackupError,
   isUnreadable,
@@ -10,24 +9,22 @@ import {
   type SourceStatus,
 } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import { maybeMarkOf } from "../../format/entries.js";
+import { matchOf, proofAfter, type Proof } from "../../format/proof.js";
 import { disputeKey } from "../../format/keys.js";
 import {
   decodeSuccession,
   RECORD_BYTES_MAX,
   SUCCESSION_FILE,
-  type Mark,
   type Position,
   type Succession,
 } from "../../format/records.js";
 import { maybeRecord } from "../../reading/objects.js";
 import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
-import type { Comparison } from "./decide-attach.js";
+import { continues, type Comparison } from "./decide-attach.js";
 
 /** Entries before a snapshot that are searched for a request. */
 const MARK_ENTRIES_MAX = 64;
-const BATCH_BYTES = mebibytes(1);
 
 /** The newest timeline. Without a head if that cannot be read. */
 export interface Newest {
@@ -47,28 +44,21 @@ export async function maybeNewest(d: BackupDependencies): Promise<Newest | undef
   return { timeline, end, head: undefined };
 }
 
-/** With `continues`, `log` is ready to return the entry after the head; the caller closes it. */
-export type Compared =
-  | { readonly comparison: "continues"; readonly log: CommittedLog }
-  | { readonly comparison: Exclude<Comparison, "continues">; readonly log?: undefined };
-
 /** Undefined for the timeline of another cluster. @throws DiskError, BackupError */
 export async function compareWithNewest(
   d: BackupDependencies,
   walDir: string,
   status: Applied & Pick<SourceStatus, "clusterId" | "uncheckedAfter">,
   newest: Newest,
-): Promise<Compared | undefined> {
+): Promise<Comparison | undefined> {
   const { record, number } = newest.timeline;
   if (record.clusterId !== status.clusterId) return undefined;
   const position = await knownPosition(newest);
-  const compared = await compareLog(d.disk, walDir, status, position);
-  const isUnproven = compared.comparison === "continues" && newest.head === undefined;
-  if (compared.comparison !== "missing" && !isUnproven) return compared;
-  await compared.log?.close();
+  const comparison = await compareLog(d.disk, walDir, status, position, record.start.index);
+  if (comparison !== "missing" && !(continues(comparison) && newest.head === undefined)) return comparison;
   // The log no longer shows whether it has the backup's entries, so a recorded dispute decides.
   const isDisputed = (await maybeRecord(d.store, disputeKey(number), () => true)) === true;
-  return isDisputed || position.index > (status.uncheckedAfter ?? Infinity) ? { comparison: "disputed" } : compared;
+  return isDisputed || position.index > (status.uncheckedAfter ?? Infinity) ? "disputed" : comparison;
 }
 
 /** The end of a timeline. If its newest frame cannot be read, the last entry that it is still known to have. */
@@ -82,57 +72,53 @@ export async function knownPosition({ timeline, end, head }: Newest): Promise<Po
     : position;
 }
 
-/** @throws DiskError, BackupError */
+/** @param startIndex of the position's timeline @throws DiskError, BackupError */
 export async function compareLog(
   disk: Disk,
   walDir: string,
   status: Applied,
-  { index, mark }: Pick<Position, "index" | "mark">,
-): Promise<Compared> {
-  if (mark !== undefined && mark.index <= status.appliedIndex) {
-    const log = new CommittedLog(disk, walDir, mark.index);
-    const upTo = Math.min(index, status.appliedIndex);
-    const own = await readAll(log, { ...status, appliedIndex: upTo }, mark.index);
-    const differs = own !== "missing" && own.length > 0 && maybeMarkOf(own.slice(0, 1))?.request !== mark.request;
-    await log.close();
-    if (differs) return { comparison: "differs" };
-    if (own !== "missing" && own.at(-1)?.index !== index) return { comparison: "behind" };
-  }
-  if (index > status.appliedIndex) return { comparison: "behind" };
+  position: Proof & Pick<Position, "index">,
+  startIndex: number,
+): Promise<Comparison> {
+  const { index, mark, tailCrc } = position;
+  const first = mark?.index ?? startIndex + 1;
+  const own = (mark ?? tailCrc) === undefined ? undefined : await maybeEntries(disk, walDir, status, first, index);
+  const match = own === undefined ? "missing" : own.length === 0 && first <= index ? "behind" : matchOf(position, own);
+  if (match === "missing") return index > status.appliedIndex ? "behind" : match;
   // A log with the mark may still lack the next entry, if a leader's snapshot has followed.
-  const trial = new CommittedLog(disk, walDir, index + 1);
-  const next = await trial.read(status, 1); // the reader closes its file after an error
-  await trial.close();
-  if (next === "missing") return { comparison: "missing" };
-  return { comparison: "continues", log: new CommittedLog(disk, walDir, index + 1) };
+  return continues(match) && !(await hasEntryAfter(disk, walDir, status, index)) ? "missing" : match;
 }
 
-/** The mark of a snapshot that was just taken. */
-export async function maybeMarkAt(
+/** Whether the log has the next entry, or will have it. */
+export async function hasEntryAfter(disk: Disk, walDir: string, status: Applied, index: number): Promise<boolean> {
+  return (await maybeEntries(disk, walDir, status, index + 1, index + 1)) !== undefined;
+}
+
+/** The proof for a snapshot that was just taken. */
+export async function proofAt(disk: Disk, walDir: string, applied: Applied, index: number): Promise<Proof> {
+  for (let count = 1; count <= MARK_ENTRIES_MAX; count *= 2) {
+    const entries = await maybeEntries(disk, walDir, applied, Math.max(1, index + 1 - count), index);
+    if (entries?.at(-1)?.index !== index) break;
+    const proof = proofAfter({}, entries);
+    if (proof.mark !== undefined) return proof;
+  }
+  return {};
+}
+
+/** Reads the entries from `first` to `last`, as far as the log shows them to be committed. Undefined if it no longer has them. */
+async function maybeEntries(
   disk: Disk,
   walDir: string,
   applied: Applied,
-  index: number,
-): Promise<Mark | undefined> {
-  for (const first of [Math.max(1, index - MARK_ENTRIES_MAX), index]) {
-    const log = new CommittedLog(disk, walDir, first);
-    const entries = await readAll(log, { ...applied, appliedIndex: index }, first);
-    await log.close();
-    if (entries !== "missing") return maybeMarkOf(entries);
-  }
-  return undefined;
-}
-
-/** Reads the entries as far as the log shows them to be committed. */
-async function readAll(log: CommittedLog, applied: Applied, first: number): Promise<Entry[] | "missing"> {
-  const all: Entry[] = [];
-  while (first + all.length <= applied.appliedIndex) {
-    const entries = await log.read(applied, BATCH_BYTES);
-    if (entries === "missing") return entries;
-    if (entries.length === 0) break;
-    for (const entry of entries) all.push(entry);
-  }
-  return all;
+  first: number,
+  last: number,
+): Promise<Entry[] | undefined> {
+  const upTo = { ...applied, appliedIndex: Math.min(last, applied.appliedIndex) };
+  const log = new CommittedLog(disk, walDir, first);
+  const entries = first > upTo.appliedIndex ? [] : await log.read(upTo, Infinity);
+  const isCut = entries !== "missing" && entries.length > 0 && (await log.read(upTo, 1)) === "missing";
+  await log.close(); // after an error, the reader has closed its file itself
+  return entries === "missing" || isCut ? undefined : entries;
 }
 
 export async function maybeSuccession(

@@ -4,18 +4,17 @@ import { disputeKey } from "../../format/keys.js";
 import { encodeRecord, type TimelineRecord, type TwinEnd } from "../../format/records.js";
 import { Timeline } from "../../reading/timeline.js";
 import {
-  compareLog,
+  hasEntryAfter,
   compareWithNewest,
-  maybeMarkAt,
+  proofAt,
   maybeNewest,
   maybeSuccession,
-  type Compared,
   type Newest,
 } from "./attach-facts.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
 import { Claim, type ClaimDependencies } from "./claim.js";
-import { decideAttach, ownedReason, type Attachment } from "./decide-attach.js";
+import { decideAttach, ownedReason, type Attachment, type Comparison } from "./decide-attach.js";
 import { countOwn } from "./weigh.js";
 import type { BackupOptions } from "../options.js";
 import type { Scratch } from "../scratch.js";
@@ -93,22 +92,17 @@ export class Attacher {
       url: d.store.url,
       status,
       newest: newest && { ...newest, record: newest.timeline.record },
-      comparison: compared?.comparison,
+      comparison: compared,
       succession,
       isLongBehind: this.#isLongBehind(status, newest, compared),
     });
-    let chain: Chain | undefined;
-    try {
-      if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
-      const mayWrite = await this.#ownerCheckFor(status, newest, decision, twinEnd);
-      if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, mayWrite);
-      await this.dropCopy();
-      if (decision.kind === "wait" || !(await mayWrite())) return undefined;
-      chain = new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began);
-      return this.#onAttached({ chain });
-    } finally {
-      if (chain === undefined) await compared?.log?.close();
-    }
+    if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
+    const mayWrite = await this.#ownerCheckFor(status, newest, decision, twinEnd);
+    if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, mayWrite);
+    await this.dropCopy();
+    if (decision.kind === "wait" || !(await mayWrite())) return undefined;
+    const log = new CommittedLog(d.disk, d.source.walDir, newest!.head!.position.index + 1);
+    return this.#onAttached({ chain: new Chain(d, d.options, newest!.timeline, newest!.head!, log, began) });
   }
 
   async dropCopy(): Promise<void> {
@@ -181,11 +175,10 @@ export class Attacher {
     this.#disputedId = end.timelineId;
   }
 
-  #isLongBehind({ appliedIndex }: SourceStatus, newest: Newest | undefined, compared: Compared | undefined): boolean {
+  #isLongBehind({ appliedIndex }: SourceStatus, newest: Newest | undefined, compared: Comparison | undefined): boolean {
     const { clock, options } = this.#d;
-    if (compared?.comparison !== "behind" || appliedIndex >= (this.#behind?.index ?? Infinity))
-      this.#behind = undefined;
-    if (compared?.comparison !== "behind") return false;
+    if (compared !== "behind" || appliedIndex >= (this.#behind?.index ?? Infinity)) this.#behind = undefined;
+    if (compared !== "behind") return false;
     this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: clock.now() };
     return clock.now() - this.#behind.since >= BEHIND_INTERVALS_MAX * options.uploadMs;
   }
@@ -201,11 +194,11 @@ export class Attacher {
     if (kept?.manifest.timeline.cause === cause && kept.previousId === previousId) return kept;
     const { index, at } = copy;
     const now = await d.source.status();
-    const mark = await maybeMarkAt(d.disk, d.source.walDir, now, index);
+    const proof = await proofAt(d.disk, d.source.walDir, now, index);
     const start = {
       index,
       at,
-      mark,
+      ...proof,
       voters: now.voters,
       memberIds: now.memberIds,
       revision: now.revision,
@@ -251,9 +244,7 @@ export class Attacher {
     const { clock, options, disk, source } = this.#d;
     const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
     if (Math.abs(clock.wallNow() - at) >= ageMsMax) return false;
-    const { comparison, log } = await compareLog(disk, source.walDir, status, { index });
-    await log?.close();
-    return comparison === "continues";
+    return hasEntryAfter(disk, source.walDir, status, index);
   }
 
   async #freshCopy(status: SourceStatus): Promise<DatabaseCopy> {

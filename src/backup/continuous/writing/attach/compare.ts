@@ -17,13 +17,12 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   if (newest === undefined) return { relation: "ahead", end: undefined, replaced: [] };
   const { clusterId, last, uncheckedAfter } = member;
   const status = { clusterId, appliedIndex: last.index, term: last.term, uncheckedAfter };
-  const compared = await compareWithNewest(d, member.walDir, status, newest);
-  await compared?.log?.close();
+  const comparison = await compareWithNewest(d, member.walDir, status, newest);
   const record = { ...newest.timeline.record, ancestors: await ancestorsOf(d, newest.timeline) };
   const relation = relationToBackup({
     status,
     newest: { ...newest, record },
-    comparison: compared?.comparison,
+    comparison,
     succession: await maybeSuccession(d, member),
   });
   const isOwn = relation === "same" || relation === "behind" || relation === "ahead";

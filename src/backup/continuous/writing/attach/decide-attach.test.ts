@@ -21,8 +21,8 @@ const heir = { succession: { ...END, clusterId: "a" } };
 const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
   ["no backup", {}, "begin first"],
   ["no backup, for a follower", standIn, "wait"],
-  ["its log continues the head", { ...own, comparison: "continues" }, "continue"],
-  ["a follower's log continues the head", { ...own, ...standIn, comparison: "continues" }, "continue"],
+  ["its log continues the head", { ...own, comparison: "proven" }, "continue"],
+  ["a follower's log continues the head", { ...own, ...standIn, comparison: "proven" }, "continue"],
   ["its log has lost the next entry", { ...own, comparison: "missing" }, "begin gap"],
   ["a follower's log has lost it", { ...own, ...standIn, comparison: "missing" }, "wait"],
   ["it is behind", { ...own, comparison: "behind" }, "wait"],
@@ -41,7 +41,7 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["the note is another cluster's", { ...other, succession: { ...END, clusterId: "c" } }, /cluster b, so/],
   ["handed over to it", timeline("b", { successor: "a", cause: "hand-over" }), "begin hand-over"],
   ["its restore ended after the seal", timeline("b", { successor: "a", cause: "restore" }), "begin restore"],
-  ["handed over to another", { ...timeline("a", { successor: "b" }), comparison: "continues" }, /over to cluster b/],
+  ["handed over to another", { ...timeline("a", { successor: "b" }), comparison: "proven" }, /over to cluster b/],
   [
     "handed over to another history of its ID",
     { ...timeline("a", { successor: "a", cause: "hand-over" }), comparison: "differs" },
@@ -49,11 +49,11 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ],
   [
     "handed over from it to another history of its ID",
-    { ...timeline("a", { successor: "a", cause: "hand-over", isForTwin: true }), comparison: "continues" },
+    { ...timeline("a", { successor: "a", cause: "hand-over", isForTwin: true }), comparison: "proven" },
     /was handed over to a cluster with the same ID/,
   ],
   ["it has sealed for a gap", { ...sealedForGap, comparison: "missing" }, "begin gap"],
-  ["an earlier leader has sealed for a gap", { ...sealedForGap, comparison: "continues" }, "begin gap"],
+  ["an earlier leader has sealed for a gap", { ...sealedForGap, comparison: "proven" }, "begin gap"],
   ["a cluster with its ID has sealed for a gap", { ...sealedForGap, comparison: "differs" }, /their logs differ/],
   ["it is behind a seal for a gap", { ...sealedForGap, comparison: "behind" }, "wait"],
 ];

@@ -5,18 +5,19 @@
 import { shellWord } from "../../../../base/shell-word.js";
 import { relate, restoreCommand, type BackupEnd, type Relation, type SourceStatus } from "../../../service/index.js";
 import { UNKNOWN_CLUSTER, type Succession, type TimelineRecord } from "../../format/records.js";
+import type { Match } from "../../format/proof.js";
 import type { Head } from "../../reading/timeline.js";
 
 /**
  * What the member's log says of the backup's head.
  *
- * - `continues` it has the next entry, and the mark is the same or no longer there;
- * - `differs` it has another request at the mark;
- * - `behind` it has not applied the head yet;
- * - `missing` it no longer has the next entry;
+ * - `missing` it no longer has the last request or the next entry;
  * - `disputed` the same, and there is a sign that the cluster has two histories.
  */
-export type Comparison = "continues" | "differs" | "behind" | "missing" | "disputed";
+export type Comparison = Match | "missing" | "disputed";
+
+/** Whether the log has the last request, and shows no difference after it. */
+export const continues = (found: Comparison | undefined): boolean => found === "proven" || found === "unproven";
 
 export interface AttachFacts {
   readonly url: string;
@@ -63,7 +64,12 @@ export function relationToBackup(facts: HistoryFacts): Relation {
     clusterId: status.clusterId,
     index: comparison === "behind" ? index - 1 : Math.max(index, status.appliedIndex),
   };
-  const entriesDiffer = comparison === "differs" || comparison === "disputed" || isHeir(facts) || isPassedOver(facts);
+  const entriesDiffer =
+    comparison === "parted" ||
+    comparison === "differs" ||
+    comparison === "disputed" ||
+    isHeir(facts) ||
+    isPassedOver(facts);
   return relate(own, clusterId === UNKNOWN_CLUSTER ? undefined : backup, entriesDiffer);
 }
 
@@ -74,7 +80,7 @@ function isHeir({ status, newest, succession }: HistoryFacts): boolean {
 
 /** Whether the timeline is this member's, and was handed over to another history with the same cluster ID. */
 function isPassedOver({ newest, comparison }: HistoryFacts): boolean {
-  return newest?.head?.isForTwin === true && comparison === "continues";
+  return newest?.head?.isForTwin === true && continues(comparison);
 }
 
 /** Why the cluster may begin the next timeline whatever its log contains; undefined if it may not. */
@@ -97,7 +103,7 @@ function decideAsLeader(facts: AttachFacts): Attachment {
   if (relation !== "same" && relation !== "ahead") return explainRejection(facts);
   const { head } = newest;
   if (head === undefined) return { kind: "begin", cause: "damage" };
-  if (comparison === "missing") return { kind: "begin", cause: head.cause ?? "gap" };
+  if (comparison !== "proven") return { kind: "begin", cause: head.cause ?? "gap" };
   return head.cause === undefined ? { kind: "continue" } : { kind: "begin", cause: head.cause };
 }
 
@@ -117,7 +123,7 @@ function explainRejection(facts: AttachFacts): Attachment {
   const clause =
     comparison === "disputed"
       ? `may belong to ${twin}: the log no longer reaches back far enough to tell`
-      : `belongs to ${twin}: ${comparison === "differs" ? `their logs differ${where}` : "it has later entries than this one"}`;
+      : `belongs to ${twin}: ${comparison !== "behind" ? `their logs differ${where}` : "it has later entries than this one"}`;
   return { ...reject(facts, clause), isTwin: true };
 }
 

@@ -11,6 +11,7 @@ import { Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
 import { compareLog, maybeSuccession, type Newest } from "./attach-facts.js";
+import { continues } from "./decide-attach.js";
 import { isAtSameUrls, isStranger, type Seat } from "./seats.js";
 
 const BATCH_BYTES = mebibytes(1);
@@ -131,9 +132,7 @@ async function weighRestore(d: BackupDependencies, own: OwnLog, newest: Newest):
   const former = await Timeline.open(d, record.number - 1);
   if (former.record.clusterId !== own.clusterId) return undefined;
   const { position } = await former.head(await former.end());
-  const { comparison, log } = await compareLog(d.disk, own.walDir, own, position);
-  await log?.close();
-  if (comparison !== "continues") return undefined;
+  if (!continues(await compareLog(d.disk, own.walDir, own, position, former.record.start.index))) return undefined;
   // Autopilot uploads the first snapshot before the cluster serves.
   const early = record.restore === undefined ? record.earlyWrites : 0;
   const later = await countBackup(newest, record.start.index);

@@ -9,9 +9,10 @@ import type { Entry } from "../../../../base/proto/raft.js";
 import type { SourceStatus } from "../../../service/index.js";
 import { isInOrder } from "../../../archive/time-order.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import { encodeEntries, maybeMarkOf } from "../../format/entries.js";
+import { encodeEntries } from "../../format/entries.js";
 import { encodeFrame, PAYLOAD_BYTES_MAX } from "../../format/frame.js";
 import { logKey } from "../../format/keys.js";
+import { proofAfter } from "../../format/proof.js";
 import type { Position } from "../../format/records.js";
 import { joinParts } from "../../reading/objects.js";
 import type { Head, Timeline } from "../../reading/timeline.js";
@@ -112,7 +113,6 @@ export class Chain {
     const [first, index] = [entries[0]!.index, entries.at(-1)!.index];
     const plain = encodeEntries(timelineId, entries);
     const arrivals = times.of(first, index);
-    const mark = maybeMarkOf(entries) ?? before.mark;
     const clockSetBackIndex = isInOrder([before, ...arrivals.map(([, at]) => ({ at }))])
       ? before.clockSetBackIndex
       : index;
@@ -121,7 +121,7 @@ export class Chain {
     const position = {
       index,
       at: arrivals.at(-1)![1],
-      mark,
+      ...proofAfter(before, entries),
       voters,
       memberIds,
       revision,

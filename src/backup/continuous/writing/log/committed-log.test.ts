@@ -145,5 +145,5 @@ test("a log that has the end of the backup does not continue it if a leader's sn
   await wal.save({ term: 1, vote: 0n, commit: 1 }, [{ type: EntryType.confChange, index: 1, term: 1, data }]);
   await write(wal, "snapshot 9@2, commit 9, 10-10@2");
   const end = { index: 1, mark: { index: 1, request: "7" } };
-  assert.equal((await compareLog(disk, FOLDER, { appliedIndex: 10, term: 2 }, end)).comparison, "missing");
+  assert.equal(await compareLog(disk, FOLDER, { appliedIndex: 10, term: 2 }, end, 0), "missing");
 });

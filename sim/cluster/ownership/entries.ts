@@ -1,0 +1,11 @@
+/** Log entries from short words. */
+import { EMPTY_BYTES } from "../../../src/base/bytes.js";
+import { encodeConfChange, EntryType, type Entry } from "../../../src/base/proto/raft.js";
+
+/** @param word a term, then `e` for an election, `f` for a forced removal, or another letter and the ID of a request, as in `2w7` */
+export function entryOf(word: string, index: number): Entry {
+  const [, term, kind, id] = /^(\d+)(\D)(\d*)$/.exec(word)!;
+  if (kind === "e") return { index, term: Number(term), type: EntryType.normal, data: EMPTY_BYTES };
+  const data = encodeConfChange({ id: BigInt(id!), type: 1, nodeId: 1n, context: EMPTY_BYTES });
+  return { index, term: Number(term), type: EntryType.confChange, data };
+}

@@ -25,6 +25,7 @@ export const STEPS = [
   simulation("sim-autopilot", "--autopilot", 3000, 6),
   simulation("sim-backup", "--backup", 1000, 6),
   simulation("sim-careless", "--careless", 3000, 6),
+  campaign("ownership", "", "--depth 4"),
   campaign("mishaps", "--seed SEED", "--seed SEED --mishaps 4"),
   campaign("repair", "--seed SEED", "--seed SEED --origin walnut-3 --only 'folder removed'"),
   campaign("salvage", "--seed SEED", "--seed SEED --directories 1"),

@@ -183,14 +183,7 @@ export class Autopilot {
       if (await this.#prepare(run, plan)) this.#forced = run;
       member = await this.#startMember(run);
       run.ports.serve(member);
-      const { isCopy } = this.#returns;
-      this.#d.backup?.follow(
-        sourceOfMember(
-          member,
-          this.#options,
-          () => this.#notes && { uncheckedAfter: this.#notes.content.uncheckedAfter, isCopy },
-        ),
-      );
+      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#returns.factsFor(this.#notes)));
       this.#hasServed = true;
       this.#served = run;
       onServing();

@@ -105,6 +105,9 @@ export interface MemberHistory extends History {
   readonly last: LogPoint;
   /** 0 if `db` cannot be read. */
   readonly revision: number;
+  /** See `Ownership` and `SourceStatus`. All members keep both, because any majority may be the one that starts next. */
+  readonly conflict?: string | undefined;
+  readonly takesOver?: readonly string[] | undefined;
 }
 
 /** The backup's settings on one member. It has no secret. */
@@ -228,6 +231,8 @@ const report = object<Report>({
       forks: optional(list(fork)),
       replaced: optional(list(text)),
       historyName: optional(idText),
+conflict: optional(text),
+takesOver: optional(list(text)),
     }),
   ),
   listedUrls: optional(list(text)),

@@ -44,9 +44,9 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     [`${WRITING}/log/committed-log`, "const countMax = this.#finalIndex(applied)", "const countMax = this.#lastIndex"],
   ),
   canary("needless-gap", "a leader that attaches takes its log for incomplete", beginsWith("chaos", 3), [
-    `${WRITING}/attach/decide-attach`,
-    'if (comparison === "missing")',
-    'if (comparison === "missing" || (comparison === "continues" && status.role === "leader"))',
+    `${WRITING}/attach/finding`,
+    'comparison === "proven" && isOpen',
+    'comparison === "proven" && isOpen && status.role !== "leader"',
   ]),
   // ---- law 9 ----
   canary("unconditional-write", "a frame replaces that of another writer", beginsWith("calm-loss", 3), [
@@ -60,9 +60,9 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "false && !(await seal(",
   ]),
   canary("twin-writes", "a cluster with the same ID takes the backup", ({ rival }) => rival === "twin", [
-    `${WRITING}/attach/attach-facts`,
-    "mark !== undefined && mark.index <= status.appliedIndex",
-    "false",
+    "backup/continuous/format/proof",
+    "if (mark !== undefined && own.length === 0)",
+    'if (own.at(-1)?.index === index) return "proven"; if (mark !== undefined && own.length === 0)',
   ]),
   canary("restores-for-stranger", "members at other URLs take the backup", ({ rival }) => rival === "autopilot", [
     `${RESTORE}/decide-restore`,

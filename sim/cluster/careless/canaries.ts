@@ -6,7 +6,7 @@ type Change = readonly [file: string, find: string, replace: string];
 
 const MEMBERS = "autopilot/members";
 const RETURN = `${MEMBERS}/decide-return`;
-const NOBODY_ASKS: Change = ["backup/continuous/writing/attach/claim", "if (id === this.#heldId)", "if (true)"];
+const NOBODY_ASKS: Change = ["backup/service/ownership", "if (isFree(view))", "if (true)"];
 const FORCE_DOES_NOT_ASK: Change = [`${MEMBERS}/returns`, "orders.force !== undefined && !isOnlyVoter", "false"];
 
 /** It gets only the seeds with this mistake. */

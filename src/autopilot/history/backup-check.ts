@@ -8,9 +8,8 @@ import { memberIdText } from "../../storage/membership/member.js";
 import {
   BackupError,
   isUnreadable,
-  OWNER_SILENT_MS,
   UNWEIGHED,
-  type Addressee,
+  type Ownership,
   type BackupComparison,
   type BackupService,
   type StoredMember,
@@ -20,6 +19,7 @@ import type { Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 import type { Notes } from "./notes.js";
+import { OwnerQuestion } from "./owner-question.js";
 
 /** An unreachable store delays a start by at most this time. */
 export const STORE_TIMEOUT_MS = 5000;
@@ -48,8 +48,8 @@ export interface BackupFacts extends BackupComparison {
   readonly replacedWrite?: LogPoint | undefined;
   /** Set by `investigate`, if each side has entries that the other one lacks. */
   readonly weights?: Weights | undefined;
-  /** Set by `investigate`, before a forced start. `open`: the owner still has time to answer. `unasked`: `failure` has prevented the question. */
-  readonly owner?: "open" | "silent" | "alive" | "unasked" | undefined;
+  /** Set by `investigate`, before a forced start. `unasked`: `failure` has prevented the question. */
+  readonly owner?: Ownership["phase"] | "unasked" | undefined;
 }
 
 export class BackupCheck {
@@ -62,9 +62,7 @@ export class BackupCheck {
   #hasFailed = false;
   #isTooFarBehind = false;
   #weighed: { readonly weights: Weights; readonly at: number } | undefined;
-  /** The cluster whose owner is being asked, and when the owner last answered. */
-  #askedId: string | undefined;
-  #answeredAt = -Infinity;
+  #question = new OwnerQuestion();
 
   constructor(run: Run, service: BackupService, member: Member, notes: Notes) {
     this.#run = run;
@@ -96,19 +94,18 @@ export class BackupCheck {
     const mayBeCopy = relation === "behind" && this.#member.steering.logged().members.some(isMissing);
     if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined || mayBeCopy)
       return { ...facts, weights: await this.#weigh() };
-    const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
-    if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;
-    const owner = await this.#askOwner(to);
+    const isOwn = end.clusterId === memberIdText(this.#member.clusterId);
+    if (!wouldForce || !isOwn || (relation !== "same" && relation !== "ahead")) return facts;
+    const owner = await this.#askOwner();
     return typeof owner === "string" ? { ...facts, owner } : { ...this.#unknown(owner), owner: "unasked" };
   }
 
   /** Whether a leader of this member's cluster answers through the store. Silence takes `OWNER_SILENT_MS`. @throws the cause of the run's end */
   async isClusterAlive(): Promise<boolean> {
-    const to = { clusterId: memberIdText(this.#member.clusterId), needsLeader: true };
-    [this.#askedId, this.#answeredAt] = [undefined, -Infinity]; // only a new question shows what runs now
+    this.#question = new OwnerQuestion(); // only a new question shows what runs now
     for (;;) {
-      const owner = await this.#askOwner(to);
-      if (owner !== "open") return owner === "alive";
+      const owner = await this.#run.within(STORE_TIMEOUT_MS, this.#askOwner());
+      if (owner !== "asking") return owner === "rejected";
       await this.#run.pause(this.#run.context.timing.busyRoundMs);
     }
   }
@@ -188,16 +185,10 @@ export class BackupCheck {
     }
   }
 
-  /** An owner that has answered stays `alive` while the next question is open. */
-  async #askOwner(to: Addressee): Promise<NonNullable<BackupFacts["owner"]> | Failure> {
-    const { clock } = this.#run.context.platform;
-    if (clock.now() - this.#answeredAt < OWNER_SILENT_MS) return "alive";
+  async #askOwner(): Promise<Ownership["phase"] | Failure> {
+    const owner = { clusterId: memberIdText(this.#member.clusterId), needsLeader: true };
     try {
-      const reply = await this.#run.race(this.#service.askOwner(to, this.#askedId !== to.clusterId));
-      this.#askedId = to.clusterId;
-      if (reply.answeredBy !== undefined) this.#answeredAt = clock.now();
-      if (reply.silentMs >= OWNER_SILENT_MS) return "silent";
-      return this.#answeredAt === -Infinity ? "open" : "alive";
+      return await this.#run.race(this.#question.poll(this.#service, owner));
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;

@@ -1,16 +1,15 @@
 /** What autopilot remembers of a member across starts. The file lies in `member`, so it is moved, copied and lost together with the data. */
-import { fork } from "../report.js";
+import { fork, type MemberHistory } from "../report.js";
 import { CodedError } from "../../base/errors.js";
 import { joinPath, type Platform } from "../../base/platform/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
-import type { History } from "../../backup/service/index.js";
 import { count, flag, idText, list, object, optional, text } from "../../base/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 
 const NOTES_FILE = "autopilot.json";
 
-export interface NotesContent {
+export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver"> {
   /** The forced starts. They are kept here because a purge removes them from the log, and the log of a new member never has them. */
   readonly forks: readonly Fork[];
   /** See `History`. */
@@ -37,6 +36,8 @@ const notesContent = object<NotesContent>({
   isForceFlagSpent: flag,
   uncheckedAfter: optional(count),
   name: optional(text),
+  conflict: optional(text),
+  takesOver: optional(list(text)),
 });
 
 /** Reads and writes the notes. A failure is logged, and does not stop the member. */
@@ -84,14 +85,15 @@ export class Notes {
     this.#content = { ...this.#content, history: { name, memberId } };
   }
 
-  /** Adds the forks and replaced histories that another member of the same history reports. `save` stores them. */
-  learn({ forks = [], replaced = [] }: Pick<History, "forks" | "replaced">): void {
+  /** Adds the forks, replaced histories and orders that another member of the same history reports. `save` stores them. */
+  learn({ forks = [], replaced = [], takesOver }: Pick<MemberHistory, "forks" | "replaced" | "takesOver">): void {
     const known = this.#content;
     const added = forks.filter((each) => !known.forks.some((other) => isSameFork(each, other)));
     this.#content = {
       ...known,
       forks: [...known.forks, ...added].sort((a, b) => a.index - b.index),
       replaced: [...new Set([...known.replaced, ...replaced])],
+...(takesOver && { takesOver: [...new Set([...(known.takesOver ?? []), ...takesOver])] }),
     };
   }
 

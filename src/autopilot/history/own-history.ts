@@ -60,10 +60,8 @@ export async function consistentIndexOfFiles(
   return (await point.catch(ignoreFailure))?.consistentIndex ?? 0;
 }
 
-function originOf({
-  content: { forks, replaced, history },
-}: Notes): Pick<MemberHistory, "forks" | "replaced" | "historyName"> {
-  return { forks, replaced, historyName: history?.name };
+function originOf({ content: { forks, replaced, history, conflict, takesOver } }: Notes): Partial<MemberHistory> {
+  return { forks, replaced, historyName: history?.name, conflict, takesOver };
 }
 
 /** Takes the name of the cluster's history, if this member has none. `Notes.save` stores it. */

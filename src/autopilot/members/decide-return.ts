@@ -229,11 +229,11 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   const { backup } = facts;
   if (backup === undefined) return { kind: "look" };
   if (backup === "none") return undefined;
-  if (backup.owner === "open") return BEFORE_FORCE;
+  if (backup.owner === "asking") return BEFORE_FORCE;
   switch (backup.relation) {
     case "same":
     case "ahead":
-      if (backup.owner !== "alive" || facts.force === undefined) return undefined;
+      if (backup.owner !== "rejected" || facts.force === undefined) return undefined;
       return cutOff(`has answered through the backup at ${backup.url}`);
     case "unrelated": // the member serves without a backup, and says so
       return undefined;

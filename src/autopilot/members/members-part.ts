@@ -116,11 +116,14 @@ export class MembersPart implements RunningPart {
       ...this.#notes.content.listedUrls,
       ...[...lists.list.addresses, ...named].flatMap(({ peerUrls }) => peerUrls),
     ];
+    const isChecked = (backup?.state.timeline ?? 0) > 0;
+    let { conflict } = this.#notes.content;
     for (const answer of answers) {
       const peer = runningOf(answer);
       // Members with the same leader in the same term have the same history.
       if (leader === 0n || peer?.clusterId !== clusterId || peer.leader !== leader || peer.term !== term) continue;
       this.#notes.learn(answer.report!.history ?? {});
+      if (peer.memberId === leader) conflict = answer.report!.history?.conflict;
       adoptName(this.#member, this.#notes, answer.report!.history?.historyName);
       if (answer.report!.list === lists.list.text) listed.push(...(answer.report!.listedUrls ?? []));
     }
@@ -130,8 +133,8 @@ export class MembersPart implements RunningPart {
     const listedUrls = [...new Set(listed)].filter(
       (url) => !isCurrent || addresses.some(({ peerUrls }) => peerUrls.includes(url)),
     );
-    const isChecked = (backup?.state.timeline ?? 0) > 0;
-    await this.#notes.save({ listedUrls, ...(isChecked && { uncheckedAfter: undefined }) });
+    if (leader === this.#member.memberId) conflict = backup?.state.conflict ?? (isChecked ? undefined : conflict);
+    await this.#notes.save({ listedUrls, conflict, ...(isChecked && { uncheckedAfter: undefined }) });
   }
 
   async #carryOut(change: Change): Promise<void> {

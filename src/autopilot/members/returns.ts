@@ -1,17 +1,17 @@
 /** Asks the other members and the backup until a member with data may start: carries out `decideReturn`. One object for the whole process. */
-import { BackupError } from "../../backup/service/index.js";
+import { AT_START, BackupError, step, type StartFacts } from "../../backup/service/index.js";
 import { MemberError, type Member } from "../../server/member/index.js";
 import { AutopilotError } from "../errors.js";
-import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
+import { BackupCheck, STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
-import { maybeOtherHistory } from "../history/other-history.js";
+import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide } from "../history/sides.js";
 import { countInLog } from "../history/write-counts.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
-import { withUnlisted } from "../survey.js";
+import { maybeHistoryOf, withUnlisted } from "../survey.js";
 import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
@@ -20,9 +20,15 @@ const CLUSTER_ALIVE =
 
 export class Returns {
   /** See `SourceStatus`. */
-  isCopy = false;
+  #isCopy = false;
   /** See `ReturnFacts`. */
   #caughtUpTo: number | undefined;
+
+  /** What the backup's writer must know of this member's start. */
+  factsFor(notes: Notes | undefined): StartFacts | undefined {
+    const { uncheckedAfter, takesOver } = notes?.content ?? {};
+    return notes && { uncheckedAfter, takesOver, isCopy: this.#isCopy };
+  }
 
   /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
@@ -42,7 +48,9 @@ export class Returns {
       const answers = await run.ask(withUnlisted(list.addresses, members), () => ({ id: member.memberId }));
       obeyDecision(run, own, answers);
       const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
-      const verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
+      let verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
+      if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen))
+        verdict = decideReturn({ ...known, ...now, backup: "none" });
       const wouldForce = orders.force !== undefined && !isOnlyVoter;
       switch (verdict.kind) {
         case "removed":
@@ -66,7 +74,7 @@ export class Returns {
                 ? ". This disk was an old copy. Any later writes are lost and their revisions are used again, so restart the clients"
                 : ""),
           );
-          this.isCopy = isOnlyVoter;
+          this.#isCopy = isOnlyVoter;
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
           await orders.onCaughtUp(own, result, seen!.end!.at);
           return run.startAgain();
@@ -84,7 +92,7 @@ export class Returns {
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
           else if (chosen === "continue" && verdict.cause === "behind-backup" && (await check!.isClusterAlive()))
             journal.onAction("members", "drop-order", CLUSTER_ALIVE);
-          else if (chosen === "continue") await handOver(run, own.clusterId);
+          else if (chosen === "continue") await handOver(run, notes, own.clusterId, seen);
           if (usesBackup) seen = undefined;
           break;
         }
@@ -135,6 +143,7 @@ async function noteBackup(
 ): Promise<void> {
   if (seen === undefined) return;
   notes.learn(seen);
+  if (seen.relation === "same" || seen.relation === "ahead") return notes.save({ uncheckedAfter: undefined });
   if (seen.relation !== "unknown") return notes.save();
   run.context.platform.log.warn(
     "starting without an answer from the backup; the member compares its data with the backup when the store responds again",
@@ -145,15 +154,33 @@ async function noteBackup(
   await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
 }
 
-/** Hands the backup over to this member's cluster. After a failure the member offers its choices again. */
-async function handOver(run: Run, clusterId: string): Promise<void> {
-  const { backup, journal } = run.context;
-  try {
-    await run.race(backup!.handOver(clusterId));
-  } catch (error) {
+/** Whether the backup would hold this member back, but for what it or a fellow member has noted. */
+function isReleased({ own, answers, isOnlyVoter }: Omit<ReturnFacts, "backup">, notes: Notes, seen?: BackupFacts): boolean {
+  if (seen?.tenure === undefined) return false;
+  const { relation, tenure } = seen;
+  const others = answers.flatMap((answer) => (isOnlyVoter || isApart(own, answer) ? [] : (maybeHistoryOf(answer) ?? [])));
+  const noted = [notes.content, ...others.filter(({ clusterId }) => clusterId === own.clusterId)];
+  const { effects } = step(AT_START, {
+    kind: "start",
+    relation,
+    isKnown: noted.some(({ conflict }) => conflict === tenure),
+    isOrdered: noted.some(({ takesOver }) => takesOver?.includes(tenure)),
+    isUnchecked: notes.content.uncheckedAfter !== undefined,
+  });
+  return effects.includes("release");
+}
+
+/** Notes a person's order, and tries it at once, so that the other history cannot start meanwhile. Otherwise the leader carries it out. */
+async function handOver(run: Run, notes: Notes, clusterId: string, seen?: BackupFacts): Promise<void> {
+  const { backup, platform } = run.context;
+  if (seen?.tenure === undefined) return;
+  notes.learn({ takesOver: [seen.tenure] });
+  await notes.save();
+  const attempt = backup!.handOver(clusterId, seen).catch((error: unknown) => {
     if (!(error instanceof BackupError)) throw error;
-    journal.onAction("members", "drop-order", `this cluster cannot take over the backup: ${error.detail}`);
-  }
+    platform.log.warn("the backup is handed over to this cluster when the store accepts it", { error: error.detail });
+  });
+  await run.within(STORE_TIMEOUT_MS, attempt);
 }
 
 /**

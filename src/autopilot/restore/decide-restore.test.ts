@@ -16,7 +16,7 @@ function backup(voters: string, stillSeconds: number, moves = 0, more: object = 
     at: 0,
     voters: voters.split(" ").map(urlsOf),
   } as const;
-  return { ...found, stillMs: 1000 * stillSeconds, moves, silentMs: 8000, owner: "unknown", ...more };
+  return { ...found, stillMs: 1000 * stillSeconds, moves, owner: "cleared", ...more };
 }
 
 /** `!` marks a wait that needs a person. */
@@ -34,11 +34,11 @@ const CASES: [title: string, view: BackupView, outcome: string, more?: Partial<R
   ["it has moved twice, long ago", backup("m1 m2 m3", 1e6, 2), "restore"],
   [
     "its owner has had too little time to answer",
-    backup("m1 m2 m3", 60, 0, { silentMs: 7999 }),
+    backup("m1 m2 m3", 60, 0, { owner: "asking" }),
     "restore",
     { electionMs: 10 },
   ],
-  ["its owner has just answered", backup("m1 m2 m3", 60, 0, { owner: "alive" }), "restore"],
+  ["its owner has just answered", backup("m1 m2 m3", 60, 0, { owner: "rejected" }), "restore"],
   ["its owner was once seen running", backup("m1 m2 m3", 1e6, 0, { owner: "noted" }), "other-cluster!"],
   ["a majority of its voters is listed", backup("m2 m3 x", 5), "restores"],
   ["its only voter is listed", backup("m3", 5), "restores"],

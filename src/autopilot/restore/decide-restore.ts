@@ -5,7 +5,7 @@
 import { majorityOf } from "../../base/majority.js";
 import { formatDuration } from "../../base/go-values.js";
 import { utcText } from "../../base/utc-time.js";
-import { OWNER_SILENT_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
+import { restoreCommand, type BackupFinding, type Ownership } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { MemberAddress } from "../survey.js";
 
@@ -17,10 +17,8 @@ export type BackupView =
       /** How long the end of the backup has not changed, and how often this member has seen it change. */
       readonly stillMs: number;
       readonly moves: number;
-      /** How long the backup's owner has left this member's question unanswered; 0 if it was not asked. */
-      readonly silentMs: number;
-      /** `alive`: this check has shown that the owner runs. `noted`: an earlier check has, and its `OwnerNote` still exists. */
-      readonly owner: "unknown" | "alive" | "noted";
+      /** The outcome of the question to the owner. `noted`: the owner has answered earlier, and the `OwnerNote` still exists. */
+      readonly owner: Ownership["phase"] | "noted";
     });
 
 export interface RestoreFacts {
@@ -61,7 +59,7 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
   const barred = maybeBarred(facts, view);
   if (barred !== undefined) return barred;
   const isStill = view.stillMs >= (STILL_MIN[view.moves] ?? Infinity) * electionMs;
-  if (view.owner === "unknown" && isStill && view.silentMs >= OWNER_SILENT_MS) return { kind: "restore" };
+  if (view.owner === "cleared" && isStill) return { kind: "restore" };
   return waitFor("restore", "all listed members are empty; the backup is restored unless its cluster still runs");
 }
 

@@ -2,6 +2,7 @@
 import { CodedError } from "../../base/errors.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
+import { OwnerQuestion } from "../history/owner-question.js";
 import type { Wait } from "../journal.js";
 import type { Run } from "../run.js";
 import type { MemberAddress } from "../survey.js";
@@ -35,8 +36,7 @@ export class Restorer {
   readonly #note: OwnerNote;
   /** The list of the last decision. */
   #addresses: readonly MemberAddress[] = [];
-  /** Whether a question to the backup's owner is open. */
-  #isAsking = false;
+  #question: OwnerQuestion | undefined;
   #view: BackupView | undefined;
   #lookedAt = -Infinity;
   #needsPerson = false;
@@ -63,14 +63,14 @@ export class Restorer {
     if (!areAllEmpty) {
       [this.#view, this.#lookedAt] = [undefined, -Infinity];
       this.#still &&= { ...this.#still, since: Infinity, moves: Math.min(this.#still.moves, 1) };
-      this.#isAsking = false; // the answer could come from a listed member whose data has come back
+      this.#question = undefined; // the answer could come from a listed member whose data has come back
       return;
     }
     // The members were empty both before and after the sign of life, so it came from another cluster.
-    if (this.#view?.kind === "backup" && this.#view.owner === "alive") {
+    if (this.#view?.kind === "backup" && this.#view.owner === "rejected") {
       await this.#note.write();
       this.#view = { ...this.#view, owner: "noted" };
-      [this.#still, this.#isAsking] = [undefined, false];
+      [this.#still, this.#question] = [undefined, undefined];
       await this.#discardFiles();
     }
     const isDue = clock.now() - this.#lookedAt >= (this.#needsPerson ? LOOK_SELDOM : LOOK) * options.electionMs;
@@ -153,16 +153,16 @@ export class Restorer {
     try {
       const found = await this.#run.race(this.#backup.find());
       if (found.kind === "empty") return found;
-      const unasked = { ...found, stillMs: 0, moves: 0, silentMs: 0 };
+      const unasked = { ...found, stillMs: 0, moves: 0 };
       if (await this.#note.exists()) return { ...unasked, owner: "noted" };
       const facts = { url: this.#backup.url, name: this.#run.context.options.name, addresses: this.#addresses };
       if (maybeBarred(facts, found) === undefined) return await this.#watchOwner(found, began);
-      [this.#still, this.#isAsking] = [undefined, false];
-      return { ...unasked, owner: "unknown" };
+      [this.#still, this.#question] = [undefined, undefined];
+      return { ...unasked, owner: "asking" };
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;
-      this.#isAsking = false; // the store may fail for the owner, too
+      this.#question = undefined; // the store may fail for the owner, too
       return { kind: "failed", code: String(error.code), detail: error.detail };
     }
   }
@@ -179,15 +179,9 @@ export class Restorer {
       : { end: found.end, since: clock.now(), moves };
     this.#still = still;
     const to = { clusterId: found.clusterId, needsLeader: false };
-    const { answeredBy, silentMs } = await this.#run.race(this.#backup.askOwner(to, !this.#isAsking));
-    this.#isAsking = true;
-    return {
-      ...found,
-      stillMs: Math.max(0, began - still.since),
-      moves: still.moves,
-      silentMs,
-      owner: answeredBy !== undefined || still.moves >= MOVES_OF_LIVING_OWNER ? "alive" : "unknown",
-    };
+    const phase = await this.#run.race((this.#question ??= new OwnerQuestion()).poll(this.#backup, to));
+    const owner = still.moves >= MOVES_OF_LIVING_OWNER ? "rejected" : phase;
+    return { ...found, stillMs: Math.max(0, began - still.since), moves: still.moves, owner };
   }
 
   async #prepare({ end, index, at }: Found): Promise<void> {

@@ -177,8 +177,8 @@ export class Backup implements BackupService {
     return entriesAfter(this.#d, clusterId, index);
   }
 
-  async handOver(clusterId: string): Promise<void> {
-    await handOver(this.#d, clusterId, true);
+  async handOver(clusterId: string, seen?: BackupComparison): Promise<void> {
+    await handOver(this.#d, clusterId, !seen?.isContinued, seen?.tenure);
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {

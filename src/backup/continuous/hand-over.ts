@@ -3,6 +3,7 @@ import { BackupError } from "../service/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import { mustHaveTimeline } from "./reading/timeline.js";
 import { maybeNewest } from "./writing/attach/attach-facts.js";
+import { tenureOf } from "./writing/attach/finding.js";
 import { CheckedStore } from "./writing/checked-store.js";
 import { seal } from "./writing/attach/succession.js";
 
@@ -13,20 +14,24 @@ const ATTEMPTS_MAX = 20;
  * Ends the newest timeline. Its cluster stops writing, and the leader of the other one begins the next.
  *
  * @param clusterId in hexadecimal, without leading zeros
- * @param isForTwin see `FrameHeader`
+ * @param isForOtherHistory see `FrameHeader.isForTwin`
+ * @param tenure only this one is ended
  * @returns the timeline that has ended, and its cluster
  * @throws BackupError
  */
 export async function handOver(
   given: BackupDependencies,
   clusterId: string,
-  isForTwin = false,
+  isForOtherHistory = false,
+  tenure?: string,
 ): Promise<{ readonly timeline: number; readonly clusterId: string }> {
   const d = { ...given, store: new CheckedStore(given) };
   await mustHaveTimeline(d);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const newest = await maybeNewest(d);
-    if (newest !== undefined && (await seal(d, newest, { clusterId, cause: "hand-over" }, isForTwin)))
+    if (newest === undefined) continue;
+    const hasEnded = tenure !== undefined && tenure !== tenureOf(newest);
+    if (hasEnded || (await seal(d, newest, { clusterId, cause: "hand-over" }, isForOtherHistory)))
       return { timeline: newest.timeline.number, clusterId: newest.timeline.record.clusterId };
   }
   throw new BackupError("BACKUP_OTHER_CLUSTER", `a cluster keeps writing to ${d.store.url}: stop it, and try again`);

@@ -7,7 +7,7 @@
  *     DIR.restoring/data                →  DIR
  *     DIR/member.restoring/data/member  →  DIR/member    if DIR exists: it may be a mount point
  */
-import { joinPath, parentPath, publishFile, type Disk } from "../../base/platform/index.js";
+import { joinPath, parentPath } from "../../base/platform/index.js";
 import { CodedError } from "../../base/errors.js";
 import { hexText } from "../../base/text.js";
 import { BackupError } from "../service/index.js";
@@ -23,7 +23,7 @@ import {
   type RestoreOptions,
 } from "../../recovery/restore/index.js";
 import type { BackupDependencies } from "./dependencies.js";
-import { encodeRecord, SUCCESSION_FILE, type Succession } from "./format/records.js";
+import { writeNote } from "./writing/attach/attach-facts.js";
 import type { Catalog } from "./reading/catalog.js";
 import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./reading/rebuild-point.js";
 
@@ -88,7 +88,7 @@ export async function restoreBackup(
     });
     if (walDir !== undefined) made.push(walDir);
     if (options.copyOf === undefined)
-      await writeNote(disk, staged, { timelineId, sequence, clusterId: hexText(restored.clusterId) });
+      await writeNote(d, layoutOf(staged), { timelineId, sequence, clusterId: hexText(restored.clusterId) });
     const isEarlier = options.point !== undefined || rebuilt.timeline !== catalog.newest.timeline.number;
     const access = isEarlier
       ? {
@@ -145,9 +145,4 @@ async function bumpFor(catalog: Catalog, { timeline: restored, revision }: Rebui
     seen = Math.max(seen, last?.revision ?? seen + REVISION_BUMP);
   }
   return REVISION_BUMP + seen - revision;
-}
-
-function writeNote(disk: Disk, dataDir: string, note: Succession): Promise<void> {
-  const path = joinPath(layoutOf(dataDir).memberDir, SUCCESSION_FILE);
-  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
 }

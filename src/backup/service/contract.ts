@@ -44,6 +44,8 @@ export interface SourceStatus {
   readonly isCopy?: boolean | undefined;
   /** Set if the member went on alone after this entry while the store did not answer. Later entries in the backup are then not its own. */
   readonly uncheckedAfter?: number | undefined;
+  /** The tenures that a person has ordered this cluster to end. */
+  readonly takesOver?: readonly string[] | undefined;
   /** Size of `db`. */
   readonly databaseBytes: number;
 }
@@ -107,6 +109,8 @@ export interface BackupState {
   readonly rehearsalDueAt: number;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
+  /** See `Ownership`. */
+  readonly conflict?: string | undefined;
   /** The tasks that failed at their last attempt, and the reason why the backup needs a new snapshot before it can be restored. */
   readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
   /** Totals since the start of the process. */
@@ -177,6 +181,9 @@ export interface BackupComparison {
         readonly at: number;
       })
     | undefined;
+  /** The newest timeline's tenure, and whether the member's log continues that timeline. */
+  readonly tenure?: string;
+readonly isContinued?: boolean;
   /** The clusters that had the backup before the member's own. */
   readonly replaced: readonly string[];
 }
@@ -220,8 +227,8 @@ export interface BackupService {
   weigh(member: StoredMember): Promise<Weights>;
   /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
-  /** As `walnut archive hand-over`, for a member whose log does not continue the backup. */
-  handOver(clusterId: string): Promise<void>;
+  /** As `walnut archive hand-over`, to the history that was compared, and only from that tenure. By default, to any other history. */
+  handOver(clusterId: string, seen?: BackupComparison): Promise<void>;
   /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
   prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;
   /** Gives the backup to the prepared cluster. Returns false, without effect, if its end has moved. */

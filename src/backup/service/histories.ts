@@ -55,24 +55,13 @@ export interface Weights {
    * Set if the backup was this cluster's until the fork, and no person has handed it over. Who has it now:
    *
    * - `elsewhere`: a forced member, or a copy or a restored cluster at other addresses;
-   * - `twin`: a copy at the same addresses, so either side may be the original;
-   * - `in-place`: a restored cluster at the same addresses, whose raised revision this cluster's clients may have seen.
+   * - `copied-here`: a copy at the same addresses, so either side may be the original;
+   * - `restored-here`: a restored cluster at the same addresses, whose raised revision this cluster's clients may have seen.
    */
-  readonly taker: "elsewhere" | "twin" | "in-place" | undefined;
+  readonly holder: "elsewhere" | "copied-here" | "restored-here" | undefined;
 }
 
-export const UNWEIGHED: Weights = { own: undefined, backup: undefined, taker: undefined };
-
-/** `when-silent`: as soon as the other side does not answer. `unless-answered`: only if it does not answer the first time. */
-export type TakeBack = "now" | "when-silent" | "unless-answered" | "no";
-
-/** Whether a cluster that serves takes its backup back. A history without writes never wins over one with some. */
-export function decideTakeBack({ own, backup, taker }: Weights): TakeBack {
-  if (backup !== 0 || own === undefined || taker === undefined) return "no";
-  if (taker === "twin") return "unless-answered";
-  if (own > 0) return "now";
-  return taker === "elsewhere" ? "when-silent" : "no";
-}
+export const UNWEIGHED: Weights = { own: undefined, backup: undefined, holder: undefined };
 
 /** The first forced start of `history` that `other` has not gone through. */
 export function maybeForkFrom(history: History, { forks }: History): Fork | undefined {

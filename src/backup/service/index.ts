@@ -3,9 +3,7 @@ export type * from "./contract.js";
 export { isClientWrite } from "./client-writes.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export {
-  decideTakeBack,
   UNWEIGHED,
-  type TakeBack,
   type Weights,
   isContained,
   maybeForkFrom,
@@ -13,7 +11,8 @@ export {
   type History,
   type Relation,
 } from "./histories.js";
-export { sourceOfMember } from "./member-source.js";
+export { sourceOfMember, type StartFacts } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
+export * from "./ownership.js";
 export { restoreCommand } from "./restore-command.js";
 export { OWNER_POLL_MS, OWNER_SILENT_MS } from "./contract.js";

@@ -11,7 +11,7 @@ const SILENT_TICKS_MAX = 2;
 const LOG_ENDS_MAX = 32;
 
 /** What autopilot knows of the member's start. */
-export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "isCopy">;
+export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "isCopy" | "takesOver">;
 
 /**
  * `status` also works after the member has stopped, and then returns its last role.

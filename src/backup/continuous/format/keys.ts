@@ -16,7 +16,7 @@ export const RETENTION_KEY = "retention.json";
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
 /** The end of the backup at which a copy with the owner's addresses was rejected. */
-export const TWIN_KEY = "owner-twin.json";
+export const COPY_KEY = "owner-twin.json";
 
 /** Characters of a timeline's ID in the names of its snapshots. */
 const OWNER_CHARS = 8;

@@ -66,6 +66,8 @@ export interface TimelineRecord {
   readonly cause: (typeof CAUSES)[number];
   /** The clusters of earlier timelines, which retention may have removed. */
   readonly ancestors?: readonly string[] | undefined;
+  /** Names the timelines that one owner has written in a row; `id` by default. */
+  readonly tenure?: string | undefined;
   /** The position of the timeline's first snapshot. */
   readonly start: Position;
   /** Set if autopilot has restored this cluster from the backup. */
@@ -157,6 +159,7 @@ const TIMELINE_FIELDS = {
   clusterId: id,
   cause: oneOf(CAUSES),
   ancestors: optional(list(id)),
+  tenure: optional(timelineId),
   start: position,
   restore: optional(object({ at: time, stateAt: time, index: count })),
   earlyWrites: optional(count),
@@ -235,7 +238,7 @@ export interface Succession {
 
 /** In the folder `member`. */
 export const SUCCESSION_FILE = "restored-from.json";
-/** Also in `member`, with the same fields. It records the end and the owner of a backup whose owner has answered this member. */
+/** Also in `member`, with the same fields. It records that an owner has answered this member. `timelineId` is the tenure. */
 export const REFUSAL_FILE = "backup-in-use.json";
 
 export const decodeSuccession = decoder<Succession>("the note of a restore", {
@@ -245,11 +248,11 @@ export const decodeSuccession = decoder<Succession>("the note of a restore", {
 });
 
 /** The end of the backup at which a copy at the same addresses was rejected, with the index of the last request before it. */
-export interface TwinEnd extends Succession {
+export interface CopyEnd extends Succession {
   readonly markIndex: number;
 }
 
-export const decodeTwinEnd = decoder<TwinEnd>("the record of a rejected copy", {
+export const decodeCopyEnd = decoder<CopyEnd>("the record of a rejected copy", {
   timelineId,
   sequence: count,
   clusterId: id,

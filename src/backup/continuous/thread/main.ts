@@ -105,8 +105,8 @@ class Service implements BackupCalls {
     return this.#backup.entriesAfter(clusterId, index);
   }
 
-  handOver(clusterId: string): ReturnType<Backup["handOver"]> {
-    return this.#backup.handOver(clusterId);
+  handOver(...all: Parameters<Backup["handOver"]>): ReturnType<Backup["handOver"]> {
+    return this.#backup.handOver(...all);
   }
 
   prepareRestore(order: RestoreOrder): ReturnType<Backup["prepareRestore"]> {

@@ -8,7 +8,7 @@ import { formatDuration } from "../../../base/go-values.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
 import type {
-  Addressee,
+Addressee, BackupComparison,
   BackupFinding,
   BackupService,
   BackupSetup,
@@ -124,8 +124,8 @@ export class ThreadBackup implements BackupService {
     return this.#running().link.call("entriesAfter", clusterId, index);
   }
 
-  async handOver(clusterId: string): ReturnType<BackupService["handOver"]> {
-    return this.#running().link.call("handOver", clusterId);
+  async handOver(clusterId: string, seen?: BackupComparison): ReturnType<BackupService["handOver"]> {
+    return this.#running().link.call("handOver", clusterId, seen);
   }
 
   async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {

@@ -5,7 +5,7 @@
  */
 import { describeError } from "../../../base/errors.js";
 import {
-  BackupError,
+answersAs, BackupError,
   type BackupSource,
   type BackupState,
   type UploadRole,
@@ -69,8 +69,6 @@ export class Writer implements ChainHolder {
   #status: SourceStatus | undefined;
   #restore: BackupState["restore"];
   #mustAttach = false;
-  /** Whether the member has neither followed a leader nor written to the backup since its start. */
-  #isFresh = true;
   #isStopping = false;
   /** The problem that `stop` reports if its time runs out now; undefined once nothing is left to upload. */
   #stopProblem: string | undefined = "the store has not answered in time";
@@ -87,24 +85,13 @@ export class Writer implements ChainHolder {
     const { uploadMs, bytesPerSecondMax } = d.options;
     this.#d = d;
     this.#pacer = new Pacer(d.clock, bytesPerSecondMax);
-    this.#attacher = new Attacher({ ...d, pacer: this.#pacer });
+    this.#attacher = new Attacher({ ...d, pacer: this.#pacer }, () => this.attachAgain());
     this.#lag = new Lag(d, this.#arrivals);
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
   }
 
-  get state(): Pick<
-    BackupState,
-    | "role"
-    | "timeline"
-    | "durableIndex"
-    | "uploadedAt"
-    | "completeAt"
-    | "snapshotAt"
-    | "rehearsal"
-    | "rehearsalDueAt"
-    | "restore"
-  > {
+  get state(): Omit<BackupState, "isConditional" | "problems" | "failures" | keyof Totals> {
     const role = this.#status?.role ?? "none";
     const { timeline, index, at } = this.#durable;
     const { snapshot, rehearsal } = this.#maintainer ?? {};
@@ -118,6 +105,7 @@ export class Writer implements ChainHolder {
       rehearsal,
       rehearsalDueAt: this.#maintainer?.rehearsalDueAt ?? 0,
       restore: this.#restore,
+conflict: this.#attacher.ownership.conflict,
     };
   }
 
@@ -154,8 +142,9 @@ export class Writer implements ChainHolder {
   /** The cluster for which this member answers questions to the backup's owner. Followers leave that to their leader. */
   maybeOwner(): Owner | undefined {
     const status = this.#status;
-    if (status === undefined || status.role === "none" || this.#attacher.isOutsider) return undefined;
-    return { clusterId: status.clusterId, isLeader: status.role === "leader" };
+    if (status === undefined || status.role === "none") return undefined;
+    const by = answersAs(this.#attacher.ownership, status.role === "leader");
+    return by && { clusterId: status.clusterId, isLeader: by === "leader" };
   }
 
   #completeAt(): number {
@@ -193,7 +182,7 @@ export class Writer implements ChainHolder {
         if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
         // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
         const needsSnapshot = chain === undefined && role === "leader";
-        const problem = this.#attacher.isOutsider
+        const problem = this.#attacher.ownership.phase === "asking"
           ? "the member has not yet found out whether the backup's owner still runs"
           : "the backup needs a new snapshot before it can take more log entries";
         this.#stopProblem = needsSnapshot ? problem : undefined;
@@ -234,11 +223,9 @@ export class Writer implements ChainHolder {
   #onRole({ role }: SourceStatus, at: number): void {
     this.#waits.succeeded();
     this.#d.tasks.forget("log");
-    this.#attacher.claim.dropQuestion();
-    if (role === "none") this.#attacher.isOutsider = false; // a follower leaves that question to its leader
+    this.#attacher.onRole(role === "none");
     this.#mustAttach = true; // another member may have written meanwhile
     if (role !== "leader") this.#endMaintainer();
-    if (role === "none") this.#isFresh = false;
     if (role === "none") [this.#durable, this.#uploaderSince] = [{ timeline: 0, index: 0, at: 0 }, 0];
     else this.#uploaderSince ||= at;
   }
@@ -248,7 +235,7 @@ export class Writer implements ChainHolder {
     const { chain } = this;
     if (this.#isStopping) return;
     if (status.role === "none" || (status.role === "stand-in" && !this.#d.isConditional())) {
-      if (chain !== undefined || this.#attacher.hasCopy) tasks.begin("log", () => this.#release());
+      if (chain !== undefined || this.#attacher.firstSnapshot.hasCopy) tasks.begin("log", () => this.#release());
       return;
     }
     if (chain === undefined || this.#mustAttach) {
@@ -290,25 +277,25 @@ export class Writer implements ChainHolder {
       throw error;
     });
     if (attached !== undefined) this.#onAttached(attached);
-    else if (this.#attacher.claim.isAsking) this.#askAgainAt = clock.now() + this.#d.options.uploadMs;
+    else if (this.#attacher.ownership.question !== undefined) this.#askAgainAt = clock.now() + this.#d.options.uploadMs;
     else this.#waits.failed(clock.now());
     return attached?.chain;
   }
 
   #onAttached({ chain, began }: Attached): void {
     const { log, store, totals } = this.#d;
-    const { number: timeline, id } = chain.timeline.record;
+    const { number: timeline, id, cause } = chain.timeline.record;
     const { index, at } = chain.head.position;
     if (this.#maintainer?.timeline.record.id !== id) this.#endMaintainer();
     const fields = { url: store.url, timeline, index };
-    if (began?.cause === "gap" || began?.cause === "damage") {
+    if (began?.isGap) {
       totals.gaps++;
       totals.gapAt = this.#d.clock.wallNow();
       log.warn("began a new timeline of the backup: the moments since the end of the last one cannot be restored", {
         ...fields,
-        cause: began.cause,
+        cause,
       });
-    } else if (began !== undefined) log.info("began a timeline of the backup", { ...fields, cause: began.cause });
+    } else if (began !== undefined) log.info("began a timeline of the backup", { ...fields, cause });
     else if (this.#durable.timeline !== timeline) log.info("continuing the backup", fields);
     totals.uploadedBytes.snapshot += began?.snapshotBytes ?? 0;
     this.chain = chain;
@@ -316,24 +303,6 @@ export class Writer implements ChainHolder {
     this.#durable = { timeline, index, at };
     this.#lag.onStored({ index, at });
     this.#waits.succeeded();
-    if (this.#isFresh && began === undefined && !this.#isStopping) void this.#lookForOriginal(chain);
-    this.#isFresh = false;
-  }
-
-  /** A copy of the disks at the same addresses looks like a restart, which must not wait. So this member asks while it uploads. */
-  async #lookForOriginal({ timeline }: Chain): Promise<void> {
-    const since = this.#uploaderSince;
-    const leads = (): boolean => !this.#isStopping && this.#status?.role === "leader" && this.#uploaderSince === since;
-    if (!leads()) return;
-    try {
-      const by = await this.#d.probe.askRoutinely(timeline.record.clusterId, (ms) => this.#pacer.pause(ms).then(leads));
-      // A fellow member of an earlier release answers, too.
-      if (!leads() || (by !== "leader" && (by !== "unknown" || this.#status!.voters.length > 1))) return;
-      this.#attacher.claim.onTwin();
-      this.attachAgain();
-    } catch (error) {
-      this.#d.log.debug("cannot ask whether the backup has another owner", { error: describeError(error) });
-    }
   }
 
   #onUploaded({ timeline, head }: Chain, bytes: number): void {
@@ -361,7 +330,7 @@ export class Writer implements ChainHolder {
 
   async #release(): Promise<void> {
     await this.#detach();
-    await this.#attacher.dropCopy();
+    await this.#attacher.firstSnapshot.drop();
   }
 
   async #detach(): Promise<void> {

@@ -1,5 +1,5 @@
-/** Gathers the facts for `decideAttach`. */
-import { joinPath, type Disk } from "../../../../base/platform/index.js";
+/** Gathers the facts for `viewOf`. */
+import { joinPath, publishFile, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import {
   BackupError,
@@ -12,7 +12,7 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { matchOf, proofAfter, type Proof } from "../../format/proof.js";
 import { disputeKey } from "../../format/keys.js";
 import {
-  decodeSuccession,
+  decodeSuccession, encodeRecord,
   RECORD_BYTES_MAX,
   SUCCESSION_FILE,
   type Position,
@@ -21,7 +21,7 @@ import {
 import { maybeRecord } from "../../reading/objects.js";
 import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
-import { continues, type Comparison } from "./decide-attach.js";
+import { continues, type Comparison } from "./finding.js";
 
 /** Entries before a snapshot that are searched for a request. */
 const MARK_ENTRIES_MAX = 64;
@@ -140,4 +140,9 @@ export async function maybeSuccession(
   } finally {
     await file.close();
   }
+}
+
+export function writeNote({ disk }: Pick<BackupDependencies, "disk">, { memberDir }: Pick<BackupSource, "memberDir">, note: Succession, name = SUCCESSION_FILE): Promise<void> {
+  const path = joinPath(memberDir, name);
+  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
 }

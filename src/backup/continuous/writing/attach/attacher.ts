@@ -1,79 +1,68 @@
-/** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the permission of `Claim`. */
-import { BackupError, type SourceStatus } from "../../../service/index.js";
-import { disputeKey } from "../../format/keys.js";
-import { encodeRecord, type TimelineRecord, type TwinEnd } from "../../format/records.js";
-import { Timeline } from "../../reading/timeline.js";
+/** Finds or begins the timeline that a member writes: gathers the events for `step`, and carries out its effects. */
+import { describeError } from "../../../../base/errors.js";
 import {
-  hasEntryAfter,
-  compareWithNewest,
-  proofAt,
-  maybeNewest,
-  maybeSuccession,
-  type Newest,
-} from "./attach-facts.js";
+  AT_START,
+  BackupError,
+  isConflict,
+  step,
+  type Effect,
+  type Ownership,
+  type OwnershipEvent,
+  type SourceStatus,
+  type View,
+} from "../../../service/index.js";
+import { COPY_KEY, disputeKey } from "../../format/keys.js";
+import { decodeCopyEnd, encodeRecord, REFUSAL_FILE, type CopyEnd } from "../../format/records.js";
+import { handOver } from "../../hand-over.js";
+import type { OwnerProbe } from "../../owner-check.js";
+import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
+import type { Head, Timeline } from "../../reading/timeline.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
-import { Claim, type ClaimDependencies } from "./claim.js";
-import { decideAttach, ownedReason, type Attachment, type Comparison } from "./decide-attach.js";
-import { countOwn } from "./weigh.js";
-import type { BackupOptions } from "../options.js";
-import type { Scratch } from "../scratch.js";
-import {
-  commitSnapshot,
-  copySource,
-  FIRST_POSITION,
-  uploadSnapshot,
-  type DatabaseCopy,
-  type UploadedSnapshot,
-} from "../snapshots.js";
-import { commitTimeline, nextRecord } from "./succession.js";
-import type { Pacer } from "../pacer.js";
+import { compareWithNewest, maybeNewest, maybeSuccession, writeNote, type Newest } from "./attach-facts.js";
+import { weigh } from "./count-writes.js";
+import { causeOf, continues, explainRejection, positionOf, tenureOf, viewOf, type AttachFacts } from "./finding.js";
+import { FirstSnapshot, type FirstSnapshotDependencies } from "./first-snapshot.js";
 
 /** Intervals between uploads after which a leader has applied all that others could upload. */
 const BEHIND_INTERVALS_MAX = 5;
 
-export interface AttacherDependencies extends ClaimDependencies {
-  readonly options: BackupOptions;
-  readonly scratch: Scratch;
-  readonly pacer: Pacer;
-}
+export type AttacherDependencies = FirstSnapshotDependencies & { readonly probe: OwnerProbe };
 
-/** `began` is set for a new timeline. */
 export interface Attached {
   readonly chain: Chain;
-  readonly began?: { readonly cause: TimelineRecord["cause"]; readonly snapshotBytes: number };
+  /** Set for a new timeline. `isGap`: entries after the end of the last one were lost. */
+  readonly began?: { readonly isGap: boolean; readonly snapshotBytes: number };
 }
 
-/** The first snapshot of a timeline that has not begun yet. */
-interface FirstUpload extends UploadedSnapshot {
-  readonly previousId: string | undefined;
-  hasManifest: boolean;
-}
-
-/** Returns false while the owner has time to answer. @throws BackupError `BACKUP_OTHER_CLUSTER` if it has answered */
-type OwnerCheck = () => Promise<boolean>;
+type Facts = AttachFacts & { readonly status: SourceStatus; readonly newest: Newest | undefined };
 
 export class Attacher {
-  /** Whether the last attempt has found that the backup belongs, or may belong, to another cluster. */
-  isOutsider = false;
-  readonly claim: Claim;
+  readonly firstSnapshot: FirstSnapshot;
   readonly #d: AttacherDependencies;
-  /** The timeline that this member has marked as disputed. */
+  #ownership = AT_START;
+  #roleChanges = 0;
+  /** The timeline that this member has marked as disputed, and one whose writes need not be counted again. */
   #disputedId: string | undefined;
+  #countedId: string | undefined;
   /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
   #behind: { readonly index: number; readonly since: number } | undefined;
-  /** The copy for a new timeline whose upload has failed. */
-  #copy: DatabaseCopy | undefined;
-  /** That copy as it was uploaded, if a later step has failed. The next attempt continues from that step. */
-  #upload: FirstUpload | undefined;
+  readonly #detach: () => void;
 
-  constructor(d: AttacherDependencies) {
+  /** @param detach makes the writer attach again */
+  constructor(d: AttacherDependencies, detach: () => void) {
     this.#d = d;
-    this.claim = new Claim(d);
+    this.#detach = detach;
+    this.firstSnapshot = new FirstSnapshot(d);
   }
 
-  get hasCopy(): boolean {
-    return this.#copy !== undefined;
+  get ownership(): Ownership {
+    return this.#ownership;
+  }
+
+  onRole(isFollower: boolean): void {
+    this.#roleChanges++;
+    this.#step({ kind: "role", isFollower });
   }
 
   /**
@@ -82,182 +71,122 @@ export class Attacher {
    * @throws BackupError, DiskError
    */
   async attach(statusNow: () => Promise<SourceStatus>): Promise<Attached | undefined> {
+    const began = this.#d.clock.now();
+    const facts = await this.#gather(statusNow);
+    const effects = await this.#decide(facts);
+    if (effects.includes("begin")) return this.#begin(facts);
+    if (this.#ownership.question === undefined || effects.includes("continue")) await this.firstSnapshot.drop();
+    if (effects.includes("hand-over")) return this.attach(statusNow);
+    if (!effects.includes("continue")) return undefined;
+    const chain = this.#chainOf(facts.newest!.timeline, facts.newest!.head!, began);
+    if (effects.includes("check")) void this.#check(facts.status);
+    return { chain };
+  }
+
+  #step(event: OwnershipEvent): readonly Effect[] {
+    const { state, effects } = step(this.#ownership, event);
+    this.#ownership = state;
+    return effects;
+  }
+
+  async #gather(statusNow: () => Promise<SourceStatus>): Promise<Facts> {
     const d = this.#d;
-    const began = d.clock.now();
-    const [newest, twinEnd] = await Promise.all([maybeNewest(d), this.claim.maybeTwinEnd()]);
+    const [newest, copyEnd] = await Promise.all([
+      maybeNewest(d),
+      maybeRecord(d.store, COPY_KEY, decodeCopyEnd).catch(undefinedIfUnreadable),
+    ]);
     const succession = await maybeSuccession(d, d.source);
+    const refusal = await maybeSuccession(d, d.source, REFUSAL_FILE);
     const status = await statusNow();
-    const compared = newest && (await compareWithNewest(d, d.source.walDir, status, newest));
-    const decision = decideAttach({
-      url: d.store.url,
-      status,
-      newest: newest && { ...newest, record: newest.timeline.record },
-      comparison: compared,
-      succession,
-      isLongBehind: this.#isLongBehind(status, newest, compared),
+    const comparison = newest && (await compareWithNewest(d, d.source.walDir, status, newest));
+    if (comparison !== "behind" || status.appliedIndex >= (this.#behind?.index ?? Infinity)) this.#behind = undefined;
+    const now = d.clock.now();
+    if (comparison === "behind") this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: now };
+    const isLongBehind = now - (this.#behind?.since ?? now) >= BEHIND_INTERVALS_MAX * d.options.uploadMs;
+    return { status, newest, comparison, succession, refusal, copyEnd, isLongBehind };
+  }
+
+  /** Carries out all effects but those that attach. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
+  async #decide(facts: Facts): Promise<readonly Effect[]> {
+    const d = this.#d;
+    const { status, newest, comparison } = facts;
+    const view = await this.#withCounts(viewOf(facts), facts);
+    const effects = [...this.#step({ kind: "look", ...view })];
+    const { question } = this.#ownership;
+    const note = (): CopyEnd => ({
+      ...newest!.end,
+      clusterId: view.owner.clusterId,
+      markIndex: positionOf(newest!).mark?.index ?? 0,
     });
-    if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
-    const mayWrite = await this.#ownerCheckFor(status, newest, decision, twinEnd);
-    if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, mayWrite);
-    await this.dropCopy();
-    if (decision.kind === "wait" || !(await mayWrite())) return undefined;
-    const log = new CommittedLog(d.disk, d.source.walDir, newest!.head!.position.index + 1);
-    return this.#onAttached({ chain: new Chain(d, d.options, newest!.timeline, newest!.head!, log, began) });
-  }
-
-  async dropCopy(): Promise<void> {
-    const copy = this.#copy;
-    this.#copy = undefined;
-    this.#upload = undefined;
-    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
-  }
-
-  #onAttached(attached: Attached): Attached {
-    this.claim.onAttached(attached.chain.timeline.record.id);
-    this.isOutsider = false;
-    return attached;
-  }
-
-  /** An ordinary restart or election needs no permission, and neither does a cluster that the timeline was sealed for. */
-  async #ownerCheckFor(
-    status: SourceStatus,
-    newest: Newest | undefined,
-    { kind }: Attachment,
-    twinEnd: TwinEnd | undefined,
-  ): Promise<OwnerCheck> {
-    if (newest === undefined || newest.head?.successor === status.clusterId) return () => Promise.resolve(true);
-    const mustAsk = this.claim.mustAsk(status, newest, twinEnd);
-    this.isOutsider = mustAsk;
-    if (kind !== "wait" && (await this.claim.wasRefused(newest, mustAsk))) this.#refuse(status);
-    return mustAsk ? () => this.#ask(status, newest, true) : () => Promise.resolve(true);
-  }
-
-  async #ask(status: SourceStatus, newest: Newest, isFinal: boolean): Promise<boolean> {
-    if (status.role !== "leader") return false;
-    const permission = await this.claim.ask(status, newest, isFinal);
-    if (permission === "owned") this.#refuse(status);
-    return permission === "free";
-  }
-
-  #refuse(status: SourceStatus): never {
-    this.isOutsider = true;
-    throw new BackupError("BACKUP_OTHER_CLUSTER", ownedReason({ url: this.#d.store.url, status }));
-  }
-
-  async #takeBack(
-    status: SourceStatus,
-    newest: Newest,
-    { reason, isTwin }: Attachment & { readonly kind: "reject" },
-  ): Promise<Attached | undefined> {
-    this.isOutsider = true;
-    const way = status.role === "leader" ? await this.claim.takeBack(status, newest) : "no";
-    const isFinal = way === "unless-answered";
-    if (way !== "now" && isTwin) await this.#dispute(newest);
-    if (way === "no" || (isFinal && (await this.claim.wasRefused(newest, true)))) {
-      await this.dropCopy();
-      throw new BackupError("BACKUP_OTHER_CLUSTER", reason);
+    for (const effect of effects) {
+      if (effect === "ask") effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
+      else if (effect === "hand-over") await handOver(d, status.clusterId, !continues(comparison), view.tenure);
+      else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
+      else if (effect === "note-copy") await writeRecord(d.store, COPY_KEY, note());
+      else if (effect === "note-answer") await writeNote(d, d.source, { ...note(), timelineId: view.tenure }, REFUSAL_FILE);
     }
-    const mayWrite = async (): Promise<boolean> => way === "now" || this.#ask(status, newest, isFinal);
-    const attached = await this.#begin(status, newest, "hand-over", mayWrite, true);
-    if (attached !== undefined) {
-      this.#d.log.warn(
+    if (!effects.includes("reject")) return effects;
+    await this.firstSnapshot.drop();
+    throw new BackupError("BACKUP_OTHER_CLUSTER", explainRejection(d.store.url, facts));
+  }
+
+  async #withCounts(view: View, { status, newest }: Facts): Promise<View> {
+    if (!isConflict(view.finding) || !view.isLeader || this.#countedId === newest!.end.timelineId) return view;
+    const { walDir, memberDir } = this.#d.source;
+    const counts = await weigh(this.#d, { ...status, walDir, memberDir, addresses: status, writesMax: 1 }, newest!);
+    if (counts.backup !== 0) this.#countedId = newest!.end.timelineId;
+    return { ...view, counts };
+  }
+
+  /** Once the log has lost the entry, a member could mistake a difference for a gap. A read-only store must not hide the rejection. */
+  async #noteDispute({ finding, owner }: View, { timeline, end }: Newest): Promise<void> {
+    if (!isConflict(finding) || !owner.needsLeader || this.#disputedId === end.timelineId) return;
+    try {
+      await this.#d.store.create(disputeKey(timeline.number), encodeRecord(end));
+      this.#disputedId = end.timelineId;
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+    }
+  }
+
+  async #begin(facts: Facts): Promise<Attached | undefined> {
+    const { clock, log, store } = this.#d;
+    const { status, newest, comparison } = facts;
+    const cause = causeOf(facts);
+    const snapshotBytes = await this.firstSnapshot.upload(status, newest, cause);
+    if (!(await this.#decide(facts)).includes("begin")) return undefined; // the owner may have answered during the upload
+    const [began, takesBack] = [clock.now(), isConflict(viewOf(facts).finding)];
+    const timeline = await this.firstSnapshot.commit(newest, takesBack || undefined);
+    if (timeline === undefined) return undefined;
+    if (takesBack) {
+      log.warn(
         "took the backup back from another cluster, which had put no client's write into it: check who else has this backup URL",
-        { url: this.#d.store.url, "other-voters": newest.head!.position.voters.join(" ") },
+        { url: store.url, "other-voters": positionOf(newest!).voters.join(" ") },
       );
     }
-    return attached;
+    const chain = this.#chainOf(timeline, { sequence: 0, position: timeline.record.start, successor: undefined }, began);
+    return { chain, began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && comparison !== "unproven") } };
   }
 
-  /** Records that the histories differ. Once the log has lost the entry, a member could otherwise mistake the difference for a gap. */
-  async #dispute({ timeline, end }: Newest): Promise<void> {
-    if (this.#disputedId === end.timelineId) return;
-    await this.#d.store.create(disputeKey(timeline.number), encodeRecord(end));
-    this.#disputedId = end.timelineId;
-  }
-
-  #isLongBehind({ appliedIndex }: SourceStatus, newest: Newest | undefined, compared: Comparison | undefined): boolean {
-    const { clock, options } = this.#d;
-    if (compared !== "behind" || appliedIndex >= (this.#behind?.index ?? Infinity)) this.#behind = undefined;
-    if (compared !== "behind") return false;
-    this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: clock.now() };
-    return clock.now() - this.#behind.since >= BEHIND_INTERVALS_MAX * options.uploadMs;
-  }
-
-  async #uploadFirst(
-    status: SourceStatus,
-    previous: Newest | undefined,
-    cause: TimelineRecord["cause"],
-  ): Promise<FirstUpload> {
+  #chainOf(timeline: Timeline, head: Head, confirmedAt: number): Chain {
     const d = this.#d;
-    const copy = await this.#freshCopy(status);
-    const [kept, previousId] = [this.#upload, previous?.end.timelineId];
-    if (kept?.manifest.timeline.cause === cause && kept.previousId === previousId) return kept;
-    const { index, at } = copy;
-    const now = await d.source.status();
-    const proof = await proofAt(d.disk, d.source.walDir, now, index);
-    const start = {
-      index,
-      at,
-      ...proof,
-      voters: now.voters,
-      memberIds: now.memberIds,
-      revision: now.revision,
-      movedTo: now.movedTo,
-      logBytes: 0,
-    };
-    const { walDir, memberDir } = d.source;
-    const earlyWrites =
-      cause === "restore" ? await countOwn(d, { ...now, walDir, memberDir, appliedIndex: index }, 0) : undefined;
-    const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start, earlyWrites });
-    const uploaded = await uploadSnapshot(d, record, copy, FIRST_POSITION, d.pacer.pace);
-    return (this.#upload = { ...uploaded, previousId, hasManifest: false });
+    this.#step({ kind: "attached", tenure: tenureOf({ timeline, head }) });
+    d.probe.forget(); // others may wait for an answer to the same question, which this member now gives
+    const log = new CommittedLog(d.disk, d.source.walDir, head.position.index + 1);
+    return new Chain(d, d.options, timeline, head, log, confirmedAt);
   }
 
-  async #begin(
-    status: SourceStatus,
-    previous: Newest | undefined,
-    cause: TimelineRecord["cause"],
-    mayWrite: OwnerCheck,
-    isForTwin?: boolean,
-  ): Promise<Attached | undefined> {
-    const d = this.#d;
-    if (!(await mayWrite())) return undefined;
-    const uploaded = await this.#uploadFirst(status, previous, cause);
-    if (!(await mayWrite())) return undefined; // the owner may have answered during the upload
-    const { timeline: record, index } = uploaded.manifest;
-    if (!uploaded.hasManifest) await commitSnapshot(d, uploaded);
-    uploaded.hasManifest = true;
-    const began = d.clock.now();
-    const isCommitted = await commitTimeline(d, previous, record, isForTwin);
-    await this.dropCopy();
-    if (!isCommitted) return undefined;
-    const head = { sequence: 0, position: record.start, successor: undefined };
-    const log = new CommittedLog(d.disk, d.source.walDir, index + 1);
-    return this.#onAttached({
-      chain: new Chain(d, d.options, new Timeline(d, record), head, log, began),
-      began: { cause, snapshotBytes: uploaded.manifest.bytes },
-    });
-  }
-
-  /** A copy is usable if the log still continues it. It is then also newer than the end of a timeline that the log no longer continues. */
-  async #isUsable({ at, index }: DatabaseCopy, status: SourceStatus): Promise<boolean> {
-    const { clock, options, disk, source } = this.#d;
-    const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
-    if (Math.abs(clock.wallNow() - at) >= ageMsMax) return false;
-    return hasEntryAfter(disk, source.walDir, status, index);
-  }
-
-  async #freshCopy(status: SourceStatus): Promise<DatabaseCopy> {
-    const { scratch, source, pacer } = this.#d;
-    const kept = this.#copy;
-    if (kept !== undefined && (await this.#isUsable(kept, status))) return kept;
-    await this.dropCopy();
-    const path = await scratch.pathFor(status.databaseBytes);
+  /** A copy of the disks at the same addresses looks like a restart, which must not wait. So this member asks while it uploads. */
+  async #check({ clusterId, voters }: SourceStatus): Promise<void> {
+    const { probe, pacer, log } = this.#d;
+    const changes = this.#roleChanges;
+    const leads = (): boolean => !pacer.isCanceled && this.#roleChanges === changes;
     try {
-      return (this.#copy = await copySource(this.#d, source, path, pacer.pace));
+      const answeredBy = await probe.askRoutinely(clusterId, (ms) => pacer.pause(ms).then(leads));
+      const event = { kind: "checked", answeredBy, isOnlyVoter: voters.length <= 1 } as const;
+      if (leads() && this.#step(event).includes("detach")) this.#detach();
     } catch (error) {
-      await scratch.remove(path);
-      throw error;
+      log.debug("cannot ask whether the backup has another owner", { error: describeError(error) });
     }
   }
 }

@@ -6,8 +6,8 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
-import { relationToBackup } from "./decide-attach.js";
-import { weigh } from "./weigh.js";
+import { continues, relationToBackup, tenureOf } from "./finding.js";
+import { weigh } from "./count-writes.js";
 
 const BATCH_BYTES = mebibytes(8);
 
@@ -21,14 +21,15 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   const record = { ...newest.timeline.record, ancestors: await ancestorsOf(d, newest.timeline) };
   const relation = relationToBackup({
     status,
-    newest: { ...newest, record },
+    newest: { ...newest, timeline: { record } },
     comparison,
     succession: await maybeSuccession(d, member),
   });
   const isOwn = relation === "same" || relation === "behind" || relation === "ahead";
   const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
   const { index, at, revision, voters, memberIds } = await knownPosition(newest);
-  return { relation, replaced, end: { clusterId: record.clusterId, index, at, revision, voters, memberIds } };
+  const end = { clusterId: record.clusterId, index, at, revision, voters, memberIds };
+return { relation, replaced, end, tenure: tenureOf(newest), isContinued: continues(comparison) };
 }
 
 /** @throws BackupError, DiskError */

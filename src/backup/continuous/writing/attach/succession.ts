@@ -15,6 +15,7 @@ import { logKey, timelineKey } from "../../format/keys.js";
 import { encodeRecord, FORMAT, UNKNOWN_CLUSTER, type TimelineRecord } from "../../format/records.js";
 import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import type { Newest } from "./attach-facts.js";
+import { tenureOf } from "./finding.js";
 
 const ID_BYTES = 16;
 const ANCESTORS_MAX = 100;
@@ -27,12 +28,15 @@ export function nextRecord(
 ): TimelineRecord {
   const before = previous?.timeline.record;
   const { ancestors = [], clusterId = UNKNOWN_CLUSTER } = before ?? {};
+  const { cause } = content;
+  const isSameOwner = cause === "gap" || cause === "damage" || previous?.head?.successor === content.clusterId;
   return {
     format: FORMAT,
     number: (previous?.timeline.number ?? 0) + 1,
     id: hexOfBytes(random.bytes(ID_BYTES)),
     ...(before?.clusterId === content.clusterId && before.restore !== undefined ? { restore: before.restore } : {}),
     ancestors: [...new Set([...ancestors, clusterId])].filter((id) => id !== UNKNOWN_CLUSTER).slice(-ANCESTORS_MAX),
+    tenure: isSameOwner ? tenureOf(previous!) : undefined,
     ...content,
   };
 }
@@ -42,9 +46,9 @@ export async function commitTimeline(
   d: BackupDependencies,
   previous: Newest | undefined,
   record: TimelineRecord,
-  isForTwin?: boolean,
+  isForOtherHistory?: boolean,
 ): Promise<boolean> {
-  if (previous !== undefined && !(await seal(d, previous, record, isForTwin))) return false;
+  if (previous !== undefined && !(await seal(d, previous, record, isForOtherHistory))) return false;
   if (await d.store.create(timelineKey(record.number), encodeRecord(record))) return true;
   return (await Timeline.open(d, record.number)).record.id === record.id;
 }
@@ -52,16 +56,16 @@ export async function commitTimeline(
 /**
  * Ends a timeline, so that only this cluster may begin the next one. It can be repeated. Returns false if the timeline has grown.
  *
- * @param isForTwin see `FrameHeader`; undefined accepts an existing seal of either kind
+ * @param isForOtherHistory see `FrameHeader.isForTwin`; undefined accepts an existing seal of either kind
  */
 export async function seal(
   d: BackupDependencies,
   { timeline, end, head }: Newest,
   { clusterId: successor, cause }: Pick<TimelineRecord, "clusterId" | "cause">,
-  isForTwin?: boolean,
+  isForOtherHistory?: boolean,
 ): Promise<boolean> {
   const isSeal = (found: Head): boolean =>
-    found.successor === successor && found.cause === cause && !(isForTwin === false && found.isForTwin === true);
+    found.successor === successor && found.cause === cause && !(isForOtherHistory === false && found.isForTwin === true);
   // A frame that was merged and removed could be written again, so its absence proves nothing.
   const { sequence: last } = await timeline.end();
   const sequence = end.sequence + 1;
@@ -70,7 +74,7 @@ export async function seal(
   const position = head?.position ?? timeline.record.start;
   const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor, cause };
   const frame = encodeFrame(
-    { ...header, ...(isForTwin === true && { isForTwin }), arrivals: [], isEncrypted: false, plainBytes: 0 },
+    { ...header, ...(isForOtherHistory === true && { isForTwin: true }), arrivals: [], isEncrypted: false, plainBytes: 0 },
     EMPTY_BYTES,
     d.sha256(),
   );

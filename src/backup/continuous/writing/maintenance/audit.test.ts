@@ -61,7 +61,7 @@ test("a snapshot is restored without the frames before it, and later writes are 
   await first.assertComplete();
   await first.stop();
   const f = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
-  await f.write(2);
+  await f.write(10); // without a proof, it first asks the owner
   await f.assertComplete();
   await f.stop();
 });

@@ -55,7 +55,7 @@ export class TimelineMaintainer {
   readonly #d: MaintainerDependencies;
   readonly #pacer: Pacer;
   readonly #upkeep: Upkeep;
-  readonly #taker: SnapshotTaker;
+  readonly #snapshots: SnapshotTaker;
   /** The last pass and the last sweep, on the monotonic clock, and the newest frame before that pass. */
   #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0 };
   /** The last look for `snapshot` between two passes, on the monotonic clock. */
@@ -72,7 +72,7 @@ export class TimelineMaintainer {
     this.#pacer = new Pacer(d.clock, d.options.bytesPerSecondMax);
     this.#upkeep = new Upkeep(d, d.options);
     const untilDurable = (index: number): Promise<Chain> => this.#untilDurable(index);
-    this.#taker = new SnapshotTaker({ ...d, pacer: this.#pacer, untilDurable }, timeline.record);
+    this.#snapshots = new SnapshotTaker({ ...d, pacer: this.#pacer, untilDurable }, timeline.record);
   }
 
   /** Why the newest state may not be restorable until the next snapshot is complete. */
@@ -99,7 +99,7 @@ export class TimelineMaintainer {
     // Snapshots and rehearsals share the scratch space for one copy of `db`.
     if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
     const now = clock.wallNow();
-    if (this.#taker.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
+    if (this.#snapshots.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
       return tasks.begin("snapshot", () => this.#takeSnapshot(status));
     tasks.forget("snapshot"); // an earlier leader's snapshot may have arrived since a failure
     if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options))
@@ -111,7 +111,7 @@ export class TimelineMaintainer {
     const { tasks } = this.#d;
     this.#pacer.cancel();
     for (const task of ["snapshot", "upkeep", "rehearsal"] as const) tasks.forget(task);
-    void this.#taker.dropCopy();
+    void this.#snapshots.dropCopy();
   }
 
   async #keepUp(sequence: number): Promise<void> {
@@ -169,7 +169,7 @@ export class TimelineMaintainer {
   /** Also learns what an earlier leader has done. @param known the snapshot from before the listing */
   async #audit(listing: Listing, lastSequence: number, known: TimelineMaintainer["snapshot"]): Promise<void> {
     const { timeline } = this;
-    this.#taker.onListed(manifestsOf(listing).at(-1)?.name);
+    this.#snapshots.onListed(manifestsOf(listing).at(-1)?.name);
     if (known === null) return;
     const { recipientsId } = this.#d.codec;
     const found = await audit(this.#d, timeline, listing, lastSequence).catch((error: unknown) => {
@@ -201,7 +201,7 @@ export class TimelineMaintainer {
   }
 
   async #takeSnapshot({ databaseBytes }: SourceStatus): Promise<void> {
-    const { name, manifest } = await this.#taker.take(databaseBytes);
+    const { name, manifest } = await this.#snapshots.take(databaseBytes);
     this.snapshot = { ...name, logBytes: manifest.logBytes };
     this.#recipientsId = manifest.recipientsId;
     this.#flaw = undefined;

@@ -2,15 +2,15 @@
 import { majorityOf } from "../../../../base/majority.js";
 import type { SourceStatus } from "../../../service/index.js";
 
-export type Seat = Pick<SourceStatus, "voters" | "memberIds" | "movedTo" | "peerUrls">;
+export type Addresses = Pick<SourceStatus, "voters" | "memberIds" | "movedTo" | "peerUrls">;
 
 /** Whether a majority of the voters of `before` is at the same URLs `now`. */
-export function isAtSameUrls(now: Seat, before: Seat): boolean {
+export function isAtSameUrls(now: Addresses, before: Addresses): boolean {
   return before.voters.length === 0 || votersKept(now, before) >= majorityOf(before.voters.length);
 }
 
 /** True after a forced start, and for a member or a copy at another address. Elections and single changes of the members do not make it true. */
-export function isStranger(now: Seat, before: Seat): boolean {
+export function hasMoved(now: Addresses, before: Addresses): boolean {
   if (before.voters.length === 0) return false;
   const ids = now.memberIds && before.memberIds?.filter((id) => now.memberIds!.includes(id));
   if (!isAtSameUrls(now, before) || (ids?.length ?? Infinity) < majorityOf(before.voters.length)) return true;
@@ -19,7 +19,7 @@ export function isStranger(now: Seat, before: Seat): boolean {
   return !isKnown && votersKept(now, before) < before.voters.length;
 }
 
-function votersKept(now: Seat, before: Seat): number {
+function votersKept(now: Addresses, before: Addresses): number {
   const present = now.voters.flat();
   return before.voters.filter((urls) => urls.some((url) => present.includes(url))).length;
 }

@@ -99,7 +99,7 @@ for (const [title, copyOf] of [
     await owner.put(20);
     await pass(14, owner, copy);
     assert.deepEqual([owner.problems(), copy.problems()], [REJECTED, []]);
-    assert.deepEqual(await weightsOf(owner), { own: 20, backup: 3, taker: "elsewhere" });
+    assert.deepEqual(await weightsOf(owner), { own: 20, backup: 3, holder: "elsewhere" });
     await copy.assertComplete();
     await Promise.all([owner.stop(), copy.stop()]);
   });
@@ -118,7 +118,7 @@ test("the writes of both sides are counted although the entries before the fork 
   await copy.pass(14);
   await copy.write(1);
   await owner.put(2);
-  assert.deepEqual(await weightsOf(owner), { own: 2, backup: 1, taker: "elsewhere" });
+  assert.deepEqual(await weightsOf(owner), { own: 2, backup: 1, holder: "elsewhere" });
   await Promise.all([owner.stop(), copy.stop()]);
 });
 

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TimelineRecord } from "../../format/records.js";
 import type { Head } from "../../reading/timeline.js";
-import { decideAttach, type AttachFacts } from "./decide-attach.js";
+import { AT_START, step } from "../../../service/index.js";
+import { causeOf, explainRejection, viewOf, type AttachFacts } from "./finding.js";
 
 const start = { index: 5, at: 0, voters: [], logBytes: 0 };
 const END = { timelineId: "t", sequence: 7 };
@@ -10,12 +11,12 @@ const END = { timelineId: "t", sequence: 7 };
 function timeline(clusterId: string, head: Partial<Head> | "damaged" = {}): Pick<AttachFacts, "newest"> {
   const record: TimelineRecord = { format: 1, number: 1, id: "t", clusterId, cause: "first", start };
   const open = { sequence: 7, position: { ...start, mark: { index: 4, request: "1" } }, successor: undefined };
-  return { newest: { record, end: END, head: head === "damaged" ? undefined : { ...open, ...head } } };
+  return { newest: { timeline: { record }, end: END, head: head === "damaged" ? undefined : { ...open, ...head } } };
 }
 
 const [own, other] = [timeline("a"), timeline("b")];
 const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
-const standIn = { status: { clusterId: "a", role: "stand-in", appliedIndex: 5 } } as const;
+const standIn = { status: { clusterId: "a", role: "stand-in", appliedIndex: 5, voters: [] } } as const;
 const heir = { succession: { ...END, clusterId: "a" } };
 
 const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
@@ -24,6 +25,8 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["its log continues the head", { ...own, comparison: "proven" }, "continue"],
   ["a follower's log continues the head", { ...own, ...standIn, comparison: "proven" }, "continue"],
   ["its log has lost the next entry", { ...own, comparison: "missing" }, "begin gap"],
+  ["an earlier release has written the head", { ...own, comparison: "unproven" }, "begin gap"],
+  ["the logs part after the last request", { ...own, comparison: "parted" }, "ask hand-over"],
   ["a follower's log has lost it", { ...own, ...standIn, comparison: "missing" }, "wait"],
   ["it is behind", { ...own, comparison: "behind" }, "wait"],
   ["it stays behind", { ...own, comparison: "behind", isLongBehind: true }, /it has later entries/],
@@ -35,7 +38,7 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["its head is damaged", timeline("a", "damaged"), "begin damage"],
   ["another cluster's backup", other, /belongs to cluster b, so .* --cluster-id a/],
   ["another cluster's head is damaged", timeline("b", "damaged"), /belongs to cluster b/],
-  ["it was restored from this end", { ...other, ...heir }, "begin restore"],
+  ["it was restored from this end", { ...other, ...heir }, "ask restore"],
   ["from an earlier end", { ...other, succession: { ...heir.succession, sequence: 6 } }, /has written to it since/],
   ["from another timeline", { ...other, succession: { ...heir.succession, timelineId: "u" } }, /cluster b, so/],
   ["the note is another cluster's", { ...other, succession: { ...END, clusterId: "c" } }, /cluster b, so/],
@@ -60,16 +63,10 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
 
 for (const [title, facts, outcome] of CASES) {
   test(`${title}: ${typeof outcome === "string" ? outcome : "reject"}`, () => {
-    const decided = decideAttach({
-      url: "s3://bucket/prefix",
-      status: { clusterId: "a", role: "leader", appliedIndex: 5 },
-      newest: undefined,
-      comparison: undefined,
-      succession: undefined,
-      isLongBehind: false,
-      ...facts,
-    });
-    if (typeof outcome === "string") assert.equal(Object.values(decided).join(" "), outcome);
-    else assert.match(decided.kind === "reject" ? decided.reason : decided.kind, outcome);
+    const status = { ...standIn.status, role: "leader" } as const;
+    const all = { status, newest: undefined, comparison: undefined, isLongBehind: false, ...facts };
+    const effect = step({ ...AT_START, origin: "known" }, { kind: "look", ...viewOf(all) }).effects.at(-1) ?? "wait";
+    if (typeof outcome === "string") assert.equal(/begin|ask/.test(effect) ? `${effect} ${causeOf(all)}` : effect, outcome);
+    else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all) : effect, outcome);
   });
 }

@@ -11,8 +11,8 @@ import { Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
 import { compareLog, maybeSuccession, type Newest } from "./attach-facts.js";
-import { continues } from "./decide-attach.js";
-import { isAtSameUrls, isStranger, type Seat } from "./seats.js";
+import { continues } from "./finding.js";
+import { isAtSameUrls, hasMoved, type Addresses } from "./addresses.js";
 
 const BATCH_BYTES = mebibytes(1);
 /** After this many bytes of the backup, the rest of the count is estimated from the revisions. */
@@ -21,10 +21,10 @@ const FRAMES_MAX = 1000;
 /** The fork is first looked for among this many entries, and then among four times as many each time. */
 const WINDOW_MIN = 16;
 
-/** A member's log up to `appliedIndex`. `seat` is set for a member that runs. */
+/** A member's log up to `appliedIndex`. `addresses` is set for a member that runs. */
 export interface OwnLog extends Applied, Pick<BackupSource, "walDir" | "memberDir"> {
   readonly clusterId: string;
-  readonly seat?: Seat;
+  readonly addresses?: Addresses;
   /** Counting may end at this number of writes. */
   readonly writesMax?: number;
 }
@@ -36,7 +36,7 @@ export async function weigh(d: BackupDependencies, own: OwnLog, newest: Newest):
   const weighed =
     timeline.record.clusterId === own.clusterId ? weighFork(d, own, newest) : weighRestore(d, own, newest);
   const weights = (await weighed.catch(undefinedIfUnreadable)) ?? UNWEIGHED;
-  return head.successor === undefined ? weights : { ...weights, taker: undefined };
+  return head.successor === undefined ? weights : { ...weights, holder: undefined };
 }
 
 /** The writes in a member's log after an entry; undefined if the log does not reach back to it. @throws BackupError, DiskError */
@@ -61,11 +61,11 @@ async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Pr
     const fork = await findFork(d, own, newest, from);
     if (fork === "earlier" && from > oldest) continue;
     if (typeof fork === "string") return undefined;
-    const isRightful = own.seat === undefined || !isStranger(own.seat, fork.before);
+    const isRightful = own.addresses === undefined || !hasMoved(own.addresses, fork.before);
     return {
       own: await countOwn(d, own, fork.index),
       backup: await countBackup(newest, fork.index),
-      taker: !isRightful ? undefined : isStranger(position, fork.before) ? "elsewhere" : "twin",
+      holder: !isRightful ? undefined : hasMoved(position, fork.before) ? "elsewhere" : "copied-here",
     };
   }
 }
@@ -126,7 +126,7 @@ async function weighRestore(d: BackupDependencies, own: OwnLog, newest: Newest):
   const succession = await maybeSuccession(d, own);
   if (succession?.clusterId === own.clusterId && succession.timelineId === record.id) {
     const { position } = await newest.timeline.head(succession);
-    return { own: await countOwn(d, own, 0), backup: await countBackup(newest, position.index), taker: undefined };
+    return { own: await countOwn(d, own, 0), backup: await countBackup(newest, position.index), holder: undefined };
   }
   if (record.cause !== "restore" || !(await Timeline.numbers(d)).includes(record.number - 1)) return undefined;
   const former = await Timeline.open(d, record.number - 1);
@@ -139,7 +139,7 @@ async function weighRestore(d: BackupDependencies, own: OwnLog, newest: Newest):
   return {
     own: await countOwn(d, own, position.index),
     backup: early === undefined || later === undefined ? undefined : early + later,
-    taker: isAtSameUrls(position, record.start) ? "in-place" : "elsewhere",
+    holder: isAtSameUrls(position, record.start) ? "restored-here" : "elsewhere",
   };
 }
 

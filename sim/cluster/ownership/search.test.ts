@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { search } from "./search.js";
+import { RULES_OF_PRODUCT, type Rules } from "./world.js";
+
+const { matchOf, step } = RULES_OF_PRODUCT;
+
+test("no sequence of six moves breaks a law of the backup's ownership", () => {
+  assert.deepEqual(search(RULES_OF_PRODUCT, 6).broken, {});
+});
+
+const without = (facts: object): Partial<Rules> => ({ step: (state, event) => step(state, { ...event, ...facts }) });
+const lastRequestAlone: Rules["matchOf"] = (position, own) => {
+  if (matchOf(position, own) === "differs") return "differs";
+  return own.at(-1)?.index === position.index ? "proven" : "behind";
+};
+
+for (const [rule, change, law] of [
+  ["only the last request is compared", { matchOf: lastRequestAlone }, "a timeline is a prefix of one history"],
+  ["each conflict holds a start back", without({ isKnown: false, isUnchecked: false }), "a restart changes nothing"],
+  ["an order counts only with its seal", without({ isOrdered: false }), "a decision needs no store"],
+  ["a moved cluster does not ask", without({ hasMoved: false }), "a living owner keeps its backup"],
+] as const) {
+  test(`the search finds a broken law if ${rule}`, () => {
+    assert.deepEqual(Object.keys(search({ ...RULES_OF_PRODUCT, ...change }, 8).broken), [law]);
+  });
+}

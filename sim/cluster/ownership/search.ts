@@ -1,0 +1,73 @@
+/** Makes every sequence of moves up to a depth, the shortest first, and checks the laws of docs/internals/ownership.md after each move. */
+import { hash } from "node:crypto";
+import { Actor, MOVES } from "./moves.js";
+import { commonLength, firstWorld, isPrefix, writesIn, type Rules, type World } from "./world.js";
+
+export interface Searched {
+  readonly states: number;
+  /** The laws that the fewest moves break, each with those moves. */
+  readonly broken: Record<string, string>;
+}
+
+export function search(rules: Rules, depth: number, onLevel?: (level: number, states: number) => void): Searched {
+  const seen = new Set<string>();
+  const broken: Record<string, string> = {};
+  let level = [false, true].map((isOld) => ({ world: firstWorld(isOld), way: isOld ? "A is upgraded" : "A runs" }));
+  for (let reached = 1; reached <= depth && Object.keys(broken).length === 0; reached++) {
+    const next: typeof level = [];
+    for (const before of level) {
+      for (const [name, world] of successors(rules, before.world)) {
+        const isNew = seen.size < seen.add(hash("md5", JSON.stringify(world), "base64")).size;
+        const law = maybeWrongUpload(before.world, world) ?? (isNew ? maybeOutage(rules, world) : undefined);
+        if (law !== undefined) broken[law] ??= `${before.way}, ${name}`;
+        else if (isNew && reached < depth) next.push({ world, way: `${before.way}, ${name}` });
+      }
+    }
+    level = next;
+    onLevel?.(reached, seen.size);
+  }
+  return { states: seen.size, broken };
+}
+
+function* successors(rules: Rules, world: World): Generator<[string, World]> {
+  for (const [at, cluster] of world.clusters.entries()) {
+    for (const [name, isPossible, make] of MOVES) {
+      if (!isPossible(cluster, world)) continue;
+      const actor = new Actor(rules, world, at);
+      make(actor);
+      yield [`${cluster.name} ${name}`, actor.world];
+    }
+  }
+}
+
+function maybeWrongUpload(before: World, { backup, clusters }: World): string | undefined {
+  const writer = clusters.find(({ name }) => name === backup.writer)!;
+  if (!isPrefix(backup.log, writer.log)) return "a timeline is a prefix of one history";
+  const { log, head, timeline } = before.backup;
+  if (backup.writer === before.backup.writer || head.successor !== undefined) return undefined; // a person has made that seal
+  const dropped = timeline.record.clusterId === "a" && writer.clusterId === "b" ? [] : log.slice(commonLength(log, writer.log));
+  if (writesIn(dropped) > 0) return "only a person drops a write from the backup";
+  const owner = clusters.find((each) => each !== writer)!;
+  if (owner.mode !== "serving" || owner.isCut || owner.rejectedAt !== undefined) return undefined;
+  // Neither of two clusters with one ID can answer the other while both ask.
+  if (owner.process.phase === "asking" && owner.clusterId === writer.clusterId) return undefined;
+  const isTakenBack = dropped.length > 0 && writesIn(writer.log.slice(commonLength(writer.log, log))) > 0;
+  const isLikeRestart = isPrefix(log, writer.log) && writer.voters.join() === head.position.voters.join();
+  return isTakenBack || isLikeRestart ? undefined : "a living owner keeps its backup";
+}
+
+function maybeOutage(rules: Rules, world: World): string | undefined {
+  for (const [at, { rejectedAt, orderedAt, mode }] of world.clusters.entries()) {
+    const isOrdered = orderedAt === world.handOvers;
+    if (!isOrdered && rejectedAt !== world.handOvers) continue;
+    const actor = new Actor(rules, world, at);
+    actor.stop();
+    actor.start(true);
+    if (mode === "held" || actor.c.mode === "held") return isOrdered ? "a decision needs no store" : "a restart changes nothing";
+    if (!isOrdered) continue;
+    actor.upload();
+    actor.upload();
+    if (actor.world.backup.writer !== actor.c.name) return "the hand-over follows a decision";
+  }
+  return undefined;
+}

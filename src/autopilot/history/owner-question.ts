@@ -1,0 +1,13 @@
+/** Asks the backup's owner for a member that does not serve yet. A new object asks a new question. */
+import { AT_START, step, type Addressee, type BackupService, type Ownership } from "../../backup/service/index.js";
+
+export class OwnerQuestion {
+  #state = AT_START;
+
+  /** Call it again while it returns `asking`. @throws BackupError */
+  async poll(backup: Pick<BackupService, "askOwner">, owner: Addressee): Promise<Ownership["phase"]> {
+    const { state } = step(this.#state, { kind: "want", owner });
+    this.#state = step(state, { kind: "reply", ...(await backup.askOwner(owner, state.question!.isNew)) }).state;
+    return this.#state.phase;
+  }
+}

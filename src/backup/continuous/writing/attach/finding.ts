@@ -1,0 +1,157 @@
+/** Says what the newest timeline means for a member. `step` then decides whether the member may write. */
+import { shellWord } from "../../../../base/shell-word.js";
+import { isConflict, relate, restoreCommand } from "../../../service/index.js";
+import type { BackupEnd, Finding, Relation, SourceStatus, View } from "../../../service/index.js";
+import { hasMoved } from "./addresses.js";
+import { UNKNOWN_CLUSTER } from "../../format/records.js";
+import type { CopyEnd, Position, Succession, TimelineRecord } from "../../format/records.js";
+import type { Match } from "../../format/proof.js";
+import type { Head } from "../../reading/timeline.js";
+
+/**
+ * What the member's log says of the backup's head.
+ *
+ * - `missing` it no longer has the last request or the next entry;
+ * - `disputed` the same, and there is a sign that the cluster has two histories.
+ */
+export type Comparison = Match | "missing" | "disputed";
+
+/** Whether the log has the last request, and shows no difference after it. */
+export const continues = (found: Comparison | undefined): boolean => found === "proven" || found === "unproven";
+
+/** A timeline. Without a head if that cannot be read. */
+interface Tip {
+  readonly timeline: { readonly record: TimelineRecord };
+  readonly head: Head | undefined;
+}
+
+export const positionOf = ({ timeline, head }: Tip): Position => head?.position ?? timeline.record.start;
+
+/** See `TimelineRecord.tenure`. A hand-over begins the next tenure with its seal. */
+export function tenureOf({ timeline: { record }, head }: Tip): string {
+  if (head?.successor === undefined || head.cause === "gap" || head.cause === "damage") return record.tenure ?? record.id;
+  return record.id.slice(0, 20) + String(head.sequence).padStart(12, "0");
+}
+
+export interface AttachFacts {
+  readonly status: Omit<SourceStatus, "term" | "databaseBytes">;
+  readonly newest: (Tip & { readonly end: BackupEnd }) | undefined;
+  /** Set for a timeline with the member's cluster ID. */
+  readonly comparison: Comparison | undefined;
+  /** The contents of `SUCCESSION_FILE`, `REFUSAL_FILE` and `COPY_KEY`. */
+  readonly succession?: Succession | undefined;
+  readonly refusal?: Succession | undefined;
+  readonly copyEnd?: CopyEnd | undefined;
+  /** Whether the member has been behind for so long that it would have applied the head, if that were an entry of its cluster. */
+  readonly isLongBehind: boolean;
+}
+
+export function viewOf(facts: AttachFacts): View {
+  const { status, newest, refusal, copyEnd } = facts;
+  const { clusterId } = newest?.timeline.record ?? status;
+  const owner = { clusterId, needsLeader: clusterId === status.clusterId };
+  const view = { finding: findingOf(facts), owner, isLeader: status.role === "leader" };
+  if (newest === undefined) return { ...view, tenure: "" };
+  const [tenure, position] = [tenureOf(newest), positionOf(newest)];
+  return {
+    ...view,
+    tenure,
+    hasMoved: hasMoved(status, position),
+    isCopy: status.isCopy === true,
+    isUnchecked: status.uncheckedAfter !== undefined,
+    isOrdered: status.takesOver?.includes(tenure) === true,
+    isContested: copyEnd?.clusterId === clusterId && (position.mark?.index ?? 0) <= copyEnd.markIndex,
+    answered: refusal?.timelineId !== tenure ? undefined : refusal.sequence === newest.end.sequence ? "at-this-end" : "earlier",
+  };
+}
+
+/** The facts that are also known for a member that does not run yet. */
+type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "succession"> & {
+  readonly status: Pick<SourceStatus, "clusterId" | "appliedIndex">;
+};
+
+/** How the member's history relates to that of the backup. */
+export function relationToBackup(facts: HistoryFacts): Relation {
+  const { status, newest, comparison } = facts;
+  if (newest === undefined || maybeGrant(facts) !== undefined) return "ahead";
+  const [{ record }, { head }] = [newest.timeline, newest];
+  const clusterId = head?.successor ?? record.clusterId;
+  const { index } = positionOf(newest);
+  const backup = { clusterId, index, replaced: [...(record.ancestors ?? []), record.clusterId] };
+  // The log can be behind what the member has applied.
+  const own = {
+    clusterId: status.clusterId,
+    index: comparison === "behind" ? index - 1 : Math.max(index, status.appliedIndex),
+  };
+  const entriesDiffer =
+    comparison === "parted" ||
+    comparison === "differs" ||
+    comparison === "disputed" ||
+    isHeir(facts) ||
+    isPassedOver(facts);
+  return relate(own, clusterId === UNKNOWN_CLUSTER ? undefined : backup, entriesDiffer);
+}
+
+/** Whether the cluster was restored from the newest timeline. */
+function isHeir({ status, newest, succession }: HistoryFacts): boolean {
+  return succession?.clusterId === status.clusterId && succession.timelineId === newest?.end.timelineId;
+}
+
+/** Whether the timeline is this member's, and was handed over to another history with the same cluster ID. */
+function isPassedOver({ newest, comparison }: HistoryFacts): boolean {
+  return newest?.head?.isForTwin === true && continues(comparison);
+}
+
+/** Why the cluster may begin the next timeline whatever its log contains; undefined if it may not. */
+function maybeGrant(facts: HistoryFacts): "hand-over" | "restore" | undefined {
+  const { end, head } = facts.newest!;
+  if (isPassedOver(facts)) return undefined;
+  // After a gap the cluster seals its timeline for itself. That seal must not admit another cluster with the same ID.
+  const sealedFor = head?.successor === facts.status.clusterId ? (head.cause ?? "hand-over") : undefined;
+  if (sealedFor === "hand-over" || sealedFor === "restore") return sealedFor;
+  return isHeir(facts) && facts.succession!.sequence === end.sequence ? "restore" : undefined;
+}
+
+function findingOf(facts: AttachFacts): Finding {
+  const { status, newest, comparison } = facts;
+  if (newest === undefined) return "empty";
+  const isOpen = newest.head !== undefined && newest.head.successor === undefined;
+  if (maybeGrant(facts) !== undefined) return newest.head?.successor === status.clusterId ? "granted" : "restored";
+  const relation = relationToBackup(facts);
+  if (relation === "behind" && !(facts.isLongBehind && status.role === "leader")) return "behind";
+  if (relation !== "same" && relation !== "ahead") return comparison === "parted" && isOpen ? "parted" : "conflict";
+  return comparison === "proven" && isOpen ? "proven" : "unproven";
+}
+
+/** The cause of a timeline that the member begins. */
+export function causeOf(facts: AttachFacts): TimelineRecord["cause"] {
+  if (facts.newest === undefined) return "first";
+  const { head } = facts.newest;
+  if (isConflict(findingOf(facts))) return "hand-over";
+  return maybeGrant(facts) ?? (head === undefined ? "damage" : (head.cause ?? "gap"));
+}
+
+export function explainRejection(url: string, facts: AttachFacts): string {
+  const { clusterId } = facts.status;
+  return (
+    `the backup at ${url} ${describeOwner(facts)}, so this cluster (${clusterId}) is not backed up. Give it a URL of its own. ` +
+    `If it should have that backup's data, stop it, move its data directories aside, and for each member run ${restoreCommand(url)}. ` +
+    `If it should keep its own data and replace that cluster, run \`walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}\``
+  );
+}
+
+function describeOwner(facts: AttachFacts): string {
+  const { status, comparison, newest } = facts;
+  const [{ record }, { head }] = [newest!.timeline, newest!];
+  if (findingOf(facts) !== "conflict") return "belongs to another cluster, which was running when this one asked";
+  if (head?.successor !== undefined && head.successor !== status.clusterId)
+    return `was handed over to cluster ${head.successor}`;
+  if (record.clusterId === UNKNOWN_CLUSTER) return `has lost the record of timeline ${record.number}`;
+  if (record.clusterId !== status.clusterId)
+    return `belongs to cluster ${record.clusterId}${isHeir(facts) ? ", which has written to it since this one was restored" : ""}`;
+  const other = "a cluster with the same ID and another history";
+  if (isPassedOver(facts)) return `was handed over to ${other}`;
+  if (comparison === "disputed") return `may belong to ${other}: the log no longer reaches back far enough to tell`;
+  const where = head?.position.mark === undefined ? "" : ` at entry ${head.position.mark.index}`;
+  return `belongs to ${other}: ${comparison === "behind" ? "it has later entries than this one" : `their logs differ${where}`}`;
+}

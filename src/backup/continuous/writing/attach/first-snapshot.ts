@@ -1,0 +1,85 @@
+/** The snapshot with which a running member begins a timeline. After a failure, the next attempt continues from the step that has failed. */
+import type { BackupSource, SourceStatus } from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import type { TimelineRecord } from "../../format/records.js";
+import { Timeline } from "../../reading/timeline.js";
+import type { BackupOptions } from "../options.js";
+import type { Pacer } from "../pacer.js";
+import type { Scratch } from "../scratch.js";
+import { commitSnapshot, copySource, FIRST_POSITION, uploadSnapshot } from "../snapshots.js";
+import type { DatabaseCopy, UploadedSnapshot } from "../snapshots.js";
+import { hasEntryAfter, proofAt, type Newest } from "./attach-facts.js";
+import { countOwn } from "./count-writes.js";
+import { positionOf } from "./finding.js";
+import { commitTimeline, nextRecord } from "./succession.js";
+
+export interface FirstSnapshotDependencies extends BackupDependencies {
+  readonly source: BackupSource;
+  readonly options: BackupOptions;
+  readonly scratch: Scratch;
+  readonly pacer: Pacer;
+}
+
+export class FirstSnapshot {
+  readonly #d: FirstSnapshotDependencies;
+  #copy: DatabaseCopy | undefined;
+  #upload: (UploadedSnapshot & { readonly previousId: string | undefined; hasManifest?: true }) | undefined;
+
+  constructor(d: FirstSnapshotDependencies) {
+    this.#d = d;
+  }
+
+  get hasCopy(): boolean {
+    return this.#copy !== undefined;
+  }
+
+  /** @returns the size of the object @throws BackupError, DiskError */
+  async upload(status: SourceStatus, previous: Newest | undefined, cause: TimelineRecord["cause"]): Promise<number> {
+    const d = this.#d;
+    const copy = await this.#freshCopy(status, cause === "gap" ? positionOf(previous!).index : 0);
+    const [kept, previousId] = [this.#upload, previous?.end.timelineId];
+    if (kept?.manifest.timeline.cause === cause && kept.previousId === previousId) return kept.manifest.bytes;
+    const [{ index, at }, { walDir, memberDir }, now] = [copy, d.source, await d.source.status()];
+    const { clusterId, voters, memberIds, revision, movedTo } = now;
+    const proof = await proofAt(d.disk, walDir, now, index);
+    const start = { index, at, ...proof, voters, memberIds, revision, movedTo, logBytes: 0 };
+    const earlyWrites =
+      cause === "restore" ? await countOwn(d, { ...now, walDir, memberDir, appliedIndex: index }, 0) : undefined;
+    const record = nextRecord(d, previous, { clusterId, cause, start, earlyWrites });
+    this.#upload = { ...(await uploadSnapshot(d, record, copy, FIRST_POSITION, d.pacer.pace)), previousId };
+    return this.#upload.manifest.bytes;
+  }
+
+  /** Call it after `upload`. See `commitTimeline`. @returns undefined if another writer was first */
+  async commit(previous: Newest | undefined, isForOtherHistory?: boolean): Promise<Timeline | undefined> {
+    const uploaded = this.#upload!;
+    if (!uploaded.hasManifest) await commitSnapshot(this.#d, uploaded);
+    uploaded.hasManifest = true;
+    const isCommitted = await commitTimeline(this.#d, previous, uploaded.manifest.timeline, isForOtherHistory);
+    await this.drop();
+    return isCommitted ? new Timeline(this.#d, uploaded.manifest.timeline) : undefined;
+  }
+
+  async drop(): Promise<void> {
+    const copy = this.#copy;
+    [this.#copy, this.#upload] = [undefined, undefined];
+    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+  }
+
+  /** An earlier copy is used again if it has the entry `indexMin`, and the log still continues it. */
+  async #freshCopy(status: SourceStatus, indexMin: number): Promise<DatabaseCopy> {
+    const { scratch, source, pacer, clock, options, disk } = this.#d;
+    const kept = this.#copy;
+    const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
+    const isRecent = kept !== undefined && kept.index >= indexMin && Math.abs(clock.wallNow() - kept.at) < ageMsMax;
+    if (isRecent && (await hasEntryAfter(disk, source.walDir, status, kept.index))) return kept;
+    await this.drop();
+    const path = await scratch.pathFor(status.databaseBytes);
+    try {
+      return (this.#copy = await copySource(this.#d, source, path, pacer.pace));
+    } catch (error) {
+      await scratch.remove(path);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,208 @@
+/**
+ * Decides who owns a backup, without I/O. The writer, the start and the restore feed events to `step`, and carry out its effects.
+ * docs/internals/ownership.md explains the words, and has the rules as a table. The first rule that applies wins.
+ */
+import { OWNER_SILENT_MS, type Addressee, type OwnerReply } from "./contract.js";
+import type { Relation, Weights } from "./histories.js";
+
+export interface Ownership {
+    readonly phase: "owner" | "asking" | "cleared" | "rejected";
+  /** The tenure that this process has last written. */
+  readonly held?: string | undefined;
+  /** The tenure that its cluster serves beside, without a backup. */
+  readonly conflict?: string | undefined;
+  /** `new` until the process follows a leader or writes to the backup. `copy` after another leader of its cluster has answered. */
+  readonly origin: "new" | "known" | "copy";
+  readonly question?: Question | undefined;
+}
+
+export const AT_START: Ownership = { phase: "owner", origin: "new" };
+
+/** As what a process answers questions to its cluster. One that may be a copy still shows a restore that the cluster is not gone. */
+export function answersAs({ phase }: Ownership, isLeader: boolean): "leader" | "member" | undefined {
+  return phase === "rejected" ? undefined : phase === "owner" && isLeader ? "leader" : "member";
+}
+
+interface Question {
+  readonly to: Addressee;
+  /** Whether an answer to an earlier question no longer counts. */
+  readonly isNew: boolean;
+  /** The writer's view that has led to it. */
+  readonly view?: View;
+}
+
+export type Finding = "empty" | "granted" | "restored" | "proven" | "unproven" | "behind" | "parted" | "conflict";
+
+/** What a writer has found in the store, in its log and in its notes. */
+export interface View {
+  readonly finding: Finding;
+  readonly tenure: string;
+  /** The newest timeline's cluster. `needsLeader` if it has the writer's cluster ID. */
+  readonly owner: Addressee;
+  readonly isLeader: boolean;
+  /** See `hasMoved`. */
+  readonly hasMoved?: boolean;
+  /** See `SourceStatus`. */
+  readonly isCopy?: boolean;
+  readonly isUnchecked?: boolean;
+  readonly isOrdered?: boolean;
+  /** Whether a copy at the owner's addresses was rejected, and no request has reached the backup since. */
+  readonly isContested?: boolean;
+  /** When the owner of this tenure has answered this member. */
+  readonly answered?: "at-this-end" | "earlier" | undefined;
+  /** Set for a leader in a conflict. */
+  readonly counts?: Weights | undefined;
+}
+
+interface Events {
+  look: View;
+  /** A member that does not serve yet wants to force a cluster, or to restore the backup. */
+  want: { readonly owner: Addressee };
+  reply: OwnerReply;
+  /** The reply to the effect `check`. */
+  checked: Pick<OwnerReply, "answeredBy"> & { readonly isOnlyVoter: boolean };
+  attached: { readonly tenure: string };
+  role: { readonly isFollower: boolean };
+  /** `isKnown`: the cluster has served beside this tenure. */
+  start: Pick<View, "isOrdered" | "isUnchecked"> & { readonly relation: Relation; readonly isKnown: boolean };
+}
+
+export type OwnershipEvent = { [Kind in keyof Events]: Events[Kind] & { readonly kind: Kind } }[keyof Events];
+
+type Note = "note-dispute" | "note-answer" | "note-copy";
+export type Effect = Note | "ask" | "check" | "continue" | "begin" | "hand-over" | "detach" | "reject" | "release";
+
+/** Without a phase, the phase stays. */
+type Rule<Event> = readonly [
+  when: string,
+  applies: (event: Event, state: Ownership) => boolean | undefined,
+  phase?: Ownership["phase"],
+  ...effects: Effect[],
+];
+
+const always = (): boolean => true;
+const isFree = ({ finding }: View): boolean => finding === "empty" || finding === "granted";
+export const isConflict = (finding: Finding): boolean => finding === "conflict" || finding === "parted";
+const cannotAct = ({ finding, isLeader }: View): boolean => finding === "behind" || !isLeader;
+
+/** A history without writes never wins over one with some. Clients may have seen the raised revision of a restore at their addresses. */
+function mayTakeBack({ counts, isUnchecked }: View): boolean {
+  if (isUnchecked || counts?.backup !== 0 || counts.own === undefined || counts.holder === undefined) return false;
+  return counts.own > 0 || counts.holder !== "restored-here";
+}
+
+const isLost = (view: View): boolean =>
+  isConflict(view.finding) && !mayTakeBack(view) && !(view.finding === "parted" && view.isLeader);
+
+/** A process that has never held the backup may belong to a cluster that was given up, and the other one may be its successor. */
+const isOriginal = (view: View, { held }: Ownership): boolean =>
+  mayTakeBack(view) && (view.counts!.holder === "copied-here" ? held === view.tenure : held !== undefined);
+
+const isWronged = (view: View, state: Ownership): boolean => isOriginal(view, state) && view.counts!.own! > 0;
+
+/** False after an ordinary restart or election, which must not wait. */
+function isInDoubt(view: View, { held, origin }: Ownership): boolean {
+  const { finding, tenure, isContested, isCopy, hasMoved } = view;
+  if (isFree(view)) return false;
+  if (isConflict(finding) || finding === "restored" || isContested) return true;
+  if (held === tenure) return false;
+  return hasMoved || origin === "copy" || (isCopy && held === undefined) || (finding === "unproven" && origin === "new");
+}
+
+/** A later frame that this member's log continues is that of a fellow member. */
+const wasAnswered = (view: View, state: Ownership): boolean =>
+  view.answered === "at-this-end" || (view.answered === "earlier" && isInDoubt(view, state));
+
+/** A lone member may be what a disaster has left, and an answer of an earlier release may come from a fellow member. */
+function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
+  const { to, view } = state.question!;
+  if (view === undefined || isOriginal(view, state)) return false;
+  return answeredBy === "leader" || (answeredBy === "unknown" && !to.needsLeader);
+}
+
+/** To the other members of such a copy, their election looks like an ordinary one. */
+const isCopyHere = ({ origin, question }: Ownership): boolean =>
+  origin === "copy" || (question!.view!.finding === "unproven" && !question!.view!.hasMoved);
+
+const isSecondLeader = ({ answeredBy, isOnlyVoter }: Events["checked"]): boolean =>
+  answeredBy === "leader" || (answeredBy === "unknown" && isOnlyVoter);
+
+const isFirstLook = (view: View, { origin }: Ownership): boolean =>
+  view.finding === "proven" && view.isLeader && origin === "new";
+
+export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
+  look: [
+    ["A leader finds the backup empty or granted.", (v) => v.isLeader && isFree(v), "owner", "begin"],
+    ["A leader has a person's order for this tenure.", (v) => v.isLeader && v.isOrdered, "cleared", "hand-over"],
+    ["There is a conflict that the member cannot settle.", isLost, "rejected", "note-dispute", "reject"],
+    ["The original has writes, and the backup has none.", isWronged, "cleared", "begin"],
+    ["Neither the original nor the backup has writes.", isOriginal, "asking", "note-dispute", "ask"],
+    ["The owner has answered this member before.", wasAnswered, "rejected", "note-dispute", "reject"],
+    ["A member in doubt is behind or does not lead.", (v, s) => isInDoubt(v, s) && cannotAct(v), "asking"],
+    ["A leader is in doubt.", isInDoubt, "asking", "note-dispute", "ask"],
+    ["The log is proven, and the process has led from its start.", isFirstLook, "owner", "continue", "check"],
+    ["The log is proven.", (v) => v.finding === "proven", "owner", "continue"],
+    ["The member is behind or does not lead.", cannotAct, "owner"],
+    ["The log is unproven.", always, "owner", "begin"],
+  ],
+  want: [["A member is about to force a cluster or to restore.", always, "asking", "ask"]],
+  reply: [
+    ["The role has changed since the question.", (_, s) => s.question === undefined],
+    [
+      "A leader has answered a copy at its addresses.",
+      (r, s) => isFinal(r, s) && isCopyHere(s),
+      "rejected",
+      "note-copy",
+      "note-answer",
+      "reject",
+    ],
+    ["A leader has answered a writer that is not the original.", isFinal, "rejected", "note-answer", "reject"],
+    ["There is any other answer.", (r) => r.answeredBy !== undefined, "rejected", "reject"],
+    ["The owner still has time to answer.", (r) => r.silentMs < OWNER_SILENT_MS, "asking"],
+    ["The owner is silent, and the log is proven.", (_, s) => s.question!.view?.finding === "proven", "cleared", "continue"],
+    ["The owner is silent.", always, "cleared", "begin"],
+  ],
+  checked: [["Another leader of this cluster has answered.", isSecondLeader, "asking", "detach"]],
+  attached: [["The writer has continued or begun a timeline.", always, "owner"]],
+  role: [["The member follows a leader.", (e) => e.isFollower, "owner"]],
+  start: [
+    ["The backup has not moved on, or does not answer.", (e) => !["behind", "forked", "replaced"].includes(e.relation)],
+    ["A person has given an order for this tenure.", (e) => e.isOrdered, "cleared", "release"],
+    ["The cluster has served beside this tenure.", (e) => e.isKnown, "cleared", "release"],
+    ["It forked by serving without the store.", (e) => e.isUnchecked && e.relation === "forked", "cleared", "release"],
+    ["The data has not served since the backup moved on.", always, "rejected"],
+  ],
+};
+
+/** The next state, and what to do, in this order. */
+export function step(state: Ownership, event: OwnershipEvent): { state: Ownership; effects: readonly Effect[] } {
+  const rules = RULES[event.kind] as readonly Rule<OwnershipEvent>[];
+  const [, , phase = state.phase, ...effects] = rules.find(([, applies]) => applies(event, state)) ?? [];
+  return { state: { ...state, phase, ...remembered(state, event, effects) }, effects };
+}
+
+function remembered(state: Ownership, event: OwnershipEvent, effects: readonly Effect[]): Partial<Ownership> {
+  const { question, conflict, origin } = state;
+  switch (event.kind) {
+    case "look": {
+      const asked = { to: event.owner, view: event, isNew: question?.view?.tenure !== event.tenure };
+      return {
+        question: effects.includes("ask") ? asked : undefined,
+        conflict: isConflict(event.finding) || effects.includes("reject") ? event.tenure : conflict,
+      };
+    }
+    case "want":
+      return { question: { to: event.owner, isNew: question?.to.clusterId !== event.owner.clusterId } };
+    case "reply":
+      return effects.includes("reject") ? { question: undefined, conflict: question!.view?.tenure } : {};
+    case "checked":
+      return effects.includes("detach") ? { held: undefined, origin: "copy" } : {};
+    case "attached":
+      return { held: event.tenure, origin: "known", conflict: undefined, question: undefined };
+    case "role": // an answer may come from a fellow member that has led meanwhile
+      if (!event.isFollower) return { question: undefined };
+      return { question: undefined, conflict: undefined, origin: origin === "new" ? "known" : origin };
+    case "start":
+      return {};
+  }
+}

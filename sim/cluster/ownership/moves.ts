@@ -1,12 +1,28 @@
 /** All that can happen next in a world. Each move changes the copy that it is given. */
 import type { Newest } from "../../../src/backup/continuous/writing/attach/attach-facts.js";
-import { causeOf, continues, relationToBackup, tenureOf, viewOf } from "../../../src/backup/continuous/writing/attach/finding.js";
+import {
+  causeOf,
+  mayContinue,
+  relationToBackup,
+  tenureOf,
+  viewOf,
+} from "../../../src/backup/continuous/writing/attach/finding.js";
 import { nextRecord } from "../../../src/backup/continuous/writing/attach/succession.js";
 import type { TimelineRecord } from "../../../src/backup/continuous/format/records.js";
 import { answersAs, AT_START, isConflict, OWNER_SILENT_MS } from "../../../src/backup/service/index.js";
 import type { Addressee, Effect, OwnerReply, OwnershipEvent } from "../../../src/backup/service/index.js";
 import type { Random } from "../../../src/base/platform/index.js";
-import { countsOf, ELSEWHERE, factsOf, HERE, isPrefix, NO_NOTES, positionAfter, timelineId, timelineOf } from "./world.js";
+import {
+  countsOf,
+  ELSEWHERE,
+  factsOf,
+  HERE,
+  isPrefix,
+  NO_NOTES,
+  positionAfter,
+  timelineId,
+  timelineOf,
+} from "./world.js";
 import type { Cluster, Rules, World } from "./world.js";
 
 const NO_RANDOM = { random: { bytes: () => new Uint8Array(0) } as unknown as Random };
@@ -61,7 +77,7 @@ export class Actor {
   order(isWritable: boolean): void {
     const { c, world } = this;
     c.takesOver = [...(c.takesOver ?? []), tenureOf(world.backup)];
-    if (isWritable) this.seal(!continues(factsOf(this.#rules, world, c).comparison));
+    if (isWritable) this.seal(!mayContinue(factsOf(this.#rules, world, c)));
     c.orderedAt = world.handOvers;
     this.start(true);
   }
@@ -70,7 +86,11 @@ export class Actor {
     const { backup } = this.world;
     const seal = { successor: this.c.clusterId, cause: "hand-over", isForTwin } as const;
     if (backup.head.successor === seal.successor && (isForTwin || !backup.head.isForTwin)) return;
-    this.world.backup = { ...backup, sealedFor: this.c.name, head: { ...backup.head, ...seal, sequence: backup.head.sequence + 1 } };
+    this.world.backup = {
+      ...backup,
+      sealedFor: this.c.name,
+      head: { ...backup.head, ...seal, sequence: backup.head.sequence + 1 },
+    };
     this.world.handOvers++;
   }
 
@@ -83,7 +103,8 @@ export class Actor {
     const counts = isConflict(view.finding) ? countsOf(world, c) : undefined;
     const effects = [...this.#step({ kind: "look", ...view, counts })];
     const { question } = c.process;
-    if (effects.includes("ask") && !question!.isNew) effects.push(...this.#step({ kind: "reply", ...this.#reply(question!.to) }));
+    if (effects.includes("ask") && !question!.isNew)
+      effects.push(...this.#step({ kind: "reply", ...this.#reply(question!.to) }));
     const note = { ...facts.newest!.end, clusterId: view.owner.clusterId };
     c.chain = undefined;
     for (const effect of effects) {
@@ -91,7 +112,7 @@ export class Actor {
       if (effect === "note-copy") world.copyEnd = { ...note, markIndex: world.backup.head.position.mark!.index };
       if (effect === "reject") c.rejectedAt = world.handOvers;
       if (effect === "check") c.isChecking = true;
-      if (effect === "hand-over") this.seal(!continues(facts.comparison));
+      if (effect === "hand-over") this.seal(!mayContinue(facts));
       if (effect === "begin") this.#begin(c, causeOf(facts));
       if (effect !== "begin" && effect !== "continue") continue;
       this.#step({ kind: "attached", tenure: tenureOf(world.backup) });
@@ -117,7 +138,16 @@ export class Actor {
   restore(voters: Cluster["voters"], isAutomatic = false): void {
     const { timeline, head } = this.world.backup;
     const succession = { timelineId: timeline.record.id, sequence: head.sequence, clusterId: "b" };
-    const b: Cluster = { ...NO_NOTES, name: "B", clusterId: "b", log: ["1p2"], voters, mode: "down", process: AT_START, succession };
+    const b: Cluster = {
+      ...NO_NOTES,
+      name: "B",
+      clusterId: "b",
+      log: ["1p2"],
+      voters,
+      mode: "down",
+      process: AT_START,
+      succession,
+    };
     if (isAutomatic && !this.#isCleared({ clusterId: "a", needsLeader: false }, b)) return;
     if (isAutomatic) this.#begin(b, "restore");
     this.world.clusters.push(b);
@@ -155,7 +185,8 @@ export class Actor {
 
   #reply({ clusterId, needsLeader }: Addressee, asker = this.c): OwnerReply {
     const other = this.world.clusters.find((each) => each !== asker && each.clusterId === clusterId && !each.isCut);
-    const by = other?.mode === "serving" ? answersAs(other.process, true) : other?.mode === "held" ? "member" : undefined;
+    const by =
+      other?.mode === "serving" ? answersAs(other.process, true) : other?.mode === "held" ? "member" : undefined;
     return { answeredBy: needsLeader && by === "member" ? undefined : by, silentMs: OWNER_SILENT_MS };
   }
 

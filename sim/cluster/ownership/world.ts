@@ -7,7 +7,7 @@ import type { CopyEnd, Position, Succession, TimelineRecord } from "../../../src
 import type { Head } from "../../../src/backup/continuous/reading/timeline.js";
 import { hasMoved, isAtSameUrls } from "../../../src/backup/continuous/writing/attach/addresses.js";
 import { positionOf, type AttachFacts } from "../../../src/backup/continuous/writing/attach/finding.js";
-import { AT_START, step, type Ownership, type Weights } from "../../../src/backup/service/index.js";
+import { AT_START, step, type Ownership, type WriteCounts } from "../../../src/backup/service/index.js";
 import { entryOf } from "./entries.js";
 
 /** The rules under test. */
@@ -60,7 +60,10 @@ export interface World {
 
 /** Equal states have the same JSON only if their fields have the same order. */
 export const NO_NOTES: Partial<Cluster> = Object.fromEntries(
-  "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt".split(" ").map((name) => [name, undefined]));
+  "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt"
+    .split(" ")
+    .map((name) => [name, undefined]),
+);
 
 export const HERE = [["a"], ["b"], ["c"]];
 export const ELSEWHERE = [["x"], ["y"], ["z"]];
@@ -71,7 +74,8 @@ export const timelineId = (number: number): string => String(number).padEnd(32, 
 export const entriesOf = (log: readonly string[], from = 0): ReturnType<typeof entryOf>[] =>
   log.slice(from).map((word, at) => ((ENTRIES[from + at] ??= {})[word] ??= entryOf(word, from + at + 1)));
 export const writesIn = (log: readonly string[]): number => log.filter((word) => word.includes("w")).length;
-export const isPrefix = (part: readonly string[], all: readonly string[]): boolean => commonLength(part, all) === part.length;
+export const isPrefix = (part: readonly string[], all: readonly string[]): boolean =>
+  commonLength(part, all) === part.length;
 
 export function commonLength(a: readonly string[], b: readonly string[]): number {
   const at = a.findIndex((word, index) => word !== b[index]);
@@ -91,7 +95,15 @@ export function timelineOf(c: Cluster, record: TimelineRecord): Backup {
 export function firstWorld(isOld: boolean): World {
   const id = timelineId(1);
   const process: Ownership = isOld ? AT_START : { ...AT_START, origin: "known", held: id };
-  const a: Cluster = { ...NO_NOTES, name: "A", clusterId: "a", log: ["1w1"], voters: HERE, mode: isOld ? "down" : "serving", process };
+  const a: Cluster = {
+    ...NO_NOTES,
+    name: "A",
+    clusterId: "a",
+    log: ["1w1"],
+    voters: HERE,
+    mode: isOld ? "down" : "serving",
+    process,
+  };
   const start = { ...positionAfter({}, a), ...(isOld && { tailCrc: undefined }) };
   const backup = timelineOf(a, { format: 1, number: 1, id, clusterId: "a", cause: "first", start });
   return { clusters: [a], backup, handOvers: 0 };
@@ -103,7 +115,11 @@ export function factsOf(rules: Rules, { backup, copyEnd }: World, c: Cluster): A
   const own = entriesOf(c.log.slice(0, position.index), position.mark!.index - 1);
   return {
     status: { clusterId, voters, isCopy, uncheckedAfter, takesOver, role: "leader", appliedIndex: c.log.length },
-    newest: { timeline: backup.timeline, head: backup.head, end: { timelineId: record.id, sequence: backup.head.sequence } },
+    newest: {
+      timeline: backup.timeline,
+      head: backup.head,
+      end: { timelineId: record.id, sequence: backup.head.sequence },
+    },
     comparison: record.clusterId === c.clusterId ? rules.matchOf(position, own) : undefined,
     succession: c.succession,
     refusal: c.refusal,
@@ -113,7 +129,7 @@ export function factsOf(rules: Rules, { backup, copyEnd }: World, c: Cluster): A
 }
 
 /** Models count-writes.ts, as far as a take-back depends on it. */
-export function countsOf({ backup, former }: World, c: Cluster): Weights | undefined {
+export function countsOf({ backup, former }: World, c: Cluster): WriteCounts | undefined {
   const { record } = backup.timeline;
   if (backup.head.successor !== undefined) return undefined;
   if (record.clusterId !== c.clusterId) {

@@ -8,12 +8,12 @@ import { memberIdText } from "../../storage/membership/member.js";
 import {
   BackupError,
   isUnreadable,
-  UNWEIGHED,
+  UNCOUNTED,
   type Ownership,
   type BackupComparison,
   type BackupService,
   type StoredMember,
-  type Weights,
+  type WriteCounts,
 } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
@@ -27,7 +27,7 @@ export const STORE_TIMEOUT_MS = 5000;
 const CATCH_UP_BYTES_MAX = mebibytes(256);
 const ENTRY_OVERHEAD_BYTES = 200;
 /** Maximum age of the write counts if the backup has writes that the log lacks. A count of zero is never reused. */
-const WEIGHTS_MS_MAX = 60_000;
+const COUNTS_MS_MAX = 60_000;
 
 interface Failure {
   readonly code: string;
@@ -47,7 +47,7 @@ export interface BackupFacts extends BackupComparison {
   /** Set by `catchUp`: a client's write at the end of the log, not known to be committed, in whose place the backup has other entries. */
   readonly replacedWrite?: LogPoint | undefined;
   /** Set by `investigate`, if each side has entries that the other one lacks. */
-  readonly weights?: Weights | undefined;
+  readonly counts?: WriteCounts | undefined;
   /** Set by `investigate`, before a forced start. `unasked`: `failure` has prevented the question. */
   readonly owner?: Ownership["phase"] | "unasked" | undefined;
 }
@@ -61,7 +61,7 @@ export class BackupCheck {
   #pending: Promise<BackupFacts> | undefined;
   #hasFailed = false;
   #isTooFarBehind = false;
-  #weighed: { readonly weights: Weights; readonly at: number } | undefined;
+  #counted: { readonly counts: WriteCounts; readonly at: number } | undefined;
   #question = new OwnerQuestion();
 
   constructor(run: Run, service: BackupService, member: Member, notes: Notes) {
@@ -81,7 +81,7 @@ export class BackupCheck {
   }
 
   /**
-   * Adds `weights` and `owner`, where they matter.
+   * Adds `counts` and `owner`, where they matter.
    *
    * @param wouldForce whether the member is about to go on without the other voters
    * @throws the cause of the run's end
@@ -93,7 +93,7 @@ export class BackupCheck {
     const isMissing = ({ id }: { readonly id: bigint }): boolean => end.memberIds?.includes(memberIdText(id)) === false;
     const mayBeCopy = relation === "behind" && this.#member.steering.logged().members.some(isMissing);
     if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined || mayBeCopy)
-      return { ...facts, weights: await this.#weigh() };
+      return { ...facts, counts: await this.#countWrites() };
     const isOwn = end.clusterId === memberIdText(this.#member.clusterId);
     if (!wouldForce || !isOwn || (relation !== "same" && relation !== "ahead")) return facts;
     const owner = await this.#askOwner();
@@ -104,7 +104,7 @@ export class BackupCheck {
   async isClusterAlive(): Promise<boolean> {
     this.#question = new OwnerQuestion(); // only a new question shows what runs now
     for (;;) {
-      const owner = await this.#run.within(STORE_TIMEOUT_MS, this.#askOwner());
+      const owner = await this.#askOwner();
       if (owner !== "asking") return owner === "rejected";
       await this.#run.pause(this.#run.context.timing.busyRoundMs);
     }
@@ -170,18 +170,18 @@ export class BackupCheck {
     }
   }
 
-  async #weigh(): Promise<Weights> {
+  async #countWrites(): Promise<WriteCounts> {
     const { clock } = this.#run.context.platform;
-    const last = this.#weighed;
-    if (last !== undefined && clock.now() - last.at < WEIGHTS_MS_MAX) return last.weights;
+    const last = this.#counted;
+    if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX) return last.counts;
     try {
-      const weights = await this.#run.race(this.#service.weigh(this.#files()));
-      if (weights.backup !== 0) this.#weighed = { weights, at: clock.now() };
-      return weights;
+      const counts = await this.#run.race(this.#service.countWrites(this.#files()));
+      if (counts.backup !== 0) this.#counted = { counts, at: clock.now() };
+      return counts;
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;
-      return UNWEIGHED;
+      return UNCOUNTED;
     }
   }
 

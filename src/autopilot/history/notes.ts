@@ -93,7 +93,7 @@ export class Notes {
       ...known,
       forks: [...known.forks, ...added].sort((a, b) => a.index - b.index),
       replaced: [...new Set([...known.replaced, ...replaced])],
-...(takesOver && { takesOver: [...new Set([...(known.takesOver ?? []), ...takesOver])] }),
+      ...(takesOver && { takesOver: [...new Set([...(known.takesOver ?? []), ...takesOver])] }),
     };
   }
 

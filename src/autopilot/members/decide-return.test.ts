@@ -37,7 +37,7 @@ const unreadable = (code: string) => backup("behind", { failure: { code, detail:
 const counted = (own: number, other: number, owner?: BackupFacts["owner"]) =>
   backup("forked", {
     end: { ...END, voters: [["m1"]], memberIds: ["1"] },
-    weights: { own, backup: other, holder: "elsewhere" },
+    counts: { own, backup: other, holder: "elsewhere" },
     owner,
   });
 const slow = backup("unknown", { isSlow: true });
@@ -49,7 +49,7 @@ const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clus
 
 const replacing = backup("behind", {
   replacedWrite: { index: 10, term: 2 },
-  weights: { own: 1, backup: 0, holder: "copied-here" },
+  counts: { own: 1, backup: 0, holder: "copied-here" },
 });
 const listing = (relation: Relation, ...memberIds: string[]) => backup(relation, { end: { ...END, memberIds } });
 const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, ...listing(relation, ...ids) });
@@ -147,14 +147,19 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
   ["an order, and the owner may answer", gone, "wait before-force", forcing("same", "asking")],
   ["an order, and a leader answers through the store", gone, "skip-force", forcing("same", "rejected")],
-  ["the flag, and a leader answers through the store", gone, "skip-force", { ...forcing("ahead", "rejected"), ...flag }],
+  [
+    "the flag, and a leader answers through the store",
+    gone,
+    "skip-force",
+    { ...forcing("ahead", "rejected"), ...flag },
+  ],
   ["an order, and no leader answers", gone, "force", forcing("same", "cleared")],
   ["a silent clone without writes has the backup", gone, KEEP_OWN, counted(20, 0, "cleared")],
   [
     "a silent restored cluster has the backup, and neither has known writes",
     gone,
     "wait replaced! set-aside continue",
-    backup("replaced", { weights: { own: 0, backup: 0, holder: "elsewhere" }, owner: "cleared" }),
+    backup("replaced", { counts: { own: 0, backup: 0, holder: "elsewhere" }, owner: "cleared" }),
   ],
   ["the backup has fewer writes", gone, KEEP_OWN, counted(20, 19)],
   ["the backup has more writes", gone, KEEP_BACKUP, counted(19, 20)],

@@ -344,7 +344,7 @@ function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
 }
 
 function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"], clause: string): Wait {
-  const { url, end, failure, weights } = backup;
+  const { url, end, failure, counts } = backup;
   const { own, members, answers, waitedMs, timing } = facts;
   const finding = `the backup at ${url} ${clause}`;
   if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
@@ -363,14 +363,14 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
       effect: mayRestore
         ? setAsideEffect("joins the others, or restores the backup once all members are empty")
         : undefined,
-      lostWrites: weights?.own,
+      lostWrites: counts?.own,
     },
     {
       kind: "continue",
       effect:
         "serves this member's data, and continues the backup from that data. Writes that only the backup has are no longer served, and the revision " +
         "may go back, so restart the clients. First stop any members that have the backup's data",
-      lostWrites: weights?.backup,
+      lostWrites: counts?.backup,
     },
   ] as const;
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.

@@ -80,11 +80,11 @@ export class MembersPart implements RunningPart {
     const { platform, options, orders } = this.#context;
     const own = historyOfMember(this.#member, this.#notes);
     obeyDecision(this.#run, own, answers);
-    const rival = maybeOtherHistory(own, answers);
-    if (rival === undefined || !this.#member.leadership.hasLeader) return false;
+    const other = maybeOtherHistory(own, answers);
+    if (other === undefined || !this.#member.leadership.hasLeader) return false;
     this.#ledAt = platform.clock.now();
     const facts = { dataDir: options.dataDir, own, members: this.#member.steering.members(), isServing: true };
-    const wait = await waitWithCounts(this.#run, facts, rival, this.#countWrites);
+    const wait = await waitWithCounts(this.#run, facts, other, this.#countWrites);
     if ((await orders.onWait("members", wait)) !== undefined) this.#run.startAgain(GIVEN_UP);
     return true;
   }

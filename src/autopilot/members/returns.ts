@@ -85,8 +85,8 @@ export class Returns {
           await notes.save({ isForceFlagSpent: options.forceNewCluster });
           break;
         case "wait": {
-          const rival = verdict.cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
-          const wait = rival === undefined ? verdict : await waitWithCounts(run, known, rival, countWrites);
+          const other = verdict.cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
+          const wait = other === undefined ? verdict : await waitWithCounts(run, known, other, countWrites);
           const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
@@ -155,10 +155,16 @@ async function noteBackup(
 }
 
 /** Whether the backup would hold this member back, but for what it or a fellow member has noted. */
-function isReleased({ own, answers, isOnlyVoter }: Omit<ReturnFacts, "backup">, notes: Notes, seen?: BackupFacts): boolean {
+function isReleased(
+  { own, answers, isOnlyVoter }: Omit<ReturnFacts, "backup">,
+  notes: Notes,
+  seen?: BackupFacts,
+): boolean {
   if (seen?.tenure === undefined) return false;
   const { relation, tenure } = seen;
-  const others = answers.flatMap((answer) => (isOnlyVoter || isApart(own, answer) ? [] : (maybeHistoryOf(answer) ?? [])));
+  const others = answers.flatMap((answer) =>
+    isOnlyVoter || isApart(own, answer) ? [] : (maybeHistoryOf(answer) ?? []),
+  );
   const noted = [notes.content, ...others.filter(({ clusterId }) => clusterId === own.clusterId)];
   const { effects } = step(AT_START, {
     kind: "start",

@@ -42,7 +42,7 @@ const starts = { refusal: undefined };
 const seenFurther = checked(1);
 Object.assign(seenFurther.cluster!, { asker: { isRemoved: false, isPasswordWrong: false, storedIndex: 11 } });
 const withoutIt = { hasQuorum: true, members: [memberOf(1), memberOf(2)] };
-const strangers = [1, 2].map((n) => running(n, { clusterId: 5n, members: [memberOf(8), memberOf(9)] }));
+const foreign = [1, 2].map((n) => running(n, { clusterId: 5n, members: [memberOf(8), memberOf(9)] }));
 
 const STOPPED: [title: string, facts: Partial<RepairFacts & Diagnosis>, outcome: string][] = [
   ["db, and the log has all entries", { way: "rebuild" }, "rebuild"],
@@ -79,8 +79,8 @@ const STOPPED: [title: string, facts: Partial<RepairFacts & Diagnosis>, outcome:
   ["the same, too often", { ...starts, sign: "damaged", repeats }, "wait repeats!"],
   ["a rebuild, too often", { way: "rebuild", repeats }, "wait repeats!"],
   ["db of another cluster", { isMixed: true, way: "rebuild" }, "wait other-cluster!"],
-  ["all files of another cluster", { way: "rebuild", answers: strangers }, "wait other-cluster!"],
-  ["the same, without a log", { log: "missing", clusterId: undefined, answers: strangers }, "wait other-cluster!"],
+  ["all files of another cluster", { way: "rebuild", answers: foreign }, "wait other-cluster!"],
+  ["the same, without a log", { log: "missing", clusterId: undefined, answers: foreign }, "wait other-cluster!"],
   ["alone, and nothing is lost", { ...alone, log: "damaged", way: "fix" }, "fix"],
   ["alone, and something is lost", { ...alone, log: "damaged" }, "exit"],
   ["alone, and --wal-dir may be missing", { ...alone, log: "missing", way: "fix" }, "exit"],

@@ -15,7 +15,7 @@ import {
   type OwnerReply,
   type RestoreOrder,
   type StoredMember,
-  type Weights,
+  type WriteCounts,
 } from "../service/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { keyIdsOf } from "./codec.js";
@@ -28,7 +28,7 @@ import { Catalog } from "./reading/catalog.js";
 import { rejectParentOfBackup } from "./reading/parent-url.js";
 import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
-import { compareMember, entriesAfter, weighMember } from "./writing/attach/compare.js";
+import { compareMember, entriesAfter, countWritesOfMember } from "./writing/attach/compare.js";
 import { CheckedStore } from "./writing/checked-store.js";
 import { CopyGuard } from "./writing/copy-guard.js";
 import type { BackupOptions } from "./writing/options.js";
@@ -169,8 +169,8 @@ export class Backup implements BackupService {
     return compareMember(this.#d, member);
   }
 
-  weigh(member: StoredMember): Promise<Weights> {
-    return weighMember(this.#d, member);
+  countWrites(member: StoredMember): Promise<WriteCounts> {
+    return countWritesOfMember(this.#d, member);
   }
 
   entriesAfter(clusterId: string, index: number): Promise<Entry[]> {
@@ -178,7 +178,7 @@ export class Backup implements BackupService {
   }
 
   async handOver(clusterId: string, seen?: BackupComparison): Promise<void> {
-    await handOver(this.#d, clusterId, !seen?.isContinued, seen?.tenure);
+    await handOver(this.#d, clusterId, !seen?.mayContinue, seen?.tenure);
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {

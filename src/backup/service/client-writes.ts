@@ -1,4 +1,4 @@
-/** Distinguishes the writes of clients from a cluster's own entries. Two histories are weighed by these writes since their fork. */
+/** Distinguishes the writes of clients from a cluster's own entries. Two histories are compared by these writes since their fork. */
 import { WireError } from "../../base/bytes.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";

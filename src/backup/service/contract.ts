@@ -4,7 +4,7 @@
  */
 import type { Entry } from "../../base/proto/raft.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
-import type { Relation, Weights } from "./histories.js";
+import type { Relation, WriteCounts } from "./histories.js";
 
 /**
  * Committed entries are the same on all members, so any of them can upload.
@@ -181,9 +181,9 @@ export interface BackupComparison {
         readonly at: number;
       })
     | undefined;
-  /** The newest timeline's tenure, and whether the member's log continues that timeline. */
+  /** The newest timeline's tenure, and whether the member's log may continue that timeline. */
   readonly tenure?: string;
-readonly isContinued?: boolean;
+  readonly mayContinue?: boolean;
   /** The clusters that had the backup before the member's own. */
   readonly replaced: readonly string[];
 }
@@ -224,7 +224,7 @@ export interface BackupService {
   askOwner(to: Addressee, isNew: boolean): Promise<OwnerReply>;
   compare(member: StoredMember): Promise<BackupComparison>;
   /** Counts the writes of the member and of the backup since their fork. It may read many megabytes. */
-  weigh(member: StoredMember): Promise<Weights>;
+  countWrites(member: StoredMember): Promise<WriteCounts>;
   /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
   /** As `walnut archive hand-over`, to the history that was compared, and only from that tenure. By default, to any other history. */

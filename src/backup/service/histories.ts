@@ -48,7 +48,7 @@ export function relate(own: History, other: History | undefined, entriesDiffer =
 export const isContained = (relation: Relation): boolean => relation === "same" || relation === "behind";
 
 /** The clients' writes since the fork, in a member's log and in the backup. A count is undefined if the entries cannot be read. */
-export interface Weights {
+export interface WriteCounts {
   readonly own: number | undefined;
   readonly backup: number | undefined;
   /**
@@ -61,7 +61,7 @@ export interface Weights {
   readonly holder: "elsewhere" | "copied-here" | "restored-here" | undefined;
 }
 
-export const UNWEIGHED: Weights = { own: undefined, backup: undefined, holder: undefined };
+export const UNCOUNTED: WriteCounts = { own: undefined, backup: undefined, holder: undefined };
 
 /** The first forced start of `history` that `other` has not gone through. */
 export function maybeForkFrom(history: History, { forks }: History): Fork | undefined {

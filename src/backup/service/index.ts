@@ -3,8 +3,8 @@ export type * from "./contract.js";
 export { isClientWrite } from "./client-writes.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export {
-  UNWEIGHED,
-  type Weights,
+  UNCOUNTED,
+  type WriteCounts,
   isContained,
   maybeForkFrom,
   relate,

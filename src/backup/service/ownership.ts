@@ -3,10 +3,10 @@
  * docs/internals/ownership.md explains the words, and has the rules as a table. The first rule that applies wins.
  */
 import { OWNER_SILENT_MS, type Addressee, type OwnerReply } from "./contract.js";
-import type { Relation, Weights } from "./histories.js";
+import type { Relation, WriteCounts } from "./histories.js";
 
 export interface Ownership {
-    readonly phase: "owner" | "asking" | "cleared" | "rejected";
+  readonly phase: "owner" | "asking" | "cleared" | "rejected";
   /** The tenure that this process has last written. */
   readonly held?: string | undefined;
   /** The tenure that its cluster serves beside, without a backup. */
@@ -51,7 +51,7 @@ export interface View {
   /** When the owner of this tenure has answered this member. */
   readonly answered?: "at-this-end" | "earlier" | undefined;
   /** Set for a leader in a conflict. */
-  readonly counts?: Weights | undefined;
+  readonly counts?: WriteCounts | undefined;
 }
 
 interface Events {
@@ -106,7 +106,9 @@ function isInDoubt(view: View, { held, origin }: Ownership): boolean {
   if (isFree(view)) return false;
   if (isConflict(finding) || finding === "restored" || isContested) return true;
   if (held === tenure) return false;
-  return hasMoved || origin === "copy" || (isCopy && held === undefined) || (finding === "unproven" && origin === "new");
+  return (
+    hasMoved || origin === "copy" || (isCopy && held === undefined) || (finding === "unproven" && origin === "new")
+  );
 }
 
 /** A later frame that this member's log continues is that of a fellow member. */
@@ -159,7 +161,12 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
     ["A leader has answered a writer that is not the original.", isFinal, "rejected", "note-answer", "reject"],
     ["There is any other answer.", (r) => r.answeredBy !== undefined, "rejected", "reject"],
     ["The owner still has time to answer.", (r) => r.silentMs < OWNER_SILENT_MS, "asking"],
-    ["The owner is silent, and the log is proven.", (_, s) => s.question!.view?.finding === "proven", "cleared", "continue"],
+    [
+      "The owner is silent, and the log is proven.",
+      (_, s) => s.question!.view?.finding === "proven",
+      "cleared",
+      "continue",
+    ],
     ["The owner is silent.", always, "cleared", "begin"],
   ],
   checked: [["Another leader of this cluster has answered.", isSecondLeader, "asking", "detach"]],

@@ -22,7 +22,7 @@ export interface BackupCalls extends Pick<
   | "askOwner"
   | "answerFor"
   | "compare"
-  | "weigh"
+  | "countWrites"
   | "entriesAfter"
   | "handOver"
   | "prepareRestore"

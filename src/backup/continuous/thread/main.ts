@@ -97,8 +97,8 @@ class Service implements BackupCalls {
     return this.#backup.compare(member);
   }
 
-  weigh(member: StoredMember): ReturnType<Backup["weigh"]> {
-    return this.#backup.weigh(member);
+  countWrites(member: StoredMember): ReturnType<Backup["countWrites"]> {
+    return this.#backup.countWrites(member);
   }
 
   entriesAfter(clusterId: string, index: number): ReturnType<Backup["entriesAfter"]> {

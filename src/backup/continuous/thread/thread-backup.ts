@@ -8,7 +8,8 @@ import { formatDuration } from "../../../base/go-values.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
 import type {
-Addressee, BackupComparison,
+  Addressee,
+  BackupComparison,
   BackupFinding,
   BackupService,
   BackupSetup,
@@ -116,8 +117,8 @@ export class ThreadBackup implements BackupService {
     return this.#running().link.call("compare", member);
   }
 
-  async weigh(member: StoredMember): ReturnType<BackupService["weigh"]> {
-    return this.#running().link.call("weigh", member);
+  async countWrites(member: StoredMember): ReturnType<BackupService["countWrites"]> {
+    return this.#running().link.call("countWrites", member);
   }
 
   async entriesAfter(clusterId: string, index: number): ReturnType<BackupService["entriesAfter"]> {

@@ -5,7 +5,8 @@
  */
 import { describeError } from "../../../base/errors.js";
 import {
-answersAs, BackupError,
+  answersAs,
+  BackupError,
   type BackupSource,
   type BackupState,
   type UploadRole,
@@ -105,7 +106,7 @@ export class Writer implements ChainHolder {
       rehearsal,
       rehearsalDueAt: this.#maintainer?.rehearsalDueAt ?? 0,
       restore: this.#restore,
-conflict: this.#attacher.ownership.conflict,
+      conflict: this.#attacher.ownership.conflict,
     };
   }
 
@@ -182,9 +183,10 @@ conflict: this.#attacher.ownership.conflict,
         if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
         // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
         const needsSnapshot = chain === undefined && role === "leader";
-        const problem = this.#attacher.ownership.phase === "asking"
-          ? "the member has not yet found out whether the backup's owner still runs"
-          : "the backup needs a new snapshot before it can take more log entries";
+        const problem =
+          this.#attacher.ownership.phase === "asking"
+            ? "the member has not yet found out whether the backup's owner still runs"
+            : "the backup needs a new snapshot before it can take more log entries";
         this.#stopProblem = needsSnapshot ? problem : undefined;
         return;
       } catch (error) {

@@ -28,7 +28,12 @@ const CASES: [title: string, now: Addresses, before: Addresses, hasMoved: boolea
     true,
   ],
   ["at a new address", addresses("abc", "a", { movedTo: ["x"] }), addresses("abc"), true],
-  ["at a new address that the cluster has stored", addresses("xbc", "x", { memberIds: ["a", "b", "c"] }), addresses("abc"), true],
+  [
+    "at a new address that the cluster has stored",
+    addresses("xbc", "x", { memberIds: ["a", "b", "c"] }),
+    addresses("abc"),
+    true,
+  ],
 ];
 
 for (const [title, now, before, expected] of CASES)

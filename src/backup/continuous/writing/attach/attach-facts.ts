@@ -12,7 +12,8 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { matchOf, proofAfter, type Proof } from "../../format/proof.js";
 import { disputeKey } from "../../format/keys.js";
 import {
-  decodeSuccession, encodeRecord,
+  decodeSuccession,
+  encodeRecord,
   RECORD_BYTES_MAX,
   SUCCESSION_FILE,
   type Position,
@@ -142,7 +143,12 @@ export async function maybeSuccession(
   }
 }
 
-export function writeNote({ disk }: Pick<BackupDependencies, "disk">, { memberDir }: Pick<BackupSource, "memberDir">, note: Succession, name = SUCCESSION_FILE): Promise<void> {
+export function writeNote(
+  { disk }: Pick<BackupDependencies, "disk">,
+  { memberDir }: Pick<BackupSource, "memberDir">,
+  note: Succession,
+  name = SUCCESSION_FILE,
+): Promise<void> {
   const path = joinPath(memberDir, name);
   return publishFile(disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
 }

@@ -4,7 +4,7 @@ import { SimDisk } from "../../../../../sim/index.js";
 import { DATA_DIR, machineOf, timePassesUntil } from "../../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
-import type { Weights } from "../../../service/index.js";
+import type { WriteCounts } from "../../../service/index.js";
 import type { Codec } from "../../codec.js";
 import { ANSWER_KEY, QUESTION_KEY } from "../../format/keys.js";
 import { REFUSAL_FILE } from "../../format/records.js";
@@ -51,9 +51,9 @@ async function drillOf(f: BackupFixture): Promise<BackupFixture> {
   return BackupFixture.start({ machine, objects: f.store.objects, member: ELSEWHERE });
 }
 
-function weightsOf(f: BackupFixture): Promise<Weights> {
+function countsOf(f: BackupFixture): Promise<WriteCounts> {
   const { clusterId, log } = f.running.member;
-  return f.until(f.backup.weigh({ ...layoutOf(DATA_DIR), clusterId: memberIdText(clusterId), last: log.last }));
+  return f.until(f.backup.countWrites({ ...layoutOf(DATA_DIR), clusterId: memberIdText(clusterId), last: log.last }));
 }
 
 for (const [title, copyOf] of [
@@ -99,7 +99,7 @@ for (const [title, copyOf] of [
     await owner.put(20);
     await pass(14, owner, copy);
     assert.deepEqual([owner.problems(), copy.problems()], [REJECTED, []]);
-    assert.deepEqual(await weightsOf(owner), { own: 20, backup: 3, holder: "elsewhere" });
+    assert.deepEqual(await countsOf(owner), { own: 20, backup: 3, holder: "elsewhere" });
     await copy.assertComplete();
     await Promise.all([owner.stop(), copy.stop()]);
   });
@@ -118,7 +118,7 @@ test("the writes of both sides are counted although the entries before the fork 
   await copy.pass(14);
   await copy.write(1);
   await owner.put(2);
-  assert.deepEqual(await weightsOf(owner), { own: 2, backup: 1, holder: "elsewhere" });
+  assert.deepEqual(await countsOf(owner), { own: 2, backup: 1, holder: "elsewhere" });
   await Promise.all([owner.stop(), copy.stop()]);
 });
 

@@ -20,8 +20,8 @@ import type { Head, Timeline } from "../../reading/timeline.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
 import { compareWithNewest, maybeNewest, maybeSuccession, writeNote, type Newest } from "./attach-facts.js";
-import { weigh } from "./count-writes.js";
-import { causeOf, continues, explainRejection, positionOf, tenureOf, viewOf, type AttachFacts } from "./finding.js";
+import { countWrites } from "./count-writes.js";
+import { causeOf, mayContinue, explainRejection, positionOf, tenureOf, viewOf, type AttachFacts } from "./finding.js";
 import { FirstSnapshot, type FirstSnapshotDependencies } from "./first-snapshot.js";
 
 /** Intervals between uploads after which a leader has applied all that others could upload. */
@@ -109,7 +109,7 @@ export class Attacher {
   /** Carries out all effects but those that attach. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
   async #decide(facts: Facts): Promise<readonly Effect[]> {
     const d = this.#d;
-    const { status, newest, comparison } = facts;
+    const { status, newest } = facts;
     const view = await this.#withCounts(viewOf(facts), facts);
     const effects = [...this.#step({ kind: "look", ...view })];
     const { question } = this.#ownership;
@@ -119,11 +119,13 @@ export class Attacher {
       markIndex: positionOf(newest!).mark?.index ?? 0,
     });
     for (const effect of effects) {
-      if (effect === "ask") effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
-      else if (effect === "hand-over") await handOver(d, status.clusterId, !continues(comparison), view.tenure);
+      if (effect === "ask")
+        effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
+      else if (effect === "hand-over") await handOver(d, status.clusterId, !mayContinue(facts), view.tenure);
       else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
       else if (effect === "note-copy") await writeRecord(d.store, COPY_KEY, note());
-      else if (effect === "note-answer") await writeNote(d, d.source, { ...note(), timelineId: view.tenure }, REFUSAL_FILE);
+      else if (effect === "note-answer")
+        await writeNote(d, d.source, { ...note(), timelineId: view.tenure }, REFUSAL_FILE);
     }
     if (!effects.includes("reject")) return effects;
     await this.firstSnapshot.drop();
@@ -133,7 +135,11 @@ export class Attacher {
   async #withCounts(view: View, { status, newest }: Facts): Promise<View> {
     if (!isConflict(view.finding) || !view.isLeader || this.#countedId === newest!.end.timelineId) return view;
     const { walDir, memberDir } = this.#d.source;
-    const counts = await weigh(this.#d, { ...status, walDir, memberDir, addresses: status, writesMax: 1 }, newest!);
+    const counts = await countWrites(
+      this.#d,
+      { ...status, walDir, memberDir, addresses: status, writesMax: 1 },
+      newest!,
+    );
     if (counts.backup !== 0) this.#countedId = newest!.end.timelineId;
     return { ...view, counts };
   }
@@ -164,8 +170,15 @@ export class Attacher {
         { url: store.url, "other-voters": positionOf(newest!).voters.join(" ") },
       );
     }
-    const chain = this.#chainOf(timeline, { sequence: 0, position: timeline.record.start, successor: undefined }, began);
-    return { chain, began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && comparison !== "unproven") } };
+    const chain = this.#chainOf(
+      timeline,
+      { sequence: 0, position: timeline.record.start, successor: undefined },
+      began,
+    );
+    return {
+      chain,
+      began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && comparison !== "unproven") },
+    };
   }
 
   #chainOf(timeline: Timeline, head: Head, confirmedAt: number): Chain {

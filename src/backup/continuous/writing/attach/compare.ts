@@ -1,13 +1,13 @@
 /** Compares the files of a member with the backup before the member starts. It only reads. */
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import { UNWEIGHED, type BackupComparison, type StoredMember, type Weights } from "../../../service/index.js";
+import { UNCOUNTED, type BackupComparison, type StoredMember, type WriteCounts } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
-import { continues, relationToBackup, tenureOf } from "./finding.js";
-import { weigh } from "./count-writes.js";
+import { mayContinue, relationToBackup, tenureOf } from "./finding.js";
+import { countWrites } from "./count-writes.js";
 
 const BATCH_BYTES = mebibytes(8);
 
@@ -19,24 +19,21 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   const status = { clusterId, appliedIndex: last.index, term: last.term, uncheckedAfter };
   const comparison = await compareWithNewest(d, member.walDir, status, newest);
   const record = { ...newest.timeline.record, ancestors: await ancestorsOf(d, newest.timeline) };
-  const relation = relationToBackup({
-    status,
-    newest: { ...newest, timeline: { record } },
-    comparison,
-    succession: await maybeSuccession(d, member),
-  });
+  const succession = await maybeSuccession(d, member);
+  const facts = { status, newest: { ...newest, timeline: { record } }, comparison, succession };
+  const relation = relationToBackup(facts);
   const isOwn = relation === "same" || relation === "behind" || relation === "ahead";
   const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
   const { index, at, revision, voters, memberIds } = await knownPosition(newest);
   const end = { clusterId: record.clusterId, index, at, revision, voters, memberIds };
-return { relation, replaced, end, tenure: tenureOf(newest), isContinued: continues(comparison) };
+  return { relation, replaced, end, tenure: tenureOf(newest), mayContinue: mayContinue(facts) };
 }
 
 /** @throws BackupError, DiskError */
-export async function weighMember(d: BackupDependencies, member: StoredMember): Promise<Weights> {
+export async function countWritesOfMember(d: BackupDependencies, member: StoredMember): Promise<WriteCounts> {
   const newest = await maybeNewest(d);
   const { index: appliedIndex, term } = member.last;
-  return newest === undefined ? UNWEIGHED : weigh(d, { ...member, appliedIndex, term }, newest);
+  return newest === undefined ? UNCOUNTED : countWrites(d, { ...member, appliedIndex, term }, newest);
 }
 
 /** Records of 0.1.0 do not name the earlier clusters, so the timelines that are still there are read, too. */

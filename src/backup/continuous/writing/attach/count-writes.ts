@@ -2,7 +2,7 @@
 import { equalBytes } from "../../../../base/bytes.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import { isClientWrite, UNWEIGHED, type BackupSource, type Weights } from "../../../service/index.js";
+import { isClientWrite, UNCOUNTED, type BackupSource, type WriteCounts } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { maybeMarkOf } from "../../format/entries.js";
 import type { Position } from "../../format/records.js";
@@ -30,13 +30,13 @@ export interface OwnLog extends Applied, Pick<BackupSource, "walDir" | "memberDi
 }
 
 /** @throws BackupError, but not for damage or a missing key; DiskError */
-export async function weigh(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights> {
+export async function countWrites(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<WriteCounts> {
   const { timeline, head } = newest;
-  if (head === undefined) return UNWEIGHED;
-  const weighed =
-    timeline.record.clusterId === own.clusterId ? weighFork(d, own, newest) : weighRestore(d, own, newest);
-  const weights = (await weighed.catch(undefinedIfUnreadable)) ?? UNWEIGHED;
-  return head.successor === undefined ? weights : { ...weights, holder: undefined };
+  if (head === undefined) return UNCOUNTED;
+  const counted =
+    timeline.record.clusterId === own.clusterId ? countSinceFork(d, own, newest) : countSinceRestore(d, own, newest);
+  const counts = (await counted.catch(undefinedIfUnreadable)) ?? UNCOUNTED;
+  return head.successor === undefined ? counts : { ...counts, holder: undefined };
 }
 
 /** The writes in a member's log after an entry; undefined if the log does not reach back to it. @throws BackupError, DiskError */
@@ -49,7 +49,7 @@ export async function countOwn(d: BackupDependencies, own: OwnLog, index: number
   return count;
 }
 
-async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights | undefined> {
+async function countSinceFork(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<WriteCounts | undefined> {
   const { position } = newest.head!;
   const oldest = (await newest.timeline.snapshots())[0]?.index ?? Infinity;
   const top = Math.min(own.appliedIndex, position.index);
@@ -121,7 +121,7 @@ async function hasMark(d: BackupDependencies, own: OwnLog, { mark }: Position): 
 }
 
 /** One of the two clusters was restored from the other's timeline. What a restore to an earlier point has left out was given up on purpose. */
-async function weighRestore(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights | undefined> {
+async function countSinceRestore(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<WriteCounts | undefined> {
   const { record } = newest.timeline;
   const succession = await maybeSuccession(d, own);
   if (succession?.clusterId === own.clusterId && succession.timelineId === record.id) {

@@ -66,7 +66,8 @@ for (const [title, facts, outcome] of CASES) {
     const status = { ...standIn.status, role: "leader" } as const;
     const all = { status, newest: undefined, comparison: undefined, isLongBehind: false, ...facts };
     const effect = step({ ...AT_START, origin: "known" }, { kind: "look", ...viewOf(all) }).effects.at(-1) ?? "wait";
-    if (typeof outcome === "string") assert.equal(/begin|ask/.test(effect) ? `${effect} ${causeOf(all)}` : effect, outcome);
+    if (typeof outcome === "string")
+      assert.equal(/begin|ask/.test(effect) ? `${effect} ${causeOf(all)}` : effect, outcome);
     else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all) : effect, outcome);
   });
 }

@@ -29,7 +29,8 @@ export const positionOf = ({ timeline, head }: Tip): Position => head?.position 
 
 /** See `TimelineRecord.tenure`. A hand-over begins the next tenure with its seal. */
 export function tenureOf({ timeline: { record }, head }: Tip): string {
-  if (head?.successor === undefined || head.cause === "gap" || head.cause === "damage") return record.tenure ?? record.id;
+  if (head?.successor === undefined || head.cause === "gap" || head.cause === "damage")
+    return record.tenure ?? record.id;
   return record.id.slice(0, 20) + String(head.sequence).padStart(12, "0");
 }
 
@@ -61,7 +62,8 @@ export function viewOf(facts: AttachFacts): View {
     isUnchecked: status.uncheckedAfter !== undefined,
     isOrdered: status.takesOver?.includes(tenure) === true,
     isContested: copyEnd?.clusterId === clusterId && (position.mark?.index ?? 0) <= copyEnd.markIndex,
-    answered: refusal?.timelineId !== tenure ? undefined : refusal.sequence === newest.end.sequence ? "at-this-end" : "earlier",
+    answered:
+      refusal?.timelineId !== tenure ? undefined : refusal.sequence === newest.end.sequence ? "at-this-end" : "earlier",
   };
 }
 
@@ -90,6 +92,12 @@ export function relationToBackup(facts: HistoryFacts): Relation {
     isHeir(facts) ||
     isPassedOver(facts);
   return relate(own, clusterId === UNKNOWN_CLUSTER ? undefined : backup, entriesDiffer);
+}
+
+/** Whether the log continues the timeline, or may after some elections. A seal for another history would then lock this member out. */
+export function mayContinue({ status, newest, comparison }: HistoryFacts): boolean {
+  const markIndex = positionOf(newest!).mark?.index ?? Infinity;
+  return continues(comparison) || (comparison === "behind" && markIndex <= status.appliedIndex);
 }
 
 /** Whether the cluster was restored from the newest timeline. */

@@ -65,7 +65,9 @@ export async function seal(
   isForOtherHistory?: boolean,
 ): Promise<boolean> {
   const isSeal = (found: Head): boolean =>
-    found.successor === successor && found.cause === cause && !(isForOtherHistory === false && found.isForTwin === true);
+    found.successor === successor &&
+    found.cause === cause &&
+    !(isForOtherHistory === false && found.isForTwin === true);
   // A frame that was merged and removed could be written again, so its absence proves nothing.
   const { sequence: last } = await timeline.end();
   const sequence = end.sequence + 1;
@@ -74,7 +76,13 @@ export async function seal(
   const position = head?.position ?? timeline.record.start;
   const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor, cause };
   const frame = encodeFrame(
-    { ...header, ...(isForOtherHistory === true && { isForTwin: true }), arrivals: [], isEncrypted: false, plainBytes: 0 },
+    {
+      ...header,
+      ...(isForOtherHistory === true && { isForTwin: true }),
+      arrivals: [],
+      isEncrypted: false,
+      plainBytes: 0,
+    },
     EMPTY_BYTES,
     d.sha256(),
   );

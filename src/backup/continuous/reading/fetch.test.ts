@@ -6,7 +6,9 @@ import { machineOf, timePassesUntil } from "../../../server/member/testing/fixtu
 import { scanWal } from "../../../storage/wal/index.js";
 import { listSnapshots } from "../../archive/layout.js";
 import type { BackupDependencies } from "../dependencies.js";
-import { maybeMergedName, maybeSnapshotName, type SnapshotName } from "../format/keys.js";
+import { encodeEntries } from "../format/entries.js";
+import { encodeFrame } from "../format/frame.js";
+import { logKey, maybeMergedName, maybeSnapshotName, type SnapshotName } from "../format/keys.js";
 import { dependenciesOf } from "../testing/fixture.js";
 import { fakeCodec, MemoryStore } from "../testing/memory-store.js";
 import { keysOf, makeSample, type Objects } from "../testing/sample.js";
@@ -167,4 +169,19 @@ test("verify gives the ranges on both sides of a lost object", async () => {
     [older.index, upTo, newer.index, last],
   );
   assert.deepEqual(missing, [{ low: upTo + 1, high: newer.index }]);
+});
+
+test("verify reports a frame that continues the log in a lower term", async () => {
+  const { stored } = await reading(async (d, catalog) => {
+    const { timeline, end } = await catalog.timeline(2);
+    const [sequence, index] = [end.sequence + 1, last + 1];
+    const payload = encodeEntries(end.timelineId, [{ type: 0, term: 1, index, data: new Uint8Array() }]);
+    const position = { ...timeline.record.start, index };
+    const header = { ...end, sequence, first: index, position, arrivals: [], isEncrypted: false };
+    const frame = encodeFrame({ ...header, plainBytes: payload.length }, payload, d.sha256());
+    return { stored: new Map(objects).set(logKey(2, sequence), frame) };
+  });
+  const { isComplete, timelines } = await verified(stored);
+  assert.deepEqual([isComplete, timelines[1]!.reachable.at(-1)!.to], [false, last]);
+  assert.match(timelines[1]!.damage.join(), /^the term falls from \d+ to 1 at entry/);
 });

@@ -127,21 +127,30 @@ class TimelineCheck {
     this.#unopened++;
   }
 
-  async #checkFrame(frame: StoredFrame): Promise<void> {
+  /** Returns the last term that is known. @param term that of the entry before the frame; it never falls within one history */
+  async #checkFrame(frame: StoredFrame, term = 0): Promise<number> {
     const { first, position } = frame.header;
-    const isOpened = first > position.index || (await this.#opens(this.#opened.timeline.entries(frame)));
-    if (!isOpened) this.#unopened++;
+    if (first > position.index) return term;
+    const reading = this.#opened.timeline.entries(frame);
+    const entries = (await this.#opens(reading)) ? await reading : undefined;
+    if (entries === undefined) this.#unopened++;
+    else if (entries[0]!.term < term) {
+      const fall = `the term falls from ${term} to ${entries[0]!.term} at entry ${first}`;
+      throw new BackupError("BACKUP_DAMAGED", `${fall}, so the log joins two histories and may lack writes`);
+    }
+    return entries?.at(-1)!.term ?? term;
   }
 
   #walkLog(snapshots: readonly SnapshotName[]): Promise<void> {
     const { timeline, end } = this.#opened;
     const from = snapshots[0]!;
+    let term = 0;
     return walk(timeline, {
       from,
       end,
       snapshots,
       onFrame: async (frame) => {
-        await this.#checkFrame(frame);
+        term = await this.#checkFrame(frame, term);
         const { key, header, bytes } = frame;
         this.#checked.set(key, (this.#checked.get(key) ?? 0) + 1);
         const { index: last, at } = header.position;
@@ -153,6 +162,7 @@ class TimelineCheck {
         return false;
       },
       onBreak: ({ error, index, next }) => {
+        term = 0;
         this.#damage.add(error.detail);
         this.#missing.push({ low: index + 1, high: next?.index });
       },

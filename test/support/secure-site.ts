@@ -178,16 +178,21 @@ export class SecureSite {
 export class ShopWrites {
   readonly #keys: string[] = [];
   readonly #loop: Promise<void>;
-  readonly #t: TestContext;
+  readonly #t: Pick<TestContext, "after" | "diagnostic">;
   #client: Etcd;
   #failures = 0;
   #isStopped = false;
 
-  constructor(t: TestContext, client: Etcd) {
+  constructor(t: Pick<TestContext, "after" | "diagnostic">, client: Etcd) {
     this.#t = t;
     this.#client = client;
     this.#loop = this.#write();
     t.after(() => this.stop());
+  }
+
+  /** The keys that were acknowledged so far. */
+  get keys(): string[] {
+    return [...this.#keys];
   }
 
   async #write(): Promise<void> {

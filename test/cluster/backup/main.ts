@@ -1,7 +1,7 @@
 /**
  * The backup with real processes and a real S3 server: `npm run campaign -- backup`. It checks times, so the machine must be idle.
  *
- *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S]
+ *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S] [--checkout /BUILT/RELEASE]
  */
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";
@@ -26,6 +26,7 @@ const { values, positionals } = parseArgs({
     rate: { type: "string", default: "2000" },
     seconds: { type: "string", default: "300" },
     seed: { type: "string" },
+    checkout: { type: "string" },
   },
 });
 const unknown = positionals.find((name) => !SCENARIOS.has(name));
@@ -37,6 +38,7 @@ const options = {
   checksTimes: true,
   electionMs: 1000,
   seed: chooseSeed(values.seed),
+  checkout: values.checkout,
   print: (text: string) => console.log(text),
 };
 for (const name of positionals.length > 0 ? positionals : SCENARIOS.keys()) {

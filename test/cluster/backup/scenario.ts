@@ -14,6 +14,8 @@ export interface ScenarioOptions {
   readonly checksTimes: boolean;
   readonly electionMs: number;
   readonly seed: number;
+  /** The absolute path of a built checkout of the last release. Without it, `upgrade` builds one. */
+  readonly checkout?: string | undefined;
   readonly print: (text: string) => void;
 }
 

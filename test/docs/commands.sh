@@ -10,7 +10,7 @@ cd "$STAGE"
 machine() {
   MACHINE=$1
   mkdir -p "$STAGE/$1/etc/default" "$STAGE/$1/etc/systemd/system" "$STAGE/$1/var/lib"
-  cp "$STAGE/walnut.service" "$STAGE/$1/etc/systemd/system/"
+  cp "$STAGE"/*.service "$STAGE/$1/etc/systemd/system/"
   ln -sfn "$1/etc" "$STAGE/etc"
   ln -sfn "$1/var" "$STAGE/var"
 }
@@ -149,7 +149,7 @@ walnut() {
   [[ $* != "doctor --endpoints="*,* ]] || local -x ETCDCTL_COMMAND_TIMEOUT=5s ETCDCTL_DIAL_TIMEOUT=4s
   case ${1-} in
     archive)
-      if [[ $2 = verify || $2 = fetch ]]; then
+      if [[ $2 = verify || $2 = hand-over || $2 = fetch ]]; then
         "$PROJECT/dist/package/walnut.cjs" "$@"
       else
         until_interrupted archive "ETCDCTL_ENDPOINTS=127.0.0.1:$CLIENT_PORT" "$PROJECT/dist/package/walnut.cjs" "$@"
@@ -232,9 +232,9 @@ EnvironmentFile=$STAGE/etc/default/walnut
 ExecStart=/usr/local/bin/walnut
 END
 
-# PAGE: from the next `machine` on, the unit is the one that the page shows.
+# PAGE: from the next `machine` on, the unit `etcd` is the one that the page shows.
 unit_of() {
-  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$PROJECT/$1" | sed "s,=/etc/,=$STAGE/etc/," >"$STAGE/walnut.service"
+  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$PROJECT/$1" | sed "s,=/etc/,=$STAGE/etc/," >"$STAGE/etcd.service"
 }
 
 etcd_service() {
@@ -254,10 +254,10 @@ fresh() {
   rm -rf "$STAGE"/default/var/lib/*
   mkdir -p "$STAGE/default/var/tmp"
   machine default
-  [ "$1" = etcd ] || printf '%s\n' ETCD_NAME=m1 "ETCD_DATA_DIR=$STAGE/var/lib/walnut" >"$STAGE/etc/default/walnut"
+  [ "$1" = etcd ] || printf '%s\n' ETCD_NAME=m1 "ETCD_DATA_DIR=$STAGE/var/lib/etcd/cluster" >"$STAGE/etc/default/walnut"
   [ "$1" = walnut ] || printf '%s\n' "[Service]" "Environment=ETCD_NAME=m1" "Environment=ETCD_DATA_DIR=$STAGE/var/lib/etcd" \
     ${2+"Environment=$2"} "ExecStart=/usr/bin/etcd" >"$STAGE/etc/systemd/system/etcd.service"
-  systemctl start "$1"
+  systemctl start etcd
   etcdctl put greeting hello
 }
 
@@ -323,7 +323,7 @@ clone_m1() {
   cp -a "$STAGE/m1/etc" "$STAGE/$1/"
   machine "$1"
   sed -i "s/^ETCD_NAME=.*/ETCD_NAME=$1/" "$STAGE/etc/default/walnut"
-  systemctl start walnut
+  systemctl start etcd
 }
 
 # FILE: a configuration file for the data in /var/lib/etcd.
@@ -380,6 +380,16 @@ has_keys() { [ -n "$(etcdctl get "$2" --prefix --keys-only --endpoints="$1")" ];
 
 # ENDPOINTS: all of them have the same keys.
 same_hash() { [ "$(etcdctl endpoint hashkv --endpoints="$1" | cut -d' ' -f2 | sort -u | wc -l)" = 1 ]; }
+
+# What a page shows for m1 also happens on m2 and m3. After the restore, all members start.
+wipe_others() { for m in m2 m3; do machine $m; systemctl stop etcd; rm -r var/lib/etcd/cluster; done; }
+restore_others() {
+  for m in m2 m3; do machine $m; walnut snapshot restore "$@" --cluster-dir etc/walnut --data-dir var/lib/etcd/cluster --name $m; done
+  for m in m1 m2 m3; do machine $m; systemctl start etcd; done
+}
+
+# Sets ID from the command that doctor prints.
+id_for_hand_over() { ID=$(grep -oPm1 -- '--cluster-id \K\w+' <(walnut doctor --cluster-dir prod)); }
 
 # The reader's own program, which a page runs under a lock.
 printf '#!/bin/sh\n' >job.sh

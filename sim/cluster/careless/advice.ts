@@ -95,7 +95,7 @@ export class Advice {
       );
     }
     if (!ALONE.includes(name)) return this.#chooseFirst(host, choices);
-    this.#oracle.onContinueOrder(host);
+    this.#oracle.onContinueOrder(host, this.#stage.store.outages.has(undefined));
     await this.give(host, choices[0]!);
   }
 

@@ -17,7 +17,7 @@ import { sha256 } from "../backup/site.js";
 import { MachineClock } from "../machine-clock.js";
 import type { Site, Stage } from "./site.js";
 import { codecFor } from "./store.js";
-import { writesInFiles } from "./traces.js";
+import { writesFromFirstSnapshot, writesInFiles } from "./traces.js";
 
 const DATABASE = "/data/db";
 /** The leader compares the store with what it has written once in each pass of its upkeep. */
@@ -31,6 +31,7 @@ export class BackupChecks {
   readonly #clock: MachineClock;
   /** Times at which the backup was complete, with the keys that the cluster had. */
   #moments: { readonly time: number; readonly keys: ReadonlySet<string> }[] = [];
+  #hasLostObjects = false;
 
   constructor(stage: Stage, site: Site, random: SeededRandom) {
     this.#stage = stage;
@@ -80,11 +81,12 @@ export class BackupChecks {
   /** The earlier moments may have gone with these objects. */
   onObjectsLost(): void {
     this.#moments = [];
+    this.#hasLostObjects = true;
   }
 
   /** The key in the settings must restore exactly these keys. Call it while nothing is written. */
   async checkNewest(keys: ReadonlySet<string>): Promise<void> {
-    const { world, plan } = this.#stage;
+    const { world, plan, store } = this.#stage;
     const end = world.scheduler.now + PASSES_TO_HEAL * plan.timing.upkeepMs;
     for (;;) {
       const fault = await this.#faultOfRestore(keys, this.#site.key);
@@ -92,6 +94,9 @@ export class BackupChecks {
       if (world.scheduler.now > end) world.violated("backup-restores", fault);
       await world.pass(plan.timing.upkeepMs / 2);
     }
+    const logged = this.#hasLostObjects ? keys : writesFromFirstSnapshot(store);
+    const skipped = [...keys].filter((key) => !logged.has(key));
+    if (skipped.length > 0) world.violated("backup-skips-nothing", `the newest timeline skips ${skipped.join(", ")}`);
     this.#moments.push({ time: Math.floor(this.#clock.wallNow()), keys });
     await world.pass(plan.timing.uploadMs / 4); // the backup knows the time of an entry only this exactly
   }

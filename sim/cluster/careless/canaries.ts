@@ -93,6 +93,11 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "backupsWait(answers)",
     "undefined",
   ]),
+  canary("backup-skips-entry", "the backup has an empty entry in place of a write", "wrong-clock", [
+    "backup/continuous/format/entries",
+    "function encodeEntries(timelineId, entries) {",
+    "function encodeEntries(timelineId, entries) { entries = entries.map((e) => e.index === 20 && e.type === 0 ? { ...e, data: new Uint8Array() } : e);",
+  ]),
   canary("clock-selects", "a restore to a time believes the clock", "wrong-clock", [
     "backup/continuous/reading/wrong-clocks",
     "if (!wasSetBack && isInOrder(outline))",

@@ -58,6 +58,27 @@ async function continueInPartition(operator: Operator, forced: Sides, rest: read
   if (!hasBackup || random.oneIn(3)) site.restart();
 }
 
+/** A member misses some elections, and no write. The others are then lost, and a person continues from it while the store is down. */
+export async function continueWithoutStore(operator: Operator): Promise<void> {
+  const { site, stage, random, advice } = operator;
+  const lost = operator.someHosts(site.hosts.length);
+  const survivors = lost.splice(0, 1);
+  site.stop(survivors);
+  for (let count = 2 + random.below(10); count > 0; count--) {
+    await operator.attend("the others have a leader", () => site.leader !== undefined);
+    site.leader!.member!.steering.requestTransfer(lost.find((host) => host !== site.leader)!.member!.memberId);
+    await operator.wait(500);
+  }
+  await operator.wait(3_000, () => operator.isBackedUp);
+  operator.mount(lost);
+  stage.store.outages.set(undefined, "refuses");
+  site.start(survivors);
+  advice.isFollowed = advice.mayHandOver = true;
+  await operator.attend("the survivor serves without the store", () => site.leader !== undefined);
+  for (let count = random.pick([1, 12]); count > 0; count--) await operator.write();
+  site.start();
+}
+
 function cut({ site, stage, random }: Operator, sides: Sides): void {
   for (const side of sides) {
     const reachesStore = !random.oneIn(4);
@@ -120,6 +141,26 @@ async function heal(operator: Operator): Promise<void> {
 export async function drillRestore(operator: Operator): Promise<void> {
   const drill = siteBeside(operator, "drill", 1);
   if (await operator.backup.restoreOn(drill.hosts[0]!)) await runBeside(operator, drill, "drill");
+}
+
+/** A drill takes the backup while production cannot reach the store. Production serves beside that conflict, and must do so after a restart. */
+export async function restartInConflict(operator: Operator): Promise<void> {
+  const { site, stage, clients, advice } = operator;
+  const drill = siteBeside(operator, "drill", 1);
+  for (const host of site.hosts) stage.store.outages.set(host, "refuses");
+  if (!(await operator.backup.restoreOn(drill.hosts[0]!))) return;
+  drill.start();
+  await operator.wait(COPY_MS);
+  if (drill.leader !== undefined) void clients.writeToCopy(drill.leader);
+  await operator.wait(3_000);
+  drill.stop();
+  operator.troubles.endAll();
+  await operator.write();
+  await operator.attend("the conflict is reported", () => site.needsPerson || operator.isBackedUp);
+  await operator.wait(3_000);
+  site.restart();
+  await operator.attend("the cluster serves beside the conflict again", () => site.isWhole);
+  advice.mayHandOver = true;
 }
 
 /** Staging starts on copies of all disks, or is forced from the copy of one. */

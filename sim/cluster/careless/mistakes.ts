@@ -1,7 +1,14 @@
 /** The mistakes. Each begins with a cluster that is whole and backed up, lasts for some seconds, and is then undone as far as that is possible. */
 import type { Host } from "../autopilot/host.js";
 import { kindOf } from "../backup/steps.js";
-import { cloneDisks, continueOnSmallSide, continueOnTwoSides, drillRestore } from "./forks.js";
+import {
+  cloneDisks,
+  continueOnSmallSide,
+  continueOnTwoSides,
+  continueWithoutStore,
+  drillRestore,
+  restartInConflict,
+} from "./forks.js";
 import type { Operator } from "./operator.js";
 import type { Mistake } from "./plan.js";
 import { Site } from "./site.js";
@@ -31,6 +38,8 @@ export const MAKE_MISTAKE: Readonly<Record<Mistake, (operator: Operator) => Prom
   "restore-drill": drillRestore,
   "cloned-disks": cloneDisks,
   "stale-folder": useStaleFolder,
+  "continue-without-store": continueWithoutStore,
+  "restart-in-conflict": restartInConflict,
 };
 
 const majorityOf = ({ hosts }: Site): number => (hosts.length + 1) / 2;

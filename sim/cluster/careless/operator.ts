@@ -95,7 +95,7 @@ export class Operator {
     const answers = await world.ends("all members answer", Promise.all(site.hosts.map((host) => clients.call(host))));
     if (answers.includes(false)) world.violated("liveness", "a member of a whole cluster rejects a read");
     oracle.onSettled();
-    await this.backup.checkNewest(oracle.keys);
+    await this.backup.checkNewest(oracle.promised);
     this.advice.onSettled();
     this.copies.push(new Map(site.hosts.map((host) => [host, host.machine.disk.copy()])));
   }

@@ -54,6 +54,11 @@ export class Oracle {
     this.lineage = new Lineage(stage.world);
   }
 
+  /** What a backup must restore: all that the cluster shows, and each acknowledged write that was not released. */
+  get promised(): ReadonlySet<string> {
+    return new Set([...this.keys, ...[...this.#acknowledged.keys()].filter((key) => !this.#released.has(key))]);
+  }
+
   // ---- what the operator does --------------------------------------------------------------------------------------
 
   /** The cluster is whole, so all that it has is promised again. */
@@ -116,12 +121,12 @@ export class Oracle {
     this.#releaseUnreachable();
   }
 
-  /** A person continues from this host alone. That gives up only what neither a running host nor the backup has. */
-  onContinueOrder(host: Host): void {
+  /** A person continues from this host alone. That gives up only what neither a running host nor a reachable backup has. */
+  onContinueOrder(host: Host, skipsStore = false): void {
     const hosts = this.#site.hosts.filter(
       (other) => other === host || (other.isRunning && !this.#abandoned.has(other)),
     );
-    this.#goOnFrom([...hosts.map(writesOn), writesInBackup(this.#stage.store)]);
+    this.#goOnFrom([...hosts.map(writesOn), ...(skipsStore ? [] : [writesInBackup(this.#stage.store)])]);
   }
 
   /** A person prefers this host's files to the history that has replaced them. */

@@ -1,4 +1,4 @@
-/** The plan of a seed with a careless operator: the cluster, and two or three mistakes with what else goes wrong meanwhile. */
+/** The plan of a seed with a careless operator: the cluster, and two to four mistakes with what else goes wrong meanwhile. */
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { AUTOPILOT_PARTS } from "../../../src/autopilot/index.js";
 import { DEFAULT_TIMING, type BackupTiming } from "../../../src/backup/continuous/index.js";
@@ -27,8 +27,10 @@ const WEIGHTS = {
   "cloned-disks": [3, 2],
   "stale-folder": [0, 2],
 } as const;
-export type Mistake = keyof typeof WEIGHTS;
-const MISTAKES = Object.keys(WEIGHTS) as Mistake[];
+const MISTAKES = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[];
+/** Some runs end with one of these. They bring their own outage of the store, and get no other trouble. */
+const LAST_MISTAKES = ["restart-in-conflict", "continue-without-store"] as const;
+export type Mistake = keyof typeof WEIGHTS | (typeof LAST_MISTAKES)[number];
 
 /** What else goes wrong while a mistake lasts. */
 const TROUBLES = ["crashes", "store-down", "store-unordered", "clock"] as const;
@@ -80,12 +82,16 @@ export function carelessPlanOf(seed: number): CarelessPlan {
       ...(hasManySnapshots && { snapshotMsMax: 6_000 }),
       ...(!random.oneIn(4) && { rehearsalMs: undefined }),
     },
-    rounds,
+    rounds: random.oneIn(8) ? [...rounds, lastRound(random, members)] : rounds,
   };
 }
 
+function lastRound(random: SeededRandom, members: number): Round {
+  return { mistake: members === 1 ? "restart-in-conflict" : random.pick(LAST_MISTAKES), troubles: [], isIdle: true };
+}
+
 const EXPECTED = [
-  ...MISTAKES.map((mistake) => `mistakes: ${mistake}`),
+  ...[...MISTAKES, ...LAST_MISTAKES].map((mistake) => `mistakes: ${mistake}`),
   ...TROUBLES.map((trouble) => `troubles: ${trouble}`),
   ...["continue", "set-aside", "--force-new-cluster"].map((command) => `commands: ${command}`),
   "actions: restore",

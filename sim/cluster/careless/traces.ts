@@ -41,6 +41,13 @@ export function writesInLog({ options, machine }: Host): Set<string> {
   return writesIn([...log.entries()].map(([, { data }]) => data));
 }
 
+/** The writes in the first snapshot and the frames of the newest timeline. A later snapshot cannot hide that the frames skip one. */
+export function writesFromFirstSnapshot({ objects }: Bucket): Set<string> {
+  const { snapshots, frames } = timelinesOf(objects).at(-1)!;
+  const entries = [...frames.values()].flatMap((frame) => frame.entries.map(({ data }) => data));
+  return writesIn([objects.get(snapshots[0]!.key.replace(/json$/, "db.gz.age"))!, ...entries]);
+}
+
 /** The writes in the newest timeline. A snapshot without a manifest is not part of it. */
 export function writesInBackup({ objects }: Bucket): Set<string> {
   const newest = timelinesOf(objects).at(-1)?.record.number;

@@ -53,6 +53,7 @@ export const STEPS = [
   campaign("rolling", "--seed SEED", "--seed SEED --puts 3000 --snapshot-count 500"),
   campaign("linearizable", "--seed SEED", "--seed SEED --minutes 0.25"),
   campaign("network", "", "--puts 200 --only 'a leader that is disconnected'"),
+  campaign("neighbours", "--seed SEED", "--seed SEED --rounds 1"),
   campaign("learner"),
   campaign("space", "--members 3", "--quota-mb 4 --live-mb 0.2 --write-mb 12 --value-bytes 40000 --in-flight 16"),
   campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),

@@ -42,7 +42,16 @@ export const CAMPAIGNS = {
     "compares answers and costs with etcd at all sizes, limits and distances; needs nginx",
     "25 min",
   ),
-  ownership: program("--max-old-space-size=8192 dist/sim/cluster/ownership/main.js", "tries every order of nine events between two clusters and one backup", "6 min"),
+  ownership: program(
+    "--max-old-space-size=8192 dist/sim/cluster/ownership/main.js",
+    "tries every order of nine events between two clusters and one backup",
+    "6 min",
+  ),
+  neighbours: program(
+    "dist/test/campaigns/neighbours.js",
+    "floods a prefix that has a quota, while another application writes",
+    "3 min",
+  ),
   handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
   kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),
   archive: program(

@@ -6,7 +6,7 @@ export const QUOTAS_PATH = "/walnut/quotas";
 /** The share of a quota from which tools warn. */
 export const QUOTA_WARNING_SHARE = 0.8;
 
-/** A prefix with a quota. Sizes are the bytes of live keys and their values. */
+/** A prefix with a quota. Sizes are the bytes of live keys and their values, and 64 bytes for each key. */
 export interface PrefixQuota {
   readonly prefix: string;
   /** The number of the line of the file that sets the limit. */

@@ -13,7 +13,7 @@ import { type Server, TestServers } from "../support/servers.js";
 const FULL = /walnut: prefix quota exceeded: \\?"\/apps\/shop\/\\?" may hold 1\.0 kB; delete keys/;
 const FAILED_PRECONDITION = 9;
 /** With this value, the key fills its prefix. */
-const [KEY, VALUE] = ["/apps/shop/a", "x".repeat(988)];
+const [KEY, VALUE] = ["/apps/shop/a", "x".repeat(924)];
 
 function quotaFile({ folder }: TestServers): string {
   writeFileSync(join(folder, "quotas"), "# each application\n/apps/*/=1kB\n");
@@ -80,7 +80,7 @@ test("a member without the quota lets writes pass, and all members keep the same
   await limited.client.put("/apps/shop/old", "x");
   await limited.stop();
   await other.client.call("DeleteRange", { key: asBytes("/apps/shop/old") });
-  for (let i = 10; i < 50; i++) await other.client.put(`/apps/shop/${i}`, "x".repeat(87));
+  for (let i = 10; i < 50; i++) await other.client.put(`/apps/shop/${i}`, "x".repeat(23));
   await cluster.restart(limited);
   await cluster.caughtUp(limited);
   assert.ok(limited.server.log.some((line) => line.includes("applying snapshot")));

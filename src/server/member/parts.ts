@@ -172,7 +172,10 @@ function withRequests(below: Consensus): Requests {
   const reads = new KeyReads({ ...below, access, slow, times, requests });
   const maintenance = new MaintenanceRequests({ ...below, requests });
   const { prefixQuotaFile: file } = options;
-  const quotas = file === undefined ? undefined : new PrefixQuotas({ ...below, access, reads }, file);
+  const quotas =
+    file === undefined
+      ? undefined
+      : new PrefixQuotas({ ...below, access, reads, timeouts: new RequestTimeouts(below) }, file);
   const writes = new KeyWrites({ ...below, access, requests, reads, maintenance, quotas });
   const cluster = new ClusterRequests({ ...below, reads, requests });
   const steering = new Steering({ ...below, reads });

@@ -17,7 +17,7 @@ export { BackendError, MvccError, type MvccErrorCode } from "./errors.js";
 export type { HistoryQuery, HistorySizes, LiveKeyVisitor, Saving } from "./history-sizes.js";
 export type { KeySpan } from "./key-index.js";
 export * from "./lease-attacher.js";
-export type { LiveSizes } from "./live-sizes.js";
+export { bytesOfPair, type LiveSizes } from "./live-sizes.js";
 export * from "./operation-counts.js";
 export type { EncodedPairs, EncodedRange } from "./range-reader.js";
 export {

@@ -12,6 +12,12 @@ import { SizesByRow } from "./history-sizes.js";
 import { NO_ROW, type KeyIndex, type KeySpan } from "./key-index.js";
 import { isTombstoneKey, mainOf, subOf } from "./revision.js";
 
+/** About what `db` takes for a pair besides its key and value: its revisions, version and lease, and its place in a page. */
+const PAIR_OVERHEAD_BYTES = 64;
+
+export const bytesOfPair = (key: Uint8Array, value: Uint8Array): number =>
+  key.length + value.length + PAIR_OVERHEAD_BYTES;
+
 /** Called after the size of a key has changed. It must not write, throw, or keep `key`. */
 export type ResizeListener = (key: Uint8Array, addedBytes: number) => void;
 
@@ -51,7 +57,7 @@ export class LiveSizes {
       const { key, value } = decodeKeyValue(pair.subarray(pairStart, pairEnd));
       const row = index.find(key);
       if (row !== NO_ROW && index.mainOf(row) === main && index.subOf(row) === subOf(place, start))
-        this.set(row, key, key.length + value.length);
+        this.set(row, key, bytesOfPair(key, value));
       return main <= revision;
     });
   }

@@ -43,7 +43,7 @@ import {
 import { readStoredRevision } from "./stored-revision.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
 import { noLeases, type LeaseAttacher } from "./lease-attacher.js";
-import { LiveSizes, type ResizeListener } from "./live-sizes.js";
+import { bytesOfPair, LiveSizes, type ResizeListener } from "./live-sizes.js";
 import { OperationCounts } from "./operation-counts.js";
 import {
   isPairOf,
@@ -618,7 +618,7 @@ export class Store implements ReadView {
     writeRevision(this.#scratch, main, sub);
     this.#backend.putEncoded(BUCKETS.key, this.#scratch, kv, KEY_VALUE_CODEC);
     this.#largestPairBytes = Math.max(this.#largestPairBytes, key.length + value.length);
-    this.#sizes?.set(row, key, key.length + value.length);
+    this.#sizes?.set(row, key, bytesOfPair(key, value));
     if (lease !== 0n) {
       const attached = this.#leases.attach(lease, key);
       invariant(attached, () => `a put was accepted with the missing lease ${lease}`);

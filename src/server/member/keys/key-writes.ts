@@ -47,16 +47,12 @@ export class KeyWrites {
 
   /** `put` with a callback; may also throw the errors that `put` rejects with. */
   putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
-    if (this.#d.quotas?.seemsToExceed(request) !== true) this.#putWhenRoom(request, receiver, context);
-    else settleReceiver(receiver, this.#putIfConfirmed(request, context));
+    const { quotas } = this.#d;
+    if (quotas === undefined) this.#putWhenRoom(request, context, receiver);
+    else quotas.admission.admit(request, context, receiver, this.#putWhenRoom.bind(this, request, context));
   }
 
-  async #putIfConfirmed(request: PutRequest, context: CallContext | undefined): Promise<PutResponse> {
-    await this.#d.quotas?.confirm(request, context);
-    return new Promise((resolve, reject) => this.#putWhenRoom(request, { resolve, reject }, context));
-  }
-
-  #putWhenRoom(request: PutRequest, receiver: Receiver<PutResponse>, context: CallContext | undefined): void {
+  #putWhenRoom(request: PutRequest, context: CallContext | undefined, receiver: Receiver<PutResponse>): void {
     const cost = costOfPut(request);
     if (this.#mustDelay(cost)) this.#delay(cost, receiver, this.#put.bind(this, request, cost, receiver, context));
     else this.#put(request, cost, receiver, context);
@@ -84,29 +80,29 @@ export class KeyWrites {
     return this.#d.requests.withHeader(response as DeleteRangeResponse);
   }
 
-  async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
-    const { reads, current, requests, quotas } = this.#d;
-    if (isReadOnlyTxn(request)) return reads.txn(request, context);
-    if (quotas?.seemsToExceed(request) === true) await quotas.confirm(request, context);
-    const cost = costOfTxn(request);
-    if (this.#mustDelay(cost)) await new Promise<void>((resolve) => current.quotaGuard!.delay(cost, resolve));
-    rejectNestedPutsDuringAlarm(request, current.tables.alarms);
-    if (!current.fitsQuota(cost)) await this.#d.maintenance.refuseForQuota();
-    const { response } = await requests.requestOf({ txn: request }, context);
-    return requests.withHeader(response as TxnResponse);
+  txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
+    return new Promise((resolve, reject) => this.txnWithCallback(request, undefined, { resolve, reject }, context));
   }
 
   /** `txn` with a callback; may also throw. @param encoded the encoded request, as accepted by `decodeTxn` */
   txnWithCallback(
     request: TxnRequest,
-    encoded: Uint8Array,
+    encoded: Uint8Array | undefined,
     receiver: Receiver<TxnResponse>,
     context?: CallContext,
   ): void {
-    if (isReadOnlyTxn(request) || this.#d.quotas?.seemsToExceed(request) === true) {
-      settleReceiver(receiver, this.txn(request, context));
-      return;
-    }
+    const { reads, quotas } = this.#d;
+    if (isReadOnlyTxn(request)) settleReceiver(receiver, reads.txn(request, context));
+    else if (quotas === undefined) this.#txnWhenRoom(request, encoded, context, receiver);
+    else quotas.admission.admit(request, context, receiver, this.#txnWhenRoom.bind(this, request, encoded, context));
+  }
+
+  #txnWhenRoom(
+    request: TxnRequest,
+    encoded: Uint8Array | undefined,
+    context: CallContext | undefined,
+    receiver: Receiver<TxnResponse>,
+  ): void {
     const cost = costOfTxn(request);
     if (!this.#mustDelay(cost)) this.#txn(request, encoded, cost, receiver, context);
     else this.#delay(cost, receiver, this.#txn.bind(this, request, encoded, cost, receiver, context));
@@ -114,7 +110,7 @@ export class KeyWrites {
 
   #txn(
     request: TxnRequest,
-    encoded: Uint8Array,
+    encoded: Uint8Array | undefined,
     cost: number,
     receiver: Receiver<TxnResponse>,
     context: CallContext | undefined,
@@ -128,7 +124,7 @@ export class KeyWrites {
     requests.assertAccepting();
     const caller = access.callerOf(context);
     const write = new Write(requests, receiver);
-    if (!isPlain(caller)) {
+    if (encoded === undefined || !isPlain(caller)) {
       settleReceiver(write, requests.requestBy(caller, { txn: request }, context));
       return;
     }

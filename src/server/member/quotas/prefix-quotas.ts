@@ -7,18 +7,13 @@ import { CodedError, describeError } from "../../../base/errors.js";
 import { quoteBytes } from "../../../base/go-quote.js";
 import { humanBytes } from "../../../base/human-bytes.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
-import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/quota-page.js";
 import { bytesFromLatin1, textFromUtf8 } from "../../../base/text.js";
 import type { Store } from "../../../storage/mvcc/index.js";
-import { RequestChecks } from "../../auth/index.js";
-import type { Access } from "../access/access.js";
-import type { CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";
-import type { KeyReads } from "../keys/key-reads.js";
 import type { Metrics } from "../metrics.js";
 import { readSettingFile } from "../setting-file.js";
-import type { CurrentTables } from "../tables/current-tables.js";
+import { Admission, type AdmissionDependencies, type QuotaState } from "./admission.js";
 import { type Limited, PrefixUse } from "./prefix-use.js";
 import { parseQuotaFile, type QuotaRule } from "./quota-file.js";
 import { RejectedWrites } from "./rejected-writes.js";
@@ -30,22 +25,19 @@ const FLAG = "--prefix-quota-file";
 
 const textOf = (prefix: string): string => textFromUtf8(bytesFromLatin1(prefix));
 
-export interface PrefixQuotasDependencies {
+export interface PrefixQuotasDependencies extends AdmissionDependencies {
   readonly platform: Pick<Platform, "disk" | "clock" | "log">;
   readonly metrics: Metrics;
-  readonly current: CurrentTables;
-  readonly access: Access;
-  readonly reads: KeyReads;
 }
 
 /** The use of the prefixes in one store. */
 interface Count {
   readonly store: Store;
   readonly use: PrefixUse;
-  isComplete: boolean;
 }
 
-export class PrefixQuotas {
+export class PrefixQuotas implements QuotaState {
+  readonly admission: Admission;
   readonly #d: PrefixQuotasDependencies;
   readonly #path: string;
   readonly #rejected: RejectedWrites;
@@ -60,6 +52,7 @@ export class PrefixQuotas {
   constructor(d: PrefixQuotasDependencies, path: string) {
     this.#d = d;
     this.#path = path;
+    this.admission = new Admission(d, this);
     this.#rejected = new RejectedWrites(d.platform);
   }
 
@@ -77,29 +70,14 @@ export class PrefixQuotas {
     await this.#reading;
   }
 
-  /** Whether a write exceeds a quota, according to what this member has applied. Such a write must pass `confirm`. */
-  seemsToExceed(request: PutRequest | TxnRequest): boolean {
-    return this.#exceededBy(request) !== undefined;
+  maybeUse(): PrefixUse | undefined {
+    return this.#currentCount()?.use;
   }
 
-  /**
-   * Checks again when this member has caught up, because the client may have made room through another one.
-   *
-   * @throws RequestError `SERVER_PREFIX_FULL`; AuthError instead for a caller without permission, who must not learn what is full
-   */
-  async confirm(request: PutRequest | TxnRequest, context: CallContext | undefined): Promise<void> {
-    const { access, reads, current, metrics } = this.#d;
-    const caller = await access.callerOf(context);
-    await reads.linearizable();
-    const exceeded = this.#exceededBy(request);
-    if (exceeded === undefined) return;
-    const checks = new RequestChecks(current.tables.auth, current.tables.leases);
-    if ("key" in request) checks.put(caller, request);
-    else checks.txn(caller, request);
-    const { prefix, rule } = exceeded;
-    metrics.count("walnut_prefix_quota_rejected_total", 1, { line: String(rule.line) });
-    this.#rejected.add(textOf(prefix), rule.limitBytes, caller?.username ?? "");
-    throw new RequestError(
+  onExceeded({ prefix, rule }: Limited, user: string): RequestError {
+    this.#d.metrics.count("walnut_prefix_quota_rejected_total", 1, { line: String(rule.line) });
+    this.#rejected.add(textOf(prefix), rule.limitBytes, user);
+    return new RequestError(
       "SERVER_PREFIX_FULL",
       `${quoteBytes(bytesFromLatin1(prefix))} may hold ${humanBytes(rule.limitBytes)}; delete keys with this prefix, or raise its quota`,
     );
@@ -117,31 +95,24 @@ export class PrefixQuotas {
     return {
       file: this.#path,
       fault: this.#fault ?? null,
-      isCounting: count?.isComplete === false,
+      isCounting: count?.use.isCounting === true,
       quotas,
       rules: this.#rules.map(({ pattern, limitBytes }) => ({ pattern, limitBytes })),
       rejections: this.#rejected.recent(),
     };
   }
 
-  #exceededBy(request: PutRequest | TxnRequest): Limited | undefined {
-    const count = this.#currentCount();
-    if (count?.isComplete !== true) return undefined;
-    return "key" in request ? count.use.exceededByPut(request) : count.use.exceededByTxn(request);
-  }
-
   /** Begins a count for new rules, and for the store of a snapshot. Undefined without rules. */
   #currentCount(): Count | undefined {
     const { store } = this.#d.current.tables;
     if (this.#rules.length === 0 || this.#count?.store === store) return this.#count;
-    const count: Count = { store, use: new PrefixUse(store, this.#rules), isComplete: false };
-    count.use.counted.then(
-      () => (count.isComplete = true),
-      (error: unknown) => {
+    const count: Count = { store, use: new PrefixUse(store, this.#rules, this.#d.current.quotaBytes) };
+    count.use.counted
+      .finally(() => this.admission.onCountEnded())
+      .catch((error: unknown) => {
         if (error instanceof CodedError && error.code === "MVCC_CLOSED") return;
         this.#d.platform.log.error("failed to count the keys for the prefix quotas", { error: describeError(error) });
-      },
-    );
+      });
     return (this.#count = count);
   }
 

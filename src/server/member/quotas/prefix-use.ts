@@ -5,8 +5,7 @@
  */
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { latin1FromBytes } from "../../../base/text.js";
-import type { LiveSizes, Store } from "../../../storage/mvcc/index.js";
-import { costOfTxn } from "../tables/quota.js";
+import { bytesOfPair, type LiveSizes, type Store } from "../../../storage/mvcc/index.js";
 import { hasPrefix, rangeOfPrefix } from "./prefixes.js";
 import type { QuotaRule } from "./quota-file.js";
 import { TxnGrowth } from "./txn-growth.js";
@@ -19,8 +18,13 @@ const SLASH = 0x2f;
 /** An overwrite that adds at most this may use the reserve above the limit: Kubernetes deletes many objects by first adding a field to them. */
 const SMALL_GROWTH_BYTES = 1_024;
 const RESERVE_SHARE = 0.25;
-/** Writes in flight alone could use up the share of a small limit. */
+/** One large write through each member could use up the share of a small limit. */
 const RESERVE_BYTES_MIN = 2 ** 20;
+
+/** A share of the database's quota by which a prefix can exceed its own without harm. */
+const SPARE_SHARE = 1 / 64;
+
+export type KeyWrite = PutRequest | TxnRequest;
 
 /** A prefix, and the line that limits it. */
 export interface Limited {
@@ -38,12 +42,13 @@ interface Line {
   lastChild: string | undefined;
 }
 
-/** The puts of a transaction to one prefix, in all branches. */
-interface Demand {
-  readonly rule: QuotaRule;
+/** The puts of a write to one prefix, in all branches. */
+export interface PutBytes extends Limited {
   readonly usedBytes: number;
-  /** Their keys and values. */
-  putBytes: number;
+  bytes: number;
+}
+
+interface Demand extends PutBytes {
   /** Their growth if all of them ran and nothing made room. */
   growthMax: number;
   mayUseReserve: boolean;
@@ -52,17 +57,21 @@ interface Demand {
 export class PrefixUse {
   /** Resolves when the keys that existed before are counted. @throws MvccError `MVCC_CLOSED` */
   readonly counted: Promise<void>;
+  /** Until then, the sums are too low, and no write exceeds a quota. */
+  isCounting = true;
+  readonly spareBytes: number;
   readonly #lines: readonly Line[];
   /** The prefixes with a line of their own, which replaces that of their parent's `*`. */
   readonly #named: ReadonlySet<string>;
   readonly #sizes: LiveSizes;
 
   /** Replaces the store's earlier listener. */
-  constructor(store: Store, rules: readonly QuotaRule[]) {
+  constructor(store: Store, rules: readonly QuotaRule[], databaseBytesMax = Infinity) {
+    this.spareBytes = SPARE_SHARE * databaseBytesMax;
     this.#lines = rules.map((rule) => ({ rule, sums: new Map(), hasForgotten: false, lastChild: undefined }));
     this.#named = new Set(rules.flatMap(({ prefix, isPerChild }) => (isPerChild ? [] : [prefix])));
     this.#sizes = store.keepSizes((key, bytes) => this.#add(key, bytes));
-    this.counted = store.countSizes();
+    this.counted = store.countSizes().finally(() => (this.isCounting = false));
   }
 
   /** Takes new limits, if the rules are for the same prefixes. */
@@ -83,56 +92,61 @@ export class PrefixUse {
     }));
   }
 
-  /** A prefix that the put would grow beyond its limit. */
-  exceededByPut({ key, value, ignoreValue }: PutRequest): Limited | undefined {
-    if (ignoreValue) return undefined;
-    const bytes = key.length + value.length;
+  /** One item for each prefix with a quota to which the write puts something. */
+  putBytesOf(write: KeyWrite): PutBytes[] {
+    if ("key" in write) return this.#ofPut(write);
+    const byPrefix = new Map<string, PutBytes>();
+    for (const put of putsOf(write, [])) {
+      for (const each of this.#ofPut(put)) {
+        each.bytes += byPrefix.get(each.prefix)?.bytes ?? 0;
+        byPrefix.set(each.prefix, each);
+      }
+    }
+    return [...byPrefix.values()];
+  }
+
+  /** A prefix that the write would grow beyond its limit. Any branch of a transaction counts: which one runs is known only when it is applied. */
+  exceededBy(write: KeyWrite, bytesInFlight?: (prefix: string) => number): Limited | undefined {
+    if (this.isCounting) return undefined;
+    let growth: TxnGrowth | undefined;
+    for (const { prefix, rule, usedBytes, bytes, growthMax, mayUseReserve } of this.#demandsOf(write)) {
+      const reserve = Math.max(RESERVE_SHARE * rule.limitBytes, Math.min(RESERVE_BYTES_MIN, this.spareBytes));
+      const room = Math.max(
+        0,
+        rule.limitBytes + (mayUseReserve ? reserve : 0) - usedBytes - (bytesInFlight?.(prefix) ?? 0),
+      );
+      if (growthMax <= room) continue;
+      if ("key" in write || (growth ??= new TxnGrowth(this.#sizes, write)).of(prefix, bytes) > room)
+        return { prefix, rule };
+    }
+    return undefined;
+  }
+
+  #ofPut({ key, value, ignoreValue }: PutRequest): PutBytes[] {
+    const all: PutBytes[] = [];
     for (const line of this.#lines) {
       const prefix = this.#prefixOf(line, key);
       if (prefix === undefined) continue;
-      const { rule } = line;
-      const usedBytes = this.#usedBytes(line, prefix);
-      if (usedBytes + bytes <= rule.limitBytes) continue;
-      const before = this.#sizes.bytesOf(key);
-      if (bytes - before > roomOf(rule, usedBytes, isSmallOverwrite(before, bytes))) return { prefix, rule };
+      // Such a put stores the present value once more.
+      const bytes = (ignoreValue && this.#sizes.bytesOf(key)) || bytesOfPair(key, value);
+      all.push({ prefix, rule: line.rule, usedBytes: this.#usedBytes(line, prefix), bytes });
     }
-    return undefined;
+    return all;
   }
 
-  /** The same for any branch of a transaction: which one runs is known only when it is applied. */
-  exceededByTxn(txn: TxnRequest): Limited | undefined {
-    let growth: TxnGrowth | undefined;
-    for (const [prefix, { rule, usedBytes, putBytes, growthMax, mayUseReserve }] of this.#demandsOf(txn)) {
-      const room = roomOf(rule, usedBytes, mayUseReserve);
-      if (growthMax <= room) continue;
-      growth ??= new TxnGrowth(this.#sizes, txn);
-      if (growth.of(prefix, putBytes) > room) return { prefix, rule };
-    }
-    return undefined;
-  }
-
-  /** By prefix. The demand stays 0 where the whole transaction would fit. */
-  #demandsOf(txn: TxnRequest): Map<string, Demand> {
-    const bytesMax = costOfTxn(txn);
+  #demandsOf(write: KeyWrite): Iterable<Demand> {
     const demands = new Map<string, Demand>();
-    for (const { key, value } of putsOf(txn, [])) {
-      for (const line of this.#lines) {
-        const prefix = this.#prefixOf(line, key);
-        if (prefix === undefined) continue;
-        let demand = demands.get(prefix);
-        if (demand === undefined) {
-          const usedBytes = this.#usedBytes(line, prefix);
-          demand = { rule: line.rule, usedBytes, putBytes: 0, growthMax: 0, mayUseReserve: true };
-          demands.set(prefix, demand);
-        }
-        if (demand.usedBytes + bytesMax <= demand.rule.limitBytes) continue;
-        const [before, bytes] = [this.#sizes.bytesOf(key), key.length + value.length];
-        demand.putBytes += bytes;
+    for (const put of "key" in write ? [write] : putsOf(write, [])) {
+      for (const { bytes, ...limited } of put.ignoreValue ? [] : this.#ofPut(put)) {
+        const demand = demands.get(limited.prefix) ?? { ...limited, bytes: 0, growthMax: 0, mayUseReserve: true };
+        const before = this.#sizes.bytesOf(put.key);
+        demand.bytes += bytes;
         demand.growthMax += Math.max(0, bytes - before);
-        demand.mayUseReserve &&= isSmallOverwrite(before, bytes);
+        demand.mayUseReserve &&= before > 0 && bytes - before <= SMALL_GROWTH_BYTES;
+        demands.set(limited.prefix, demand);
       }
     }
-    return demands;
+    return demands.values();
   }
 
   /** The prefix of the key that a line limits, if there is one. */
@@ -181,20 +195,11 @@ function remember(line: Line, prefix: string, sum: number): void {
   line.hasForgotten = true;
 }
 
-/** The bytes that a write may add to a prefix. */
-function roomOf({ limitBytes }: QuotaRule, usedBytes: number, mayUseReserve: boolean): number {
-  const reserveBytes = mayUseReserve ? Math.max(RESERVE_SHARE * limitBytes, RESERVE_BYTES_MIN) : 0;
-  return Math.max(0, limitBytes + reserveBytes - usedBytes);
-}
-
-const isSmallOverwrite = (before: number, bytes: number): boolean => before > 0 && bytes - before <= SMALL_GROWTH_BYTES;
-
 const bySize = (sums: ReadonlyMap<string, number>): [string, number][] => [...sums].sort((a, b) => b[1] - a[1]);
 
-/** The puts that set a value. */
 function putsOf({ success, failure }: TxnRequest, puts: PutRequest[]): PutRequest[] {
   for (const { request } of success.concat(failure)) {
-    if (request?.$case === "requestPut" && !request.value.ignoreValue) puts.push(request.value);
+    if (request?.$case === "requestPut") puts.push(request.value);
     else if (request?.$case === "requestTxn") putsOf(request.value, puts);
   }
   return puts;

@@ -6,7 +6,7 @@
  */
 import type { RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { latin1FromBytes } from "../../../base/text.js";
-import { type KeySpan, type LiveSizes, spanOf } from "../../../storage/mvcc/index.js";
+import { bytesOfPair, type KeySpan, type LiveSizes, spanOf } from "../../../storage/mvcc/index.js";
 import { hasPrefix, type KeyRange, rangeOfPrefix, within } from "./prefixes.js";
 
 /** A step is an operation, or a key in the index, which may be a deleted one. */
@@ -76,7 +76,7 @@ export class TxnGrowth {
       } else if (request?.$case === "requestPut") {
         const { key, value, ignoreValue } = request.value;
         if (ignoreValue || !hasPrefix(key, range.key)) continue;
-        growth += key.length + value.length;
+        growth += bytesOfPair(key, value);
         subtract({ key: latin1FromBytes(key), end: undefined });
       }
     }

@@ -1,0 +1,50 @@
+/** For each prefix with a quota: the bytes that this member has accepted and not yet applied, and the writes that wait for them. */
+import type { PutBytes } from "./prefix-use.js";
+
+/** Tries to go on. Returns the prefix that it must wait for, which has bytes in flight. */
+export type Waiter = () => string | undefined;
+
+export class WritesInFlight {
+  readonly #bytes = new Map<string, number>();
+  /** The oldest first. */
+  readonly #waiters = new Map<string, Set<Waiter>>();
+
+  readonly bytesOf = (prefix: string): number => this.#bytes.get(prefix) ?? 0;
+
+  /** One of these prefixes for which other writes wait already. */
+  maybeAwaited(puts: readonly PutBytes[]): string | undefined {
+    return this.#waiters.size === 0 ? undefined : puts.find(({ prefix }) => this.#waiters.has(prefix))?.prefix;
+  }
+
+  add(prefix: string, bytes: number): void {
+    this.#bytes.set(prefix, this.bytesOf(prefix) + bytes);
+  }
+
+  remove(prefix: string, bytes: number): void {
+    const rest = this.bytesOf(prefix) - bytes;
+    if (rest > 0) this.#bytes.set(prefix, rest);
+    else this.#bytes.delete(prefix);
+    // Not at once, because an entry is being applied.
+    if (this.#waiters.has(prefix)) void Promise.resolve(prefix).then(this.#wake);
+  }
+
+  /** Does nothing without a prefix. */
+  wait(prefix: string | undefined, waiter: Waiter): void {
+    if (prefix !== undefined) this.#waiters.set(prefix, (this.#waiters.get(prefix) ?? new Set<Waiter>()).add(waiter));
+  }
+
+  cancel(waiter: Waiter): void {
+    for (const waiters of this.#waiters.values()) waiters.delete(waiter);
+  }
+
+  readonly #wake = (prefix: string): void => {
+    const waiters = this.#waiters.get(prefix);
+    for (const waiter of waiters ?? []) {
+      const next = waiter();
+      if (next === prefix) return;
+      waiters!.delete(waiter);
+      this.wait(next, waiter);
+    }
+    this.#waiters.delete(prefix);
+  };
+}

@@ -26,6 +26,7 @@ export const STEPS = [
   simulation("sim-backup", "--backup", 1000, 6),
   simulation("sim-careless", "--careless", 3000, 6),
   campaign("ownership", "", "--depth 4"),
+  campaign("explanations", "--from SEED", "--seeds 20"),
   campaign("mishaps", "--seed SEED", "--seed SEED --mishaps 4"),
   campaign("repair", "--seed SEED", "--seed SEED --origin walnut-3 --only 'folder removed'"),
   campaign("salvage", "--seed SEED", "--seed SEED --directories 1"),

@@ -52,6 +52,11 @@ export const CAMPAIGNS = {
     "floods a prefix that has a quota, while another application writes",
     "3 min",
   ),
+  explanations: program(
+    "dist/sim/cluster/incidents/main.js",
+    "grades the causes that doctor names in simulated runs with several faults",
+    "6 min",
+  ),
   handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
   kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),
   archive: program(

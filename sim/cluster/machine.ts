@@ -374,8 +374,8 @@ export class Machine implements NetworkMachine {
     this.#pausedLast = Math.max(this.#pausedLast, this.heldUntil);
   }
 
-  /** No operation on these parts of the disk is completed for this time. */
-  hang(parts: readonly DiskPart[], forMs: number): void {
+  /** No operation on these parts of the disk is completed for this time. `undefined` stands for all other files. */
+  hang(parts: readonly (DiskPart | undefined)[], forMs: number): void {
     const until = this.#environment.scheduler.now + forMs;
     for (const part of parts) this.#hungUntil.set(part, Math.max(until, this.#hungUntil.get(part) ?? 0));
   }

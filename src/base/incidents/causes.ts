@@ -10,6 +10,8 @@ export interface Reason {
   readonly member: string | null;
   /** Whole sentences, with what to do. */
   readonly text: string;
+  /** The stall that the text tells in full. */
+  readonly stall?: MemberEvent<"stall"> | undefined;
 }
 
 /** Whether somebody meant the leader to change. */
@@ -22,15 +24,41 @@ const STALLS: Readonly<Record<StallCause, readonly [predicate: string, advice: s
   "cpu-busy": ["waited for a processor that other programs used", "Reserve CPU time for the member."],
   collection: ["collected garbage", "Give it more memory."],
   swap: ["waited for memory that had been paged out", "Give it more memory, or turn swap off."],
-  pause: ["was paused", "Look for a stopped process, a frozen container or a suspended virtual machine."],
+  pause: ["was paused", "Look for a stopped process or a frozen container."],
   client: ["was busy with the calls of one client", "Make those calls smaller or fewer."],
   unknown: ["stood still", "The cause is unknown."],
 };
 
+const HIDDEN_LIMIT = [
+  "waited for a processor",
+  "Its container hides why: check the CPU limit of the pod or parent group, and the load of the machine.",
+];
+
+const DISK_EXITS = new Map([
+  ["DISK_FULL", "its disk was full. Free some space, or enlarge the disk."],
+  ["DISK_READ_ONLY", "its file system had become read-only. Check the disk with dmesg."],
+  ["DISK_IO", "its disk reported an error. Check the disk with dmesg."],
+]);
+
+/** Why a member's run has ended; a crash if it has recorded no end. */
+export function reasonOfEnd(member: string, end?: MemberEvent<"stop" | "exit">): Reason {
+  if (end?.kind === "stop") return { cause: "stop", member, text: `${member} was stopped.` };
+  const disk = DISK_EXITS.get(end?.code ?? "");
+  if (disk !== undefined) return { cause: "disk", member, text: `${member} exited because ${disk}` };
+  const how =
+    end === undefined
+      ? "crashed or was killed. Read the end of its log, and look for an out-of-memory kill"
+      : `exited with the error ${end.code}. Read the end of its log`;
+  return { cause: "crash", member, text: `${member} ${how}.` };
+}
+
 /** For example `m3 was throttled by its CPU limit for 1.4 s. Raise the limit.` */
-export function reasonOfStall(member: string, { cause: recorded, ms, client }: MemberEvent<"stall">): Reason {
+export function reasonOfStall(
+  member: string,
+  { cause: recorded, ms, client, lackedCpu }: MemberEvent<"stall">,
+): Reason {
   const cause = STALL_CAUSES.includes(recorded) ? recorded : "unknown";
-  const [predicate, advice] = STALLS[cause];
+  const [predicate, advice] = cause === "unknown" && lackedCpu ? HIDDEN_LIMIT : STALLS[cause];
   const whose = client === undefined ? "" : `: ${client}`;
   return { cause, member, text: `${member} ${predicate} for ${secondsText(ms)}${whose}. ${advice}` };
 }

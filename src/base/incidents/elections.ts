@@ -2,11 +2,13 @@
  * Finds out why the leader has changed, from the records of the members.
  *
  * Invariant: a cause is named only if the member concerned has recorded it. That others did not hear a member proves nothing about the network.
+ *
+ * Invariant: a cause comes before its effect. What happened to a member after it had fallen silent explains nothing.
  */
 import { groupsOf } from "../majority.js";
-import { type Reason, reasonOfPartition, reasonOfStall } from "./causes.js";
-import { eventsOf, type MemberEvent } from "./events.js";
-import { overlapMs, type Records, type Span } from "./records.js";
+import { type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall } from "./causes.js";
+import { eventsOf, isStartOrEnd, type MemberEvent } from "./events.js";
+import { isWithin, overlapMs, type Records, type Span } from "./records.js";
 
 /** A change of the leader, as the best witness saw it. */
 export interface Election extends Required<MemberEvent<"leader">> {
@@ -18,8 +20,8 @@ export interface Election extends Required<MemberEvent<"leader">> {
 
 /** Followers wait a whole election timeout, of which this share must be explained. */
 const EXPLAINED_SHARE = 0.7;
-/** A member that starts within this time after it fell silent had crashed then, and was not killed later for being silent. */
-const RESTART_MS = 10_000;
+/** The share of an election timeout by which two members may disagree on the time of one event. */
+const SLACK_SHARE = 0.4;
 
 /** One for each term whose leader followed another one. */
 export function electionsOf(records: Records): Election[] {
@@ -56,12 +58,18 @@ export function reasonOfElection(records: Records, election: Election): Reason {
   );
 }
 
+/** Why the former leader meant to give up its role, while it still had it. */
+function transfersOf({ all, electionMs }: Records, { formerTerm, span, lostAt, at: electedAt }: Election): string[] {
+  const until = Math.min(lostAt, electedAt) + SLACK_SHARE * electionMs;
+  return all
+    .flatMap((record) => eventsOf(record, "transfer"))
+    .filter(({ term, at }) => term === formerTerm && at >= span.at && at <= until)
+    .map(({ why }) => why);
+}
+
 function maybeTransfer(records: Records, election: Election): Reason | undefined {
   const member = records.nameOf(election.former);
-  const reasons = records.all
-    .flatMap((record) => eventsOf(record, "transfer"))
-    .filter(({ term, at }) => term === election.formerTerm && overlapMs({ at, ms: 1 }, election.span) > 0)
-    .map(({ why }) => why);
+  const reasons = transfersOf(records, election);
   if (reasons.includes("disk")) {
     const text = `${member} handed over because its disk was stalled.`;
     return maybeStall(records, election, election.former, 0) ?? { cause: "disk", member, text };
@@ -70,10 +78,15 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
     const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
     return { cause: "network", member, text };
   }
+  // A plan explains nothing if it has not reached the successor.
+  const hasOwnSighting = eventsOf(records.of(election.leader), "leader").some(({ term }) => term === election.term);
+  if (hasOwnSighting && !reasons.includes("told")) return undefined;
   if (reasons.includes("stop")) return { cause: "stop", member, text: `${member} handed over before it stopped.` };
   if (reasons.includes("request")) return { cause: "transfer", member, text: "A client asked for that." };
   if (reasons.includes("autopilot")) return { cause: "transfer", member, text: "Autopilot asked for that." };
-  return reasons.includes("told") ? { cause: "transfer", member, text: `${member} handed over.` } : undefined;
+  // A leader also hands over when its disk hangs, which is when it cannot record that.
+  const text = `${member} handed over. Its reason is not on record: a stop, a request or a stalled disk.`;
+  return reasons.includes("told") ? { cause: "unknown", member, text } : undefined;
 }
 
 /** The leader ran, but lost its followers: through the network, or through their own faults. */
@@ -92,53 +105,74 @@ function maybeCutOff(records: Records, election: Election): Reason | undefined {
   const lost = recent
     .toSorted((a, b) => b.at - a.at)
     .flatMap(
-      ({ peer }) => maybeStall(records, election, peer, EXPLAINED_SHARE) ?? maybeEnd(records, election, peer) ?? [],
+      ({ peer, at }) =>
+        maybeStall(records, election, peer, EXPLAINED_SHARE, onsetAt(records, at)) ??
+        maybeEnd(records, election, peer, at) ??
+        [],
     )[0];
   return lost && { ...lost, text: `${records.nameOf(former)} had lost its quorum. ${lost.text}` };
 }
 
 /** The beginning of the former leader's silence. A stall that had ended before it, or began later, has not caused it. Only a follower knows that time. */
-function silenceOf({ electionMs }: Records, { witness, former, lostAt, span }: Election): Span {
-  return witness === former ? span : { at: lostAt, ms: EXPLAINED_SHARE * electionMs };
+function silenceOf(records: Records, { witness, former, lostAt, span }: Election): Span {
+  return witness === former ? { at: span.at, ms: lostAt - span.at } : onsetAt(records, lostAt);
 }
+
+const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAINED_SHARE * electionMs });
 
 /** @param during a period that the stall must reach into */
 function maybeStall(
   records: Records,
-  { span, formerTerm }: Election,
+  { span, formerTerm, at: electedAt }: Election,
   id: string,
   share: number,
   during = span,
 ): Reason | undefined {
   const [longest] = eventsOf(records.of(id), "stall")
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
-    .filter((stall) => overlapMs(stall, during) > 0)
+    .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);
-  return longest && reasonOfStall(records.nameOf(id), longest);
+  if (longest === undefined) return undefined;
+  const { cause, firstCause = cause } = longest;
+  if (firstCause === cause) return { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
+  // Another cause has followed without a break.
+  return reasonOfStall(records.nameOf(id), {
+    ...longest,
+    cause: firstCause,
+    client: undefined,
+    ms: records.electionMs,
+  });
 }
 
-/** The member's run ended at that time. */
-function maybeEnd(records: Records, election: Election, id = election.former): Reason | undefined {
-  const { span } = election;
-  const member = records.nameOf(id);
-  if (eventsOf(records.of(id), "stop").some(({ at }) => overlapMs({ at, ms: 1 }, span) > 0))
-    return { cause: "stop", member, text: `${member} was stopped.` };
-  const next = records
-    .of(id)
-    ?.events.find(({ at, kind }) => at >= span.at && (kind === "start" || at > span.at + span.ms));
-  if (next?.kind !== "start" || !next.isUnclean) return undefined;
-  const advice = "Read the end of its log, and look for an out-of-memory kill.";
-  if (next.at - election.lostAt < RESTART_MS || records.hasRefused(id, span))
-    return { cause: "crash", member, text: `${member} crashed or was killed. ${advice}` };
-  const text = `${member} fell silent, and did not stop cleanly. The cause is unknown; its machine may have failed.`;
+const around = ({ electionMs }: Records, at: number): Span => ({
+  at: at - SLACK_SHARE * electionMs,
+  ms: 2 * SLACK_SHARE * electionMs,
+});
+
+/** The member's run ended when it fell silent. */
+function maybeEnd(
+  records: Records,
+  election: Election,
+  id = election.former,
+  silentAt = election.lostAt,
+): Reason | undefined {
+  const [member, onset] = [records.nameOf(id), around(records, silentAt)];
+  const later = records.of(id)?.events.filter(({ at }) => at >= onset.at) ?? [];
+  const next = later.find((event) => isStartOrEnd(event) || !isWithin(event.at, onset));
+  if (next?.kind === "stop" || next?.kind === "exit")
+    return isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
+  // With a later term, the member has run again meanwhile, and its record of that is lost.
+  if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) return undefined;
+  if (records.hasRefused(id, onset, election.formerTerm)) return reasonOfEnd(member, records.endBefore(id, next));
+  const text = `${member} fell silent, and did not stop cleanly. The cause is unknown: it hung until it was killed, or its machine failed.`;
   return { cause: "unknown", member, text };
 }
 
 /** Says what was seen. */
-function unknown(records: Records, { former, span }: Election): Reason {
+function unknown(records: Records, { former, formerTerm, lostAt, span }: Election): Reason {
   const name = records.nameOf(former);
   const seen = [
-    ...(records.hasRefused(former, span) ? [`${name} refused connections.`] : []),
+    ...(records.hasRefused(former, around(records, lostAt), formerTerm) ? [`${name} refused connections.`] : []),
     ...(records.silencesOf(former, span).length > 0 ? [`${name} was running, but heard nothing from a follower.`] : []),
     records.of(former) === undefined ? records.remarkOn(former, span) : "The cause is unknown.",
   ];

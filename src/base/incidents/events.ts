@@ -24,14 +24,23 @@ export type TransferReason = "stop" | "request" | "autopilot" | "disk" | "entrie
 
 /** The fields of each kind of event. */
 interface Details {
-  start: { readonly isUnclean: boolean };
+  /** `isWaiting` until the member serves. A signal ends it without a `stop` meanwhile. */
+  start: { readonly isUnclean: boolean; isWaiting?: true | undefined };
   stop: object;
+  /** The member has failed with an error of this code. */
+  exit: { readonly code: string };
   /** `lostAt` is when the former leader was last heard, or when this member ceased to lead. The three are missing for the first leader of a run. */
   leader: { readonly leader: string; readonly former?: string; readonly formerTerm?: number; readonly lostAt?: number };
   transfer: { readonly why: TransferReason };
-  /** `client` says which call of whom. */
-  stall: { ms: number; cause: StallCause; client?: string | undefined };
-  /** This member ran, but heard nothing from its leader or follower. */
+  /** `client` says which call of whom. `firstCause` is the cause when the stall had become long enough for an election. */
+  stall: {
+    ms: number;
+    cause: StallCause;
+    firstCause?: StallCause;
+    client?: string | undefined;
+    lackedCpu?: true | undefined;
+  };
+  /** This member ran, but heard nothing from its leader or follower. The failure `refused` is set only if the silence began with it. */
   silence: { readonly peer: string; readonly wasLeader: boolean; ms: number; failure?: DialFailure | undefined };
   alarm: { readonly alarm: string; readonly isRaised: boolean };
   action: { readonly action: string; readonly reason?: string | undefined };
@@ -66,6 +75,7 @@ export interface EventRecord {
 const FIELDS: Readonly<Record<EventKind, Readonly<Record<string, string>>>> = {
   start: { isUnclean: "boolean" },
   stop: {},
+  exit: { code: "string" },
   leader: { leader: "string", former: "string?", formerTerm: "number?", lostAt: "number?" },
   transfer: { why: "string" },
   stall: { ms: "number", cause: "string", client: "string?" },
@@ -108,6 +118,9 @@ function hasTypes(fields: Readonly<Record<string, unknown>>, types: Readonly<Rec
 export function eventsOf<Kind extends EventKind>(record: EventRecord | undefined, kind: Kind): MemberEvent<Kind>[] {
   return (record?.events.filter((event) => event.kind === kind) ?? []) as MemberEvent<Kind>[];
 }
+
+export const isStartOrEnd = (event: MemberEvent): event is MemberEvent<"start" | "stop" | "exit"> =>
+  event.kind === "start" || event.kind === "stop" || event.kind === "exit";
 
 /** The same record by another clock, which showed `now` when the record was made. */
 export function byClock(record: EventRecord, now: number): EventRecord {

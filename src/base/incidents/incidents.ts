@@ -1,6 +1,6 @@
 /** Merges the records of members into one list of sentences, for `walnut doctor`, the page and a member's log. */
 import { AUTOPILOT_ACTIONS, type AutopilotAction } from "../autopilot-codes.js";
-import { type Cause, type Reason, reasonOfPartition, reasonOfStall, secondsText } from "./causes.js";
+import { type Cause, type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall, secondsText } from "./causes.js";
 import { changeText, type Election, electionsOf, reasonOfElection } from "./elections.js";
 import type { EventRecord, MemberEvent } from "./events.js";
 import { overlapMs, Records, type Remark } from "./records.js";
@@ -12,7 +12,7 @@ export interface Incident {
   readonly kind: "election" | "stall" | "lost-peer" | "start" | "stop" | "alarm" | "autopilot";
   /** The name of the member at which the cause lies, or else of the one that it happened to; null if that is not known. */
   readonly member: string | null;
-  /** Only an election, a stall and a start after a crash have one. */
+  /** Only an election, a stall, an exit with an error and a start after a crash have one. */
   readonly cause: Cause | null;
   readonly sentence: string;
 }
@@ -27,14 +27,9 @@ export function incidentsOf(all: readonly EventRecord[], since: number, remark?:
   const records = new Records(all, remark);
   const elections = electionsOf(records);
   const changes = elections.map((election) => incidentOfElection(records, election));
+  const told = new Set<MemberEvent | undefined>(elections.map((election) => reasonOfElection(records, election).stall));
   const others = all.flatMap(({ memberId, events }) =>
-    events.flatMap((event) => {
-      const incident = maybeIncident(records, memberId, event, elections);
-      // The sentence of an election has the stall that caused it.
-      const isTold = ({ sentence }: Incident, i: number): boolean =>
-        event.kind === "stall" && overlapMs(event, elections[i]!.span) > 0 && sentence.endsWith(incident!.sentence);
-      return incident === undefined || changes.some(isTold) ? [] : [incident];
-    }),
+    events.flatMap((event) => (told.has(event) ? [] : (maybeIncident(records, memberId, event, elections) ?? []))),
   );
   const sorted = [...changes, ...others].filter(({ time }) => time >= since).sort((a, b) => a.time - b.time);
   const alarms = sorted.filter(({ kind }) => kind === "alarm");
@@ -77,10 +72,14 @@ function maybeIncident(
   });
   switch (event.kind) {
     case "start":
-      if (!event.isUnclean) return plain("start", `${member} started.`);
+      if (!event.isUnclean || records.endBefore(id, event) !== undefined) return plain("start", `${member} started.`);
       return { ...plain("start", `${member} started after a crash, a kill or a power loss.`), cause: "crash" };
     case "stop":
       return plain("stop", `${member} stopped.`);
+    case "exit": {
+      const { cause, text } = reasonOfEnd(member, event);
+      return { ...plain("stop", text), cause };
+    }
     case "stall":
       return stallAt(event.at, reasonOfStall(member, event));
     case "silence":

@@ -1,5 +1,5 @@
 /** Answers questions on the records of several members, whose times are by one clock. */
-import { type EventRecord, eventsOf, type MemberEvent } from "./events.js";
+import { type EventRecord, eventsOf, isStartOrEnd, type MemberEvent } from "./events.js";
 
 /** A period of time, in milliseconds. */
 export interface Span {
@@ -9,6 +9,8 @@ export interface Span {
 
 /** How long two periods overlap; negative if they are apart. */
 export const overlapMs = (a: Span, b: Span): number => Math.min(a.at + a.ms, b.at + b.ms) - Math.max(a.at, b.at);
+
+export const isWithin = (time: number, { at, ms }: Span): boolean => time >= at && time <= at + ms;
 
 /** Sentences on why a leader was replaced that has no record, such as one of etcd. */
 export type Remark = (id: string, around: Span) => string | undefined;
@@ -39,6 +41,13 @@ export class Records {
     return this.#remark?.(id, around) ?? `Without the events of ${this.nameOf(id)}, the cause is unknown.`;
   }
 
+  /** How the run before a start has ended; undefined if it has recorded no end. */
+  endBefore(id: string, start: MemberEvent): MemberEvent<"stop" | "exit"> | undefined {
+    const { events } = this.of(id)!;
+    const last = events.slice(0, events.indexOf(start)).findLast(isStartOrEnd);
+    return last?.kind === "start" ? undefined : last;
+  }
+
   /** Those that the member recorded in that period, except while it was stalled itself. */
   silencesOf(id: string, span: Span): MemberEvent<"silence">[] {
     return eventsOf(this.of(id), "silence").filter((each) => overlapMs(each, span) > 0 && !this.wasStalled(id, each));
@@ -64,16 +73,23 @@ export class Records {
     return silences.flatMap((each) => [each, ...this.#answersTo(id, each)]).some(({ failure }) => failure === "dns");
   }
 
-  /** Whether another member found the port of this one closed in that period. */
-  hasRefused(id: string, span: Span): boolean {
+  /** Whether another member found the port of this one closed when it fell silent, in that period and term. */
+  hasRefused(id: string, span: Span, term: number): boolean {
     return this.all
       .flatMap((record) => eventsOf(record, "silence"))
-      .some((each) => each.peer === id && each.failure === "refused" && overlapMs(each, span) > 0);
+      .some((each) => each.peer === id && each.failure === "refused" && each.term === term && isWithin(each.at, span));
   }
 
-  /** Both silences begin within an election timeout. */
-  #answersTo(id: string, { peer, at }: MemberEvent<"silence">): MemberEvent<"silence">[] {
+  /** Both silences begin within an election timeout, in one term, and go on together. */
+  #answersTo(id: string, silence: MemberEvent<"silence">): MemberEvent<"silence">[] {
+    const { peer, at, term } = silence;
     const around = { at: at - this.electionMs, ms: 2 * this.electionMs };
-    return this.silencesOf(peer, around).filter((each) => each.peer === id && each.at >= around.at);
+    return this.silencesOf(peer, around).filter(
+      (each) =>
+        each.peer === id &&
+        each.at >= around.at &&
+        each.term === term &&
+        overlapMs(each, silence) > this.electionMs / 3,
+    );
   }
 }

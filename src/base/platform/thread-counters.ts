@@ -23,6 +23,8 @@ export interface HostPressure {
 }
 
 export interface ThreadCounters {
+  /** Whether the control group may have parents whose throttling `throttledMs` lacks, as in a container. */
+  readonly hidesLimits?: boolean;
   /** That of `times`, without a system call. */
   idleMs(): number;
   times(): ThreadTimes;

@@ -280,6 +280,7 @@ export class Member implements MemberServices, FailureHandler {
     hooks.signal?.throwIfAborted();
     this.#warnOfV2Keys();
     if (hooks.initialRootPassword !== undefined) await this.#setUpAuth(hooks.initialRootPassword);
+    this.#parts.recorder?.onServing();
   }
 
   #warnOfV2Keys(): void {
@@ -450,7 +451,7 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   fail(error: unknown): void {
-    const { lifecycle, current, loop } = this.#parts;
+    const { lifecycle, current, loop, recorder } = this.#parts;
     if (!lifecycle.fail(error)) return;
     this.#context.platform.log.error("the member has failed and stops; no further request is acknowledged", {
       error: describeError(error),
@@ -460,7 +461,10 @@ export class Member implements MemberServices, FailureHandler {
     current.tables.backend.abandon(); // an entry may be half applied: the next start applies uncommitted entries again
     void loop.stop();
     this.#onStarted?.();
-    this.#context.hooks.onFailure(error);
+    if (recorder === undefined) return this.#context.hooks.onFailure(error);
+    // The process exits on that call, and would be taken to have crashed.
+    recorder.onEnd(error);
+    void recorder.close().then(() => this.#context.hooks.onFailure(error));
   }
 
   /** Stops gracefully; a second call waits for the first. */
@@ -475,7 +479,7 @@ export class Member implements MemberServices, FailureHandler {
     const { hasFailed } = lifecycle;
     lifecycle.stop();
     this.#refuseAll("the member is stopping");
-    const recorded = this.#parts.recorder?.stop(hasFailed);
+    this.#parts.recorder?.onEnd();
     await links.stop();
     await loop.stop();
     links.catchUp.dropAll();
@@ -486,7 +490,7 @@ export class Member implements MemberServices, FailureHandler {
     if (!hasFailed && current.tables.backend.failed === undefined) current.saveProgress();
     // Close both even if the first one fails. After a failure nothing more is written.
     const results = await Promise.allSettled([this.#context.booted.wal.close(), current.tables.backend.close()]);
-    if (recorded !== undefined) await recorded;
+    if (this.#parts.recorder !== undefined) await this.#parts.recorder.close();
     for (const result of results) {
       if (result.status === "rejected" && !hasFailed) throw result.reason;
     }

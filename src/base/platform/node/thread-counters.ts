@@ -1,5 +1,5 @@
 /** Reads the counters of this thread from Linux and Node. The files are the kernel's, so no read waits for a disk. */
-import { closeSync, openSync, readFileSync, readSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, readSync } from "node:fs";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import type { HostPressure, ThreadCounters, ThreadTimes } from "../thread-counters.js";
 import { groupFolders } from "./cgroup.js";
@@ -17,9 +17,9 @@ export class NodeThreadCounters implements ThreadCounters {
   readonly #ioPressure = this.#open("/proc/pressure/io");
   readonly #processors = this.#ioPressure === undefined ? this.#open("/proc/stat") : undefined;
   /** The limit may be that of a parent, such as a pod. */
-  readonly #groups = groupFolders(maybeText("/proc/self/cgroup"), maybeText("/proc/self/mountinfo"), "cpu").map(
-    (folder) => this.#open(`${folder}/cpu.stat`),
-  );
+  readonly #folders = groupFolders(maybeText("/proc/self/cgroup"), maybeText("/proc/self/mountinfo"), "cpu");
+  readonly hidesLimits = !this.#folders.some(isRootGroup);
+  readonly #groups = this.#folders.map((folder) => this.#open(`${folder}/cpu.stat`));
   readonly #collections: PerformanceObserver | undefined;
   readonly #onContinue = (): void => void this.#continues++;
   #collectedMs = 0;
@@ -82,6 +82,12 @@ export class NodeThreadCounters implements ThreadCounters {
     this.#files.push(file);
     return textOf(file) === "" ? undefined : file;
   }
+}
+
+/** In version 1 only the root has `release_agent`, and in version 2 only the root lacks `cgroup.type`. */
+function isRootGroup(folder: string): boolean {
+  const has = (name: string): boolean => existsSync(`${folder}/${name}`);
+  return has("release_agent") || (has("cgroup.controllers") && !has("cgroup.type"));
 }
 
 const numberIn = (text: string, pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? 0);

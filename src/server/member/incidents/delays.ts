@@ -14,6 +14,8 @@ export interface Delay {
   readonly ms: number;
   /** `client` only says that the thread was working. */
   readonly cause: StallCause;
+  /** Set if the thread waited for a processor, and a hidden CPU limit may be the cause as well as other programs. */
+  readonly lackedCpu?: true;
   readonly isOver: boolean;
 }
 
@@ -112,7 +114,8 @@ export class Delays {
       for (const blocked of ["unknown", "swap", "disk"] as const) move(blocked, "pause", lateMs);
     const totalMs = STALL_CAUSES.reduce((sum, cause) => sum + all[cause], 0);
     const cause = STALL_CAUSES.find((each) => all[each] >= CAUSE_SHARE * totalMs) ?? "unknown";
-    return { since, ms: until - since, cause, isOver };
+    const delay = { since, ms: until - since, cause, isOver };
+    return cause === "cpu-busy" && this.#counters.hidesLimits ? { ...delay, cause: "unknown", lackedCpu: true } : delay;
   }
 
   #isSampleDue(now: number): boolean {

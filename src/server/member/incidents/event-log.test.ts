@@ -29,7 +29,7 @@ test("events outlast a restart, which is unclean unless the last run has stopped
     const { events, isUnclean } = await opened(disk);
     seen.push(isUnclean);
     events.add(event);
-    await events.close(true);
+    await events.close();
   }
   assert.deepEqual(seen, [false, true, false]);
   assert.equal((await opened(disk)).events.record()!.events.length, 3);
@@ -40,7 +40,7 @@ test("frequent events are bounded, and push out no others", async () => {
   const { events } = await opened(await newDisk());
   events.add(START);
   for (let at = 2; at < 1_000; at++) events.add({ kind: "stall", at, term: 1, ms: 600, cause: "disk" });
-  await events.close(true);
+  await events.close();
   const kept = events.record()!.events;
   assert.deepEqual([kept.length, kept[0], kept.at(-1)!.at], [101, START, 999]);
 });
@@ -54,7 +54,7 @@ for (const [what, open] of [
     const { events } = await opened(disk);
     const { mock } = t.mock.method(disk, "open", open);
     for (let count = 0; count < 50; count++) events.add(START);
-    await events.close(true);
+    await events.close();
     assert.ok(mock.callCount() <= 3);
     assert.equal(events.record()!.events.length, 50);
   });
@@ -62,6 +62,7 @@ for (const [what, open] of [
 
 test("a stop on a full disk is not taken for a crash", async (t) => {
   const disk = await newDisk();
+  await (await opened(disk)).events.close();
   const { events } = await opened(disk);
   const open = disk.open.bind(disk);
   events.add(START);
@@ -69,7 +70,7 @@ test("a stop on a full disk is not taken for a crash", async (t) => {
     path.endsWith(".tmp") ? Promise.reject(diskErrorOf("ENOSPC", "open", path)) : open(path, mode),
   );
   events.add(STOP);
-  await events.close(true);
+  await events.close();
   assert.deepEqual((await opened(disk)).events.record()!.events, [START, STOP]);
 });
 
@@ -81,12 +82,12 @@ test("when the clock is set, this process's events keep their age, and a stop st
   t.mock.method(clock, "wallNow", () => wallNow);
   const earlier = (await opened(disk, "c", clock)).events;
   earlier.add({ ...START, at: wallNow });
-  await earlier.close(true);
+  await earlier.close();
   const { events } = await opened(disk, "c", clock);
   events.add({ ...START, at: wallNow - 5 });
   wallNow = 100_000;
   events.add({ ...STOP, at: wallNow });
-  await events.close(true);
+  await events.close();
   const next = await opened(disk);
   assert.equal(next.isUnclean, false);
   assert.deepEqual(

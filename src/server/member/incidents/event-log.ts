@@ -6,7 +6,7 @@
  * - Nothing waits for a write, except a stop for a short time. At most one write is in flight, none is synced, and one that fails is dropped.
  */
 import { describeError } from "../../../base/errors.js";
-import { type EventRecord, type MemberEvent, shifted } from "../../../base/incidents/events.js";
+import { type EventRecord, isStartOrEnd, type MemberEvent, shifted } from "../../../base/incidents/events.js";
 import type { Clock, Disk, Log, Timer } from "../../../base/platform/index.js";
 import { utf8FromText } from "../../../base/text.js";
 import { eventsPath, maybeReadEvents } from "../../../storage/data-directory/events-file.js";
@@ -16,6 +16,8 @@ const EVENTS_PER_KIND = 100;
 const TEXT_LENGTH_MAX = 300;
 /** The least time between two writes, and the longest for which a stop waits. */
 const WRITE_PAUSE_MS = 1_000;
+/** Room in the file for the last events of a run on a full disk. */
+const SPARE_BYTES = 4_096;
 const CLOCK_STEP_MS_MIN = 500;
 
 export interface EventLogDependencies {
@@ -71,7 +73,8 @@ export class EventLog {
     } else if (this.#owner.clusterId !== owner.clusterId) this.#events = this.#events.filter(({ term }) => term === 0);
     this.#owner = owner;
     this.#isOpen = true;
-    return this.#events.findLast(({ kind }) => kind === "start" || kind === "stop")?.kind === "start";
+    const last = this.#events.findLast(isStartOrEnd);
+    return last?.kind === "exit" || (last?.kind === "start" && !last.isWaiting);
   }
 
   add(event: MemberEvent): void {
@@ -94,9 +97,10 @@ export class EventLog {
     return { clusterId, memberId, electionMs, now: this.#d.clock.wallNow(), names: this.#names, events };
   }
 
-  /** Call it when an event has changed. */
-  save(): void {
+  /** Call it when an event has changed. @param isUrgent ends the pause between two writes */
+  save(isUrgent = false): void {
     this.#isChanged = true;
+    if (isUrgent) this.#pause = void this.#pause?.cancel();
     if (!this.#isOpen || this.#writing !== undefined || this.#pause !== undefined) return;
     this.#writing = this.#write().then(() => {
       this.#writing = undefined;
@@ -108,8 +112,7 @@ export class EventLog {
     });
   }
 
-  /** @param writes false after a failure, when nothing more may be written */
-  async close(writes: boolean): Promise<void> {
+  async close(): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#pause?.cancel();
@@ -118,7 +121,7 @@ export class EventLog {
     await new Promise<void>((resolve) => {
       const limit = this.#d.clock.after(WRITE_PAUSE_MS, () => resolve(void (isLate = true)), "process");
       void Promise.resolve(this.#writing)
-        .then(() => (writes && !isLate ? this.#write(() => !isLate) : undefined))
+        .then(() => (!isLate ? this.#write(() => !isLate) : undefined))
         .then(() => resolve(limit.cancel()));
     });
   }
@@ -139,21 +142,23 @@ export class EventLog {
     const temporary = `${path}.tmp`;
     this.#isChanged = false;
     try {
-      await this.#writeTo(temporary);
+      await this.#writeTo(temporary, "replace");
       await disk.rename(temporary, path);
     } catch (error) {
       await disk.removeFile(temporary).catch(() => undefined);
       if (!this.#hasFailed) log.info("recent events are kept only in memory", { error: describeError(error) });
       this.#hasFailed = true;
       // A full disk has no room for a second file. Without its stop, this run would be taken for a crash.
-      if (isAwaited()) await this.#writeTo(path).catch(() => undefined);
+      if (isAwaited()) await this.#writeTo(path, "write").catch(() => undefined);
     }
   }
 
-  async #writeTo(path: string): Promise<void> {
-    const file = await this.#d.disk.open(path, "replace");
+  async #writeTo(path: string, mode: "replace" | "write"): Promise<void> {
+    const file = await this.#d.disk.open(path, mode);
     try {
-      await file.write([utf8FromText(JSON.stringify(this.record()))], 0);
+      const json = utf8FromText(JSON.stringify(this.record()));
+      const spaces = mode === "replace" ? SPARE_BYTES : Math.max(0, (await file.size()) - json.length);
+      await file.write([json, utf8FromText(" ".repeat(spaces))], 0);
     } finally {
       await file.close();
     }

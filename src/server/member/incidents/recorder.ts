@@ -1,8 +1,9 @@
 /** Records what happens to this member (docs/operate/incidents.md), and logs it in the sentences of `walnut doctor`. It changes nothing else. */
+import { CodedError } from "../../../base/errors.js";
 import { isOrderly } from "../../../base/incidents/causes.js";
 import { type MemberEvent, STALL_CAUSES, type TransferReason } from "../../../base/incidents/events.js";
 import { maybeOwnIncident } from "../../../base/incidents/incidents.js";
-import type { Log } from "../../../base/platform/index.js";
+import { DiskError, type Log } from "../../../base/platform/index.js";
 import type { ThreadCounters } from "../../../base/platform/thread-counters.js";
 import { AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
 import { type Message, MessageType } from "../../../base/proto/raft.js";
@@ -55,6 +56,8 @@ export class Recorder {
   #unlogged: MemberEvent<"leader">[] = [];
   #alarms: boolean[] = [];
   #savedAt = 0;
+  #start: MemberEvent<"start"> | undefined;
+  #closed: Promise<void> | undefined;
 
   constructor(d: RecorderDependencies, recording: Recording) {
     this.#d = d;
@@ -85,16 +88,28 @@ export class Recorder {
     const { counters, ownsProcess } = this.#recording;
     this.#delays = new Delays(counters, { ...options, ownsProcess }, clock.now());
     leadership.onChange(() => this.#onLeader());
-    const start = { kind: "start", ...this.#now(), isUnclean } as const;
+    const start = (this.#start = { kind: "start", ...this.#now(), isUnclean, isWaiting: true } as const);
     this.#recording.events.add(start);
     if (isUnclean) this.#log(start);
   }
 
-  async stop(hasFailed: boolean): Promise<void> {
+  onServing(): void {
+    this.#start!.isWaiting = undefined;
+    this.#recording.events.save(true);
+  }
+
+  /** Records the end of the run, once. @param failure the error that has ended it */
+  onEnd(failure?: unknown): void {
     if (this.#delays === undefined) return;
     this.#delays = undefined;
-    if (!hasFailed) this.#recording.events.add({ kind: "stop", ...this.#now() });
-    await this.#recording.events.close(!hasFailed);
+    const code = codeOf(failure);
+    const isOrdered = failure === undefined || code === "MEMBER_REMOVED";
+    this.#recording.events.add(isOrdered ? { kind: "stop", ...this.#now() } : { kind: "exit", ...this.#now(), code });
+  }
+
+  /** Writes the events, unless that takes over a second. It never rejects. */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#recording.events.close());
   }
 
   onTick(): void {
@@ -140,16 +155,20 @@ export class Recorder {
     };
   }
 
-  #onDelay({ since, ms, cause, isOver }: Delay, now: number): void {
+  #onDelay({ since, ms, cause, lackedCpu, isOver }: Delay, now: number): void {
     const { clock } = this.#d;
     // A throttled member may have lost seconds since the tick began.
     const at = Math.round(clock.wallNow() - (clock.now() - since));
     const isNew = this.#stall === undefined;
     const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });
     const client = cause === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
+    // Some counters are a turn late, so the first report of that length is not taken.
+    const wasLong = !isNew && stall.ms >= this.#d.options.electionMs * 0.7;
     stall.ms = Math.round(ms);
+    stall.lackedCpu = lackedCpu;
     stall.cause = cause === "client" && client === undefined ? "unknown" : cause;
     stall.client = client === undefined ? undefined : limited(client);
+    if (wasLong) stall.firstCause ??= stall.cause;
     if (isNew) this.#recording.events.add(stall);
     if (!isOver) return;
     this.#stall = undefined;
@@ -211,4 +230,11 @@ export class Recorder {
       isOthers || cause === null || isOrderly(cause) || (event.kind === "stall" && event.ms < options.electionMs);
     log[isMinor ? "info" : "warn"](sentence, { incident: kind, ...(cause !== null && !isOthers && { cause }) });
   }
+}
+
+/** The code of the disk's error behind a failure, or else its own. */
+function codeOf(failure: unknown): string {
+  for (let error = failure; error instanceof Error; error = error.cause)
+    if (error instanceof DiskError) return error.code;
+  return failure instanceof CodedError ? String(failure.code) : "INTERNAL";
 }

@@ -84,19 +84,20 @@ export class Silences {
         peer.silentTicks = 0;
         peer.term = term;
         peer.wasLeader = leader === local.memberId;
-      } else isSilent = this.#onSilentTick(peer, now) || isSilent;
+      } else isSilent = this.#onSilentTick(peer, now, leader !== NONE) || isSilent;
     }
     return isSilent;
   }
 
-  #onSilentTick(peer: Peer, now: number): boolean {
+  #onSilentTick(peer: Peer, now: number, hasLeader: boolean): boolean {
     const { clock, options, links } = this.#d;
     const failure = links.peers.failureOf?.(peer.id);
     const isExpected = this.#isExpected(peer.id);
     // A closed port causes an election long before that time has passed.
     const isLong = ++peer.silentTicks * options.heartbeatMs >= options.electionMs / 2 || failure === "refused";
     const ms = Math.round(now - peer.heardAt);
-    if (peer.silence === undefined && isLong && (isExpected || failure === "refused")) {
+    // Without a leader, members have nothing to say to each other.
+    if (peer.silence === undefined && isLong && ((isExpected && hasLeader) || failure === "refused")) {
       const { term, wasLeader } = peer;
       peer.silence = {
         kind: "silence",
@@ -105,13 +106,13 @@ export class Silences {
         peer: memberIdText(peer.id),
         wasLeader,
         ms,
-        failure,
+        failure: ms < options.electionMs ? failure : undefined,
       };
       this.#listener.onSilence(peer.silence);
     }
     if (peer.silence !== undefined) {
       peer.silence.ms = ms;
-      peer.silence.failure ??= failure;
+      if (failure === "dns") peer.silence.failure ??= failure;
     }
     if (isExpected) return peer.silence !== undefined;
     this.#end(peer);

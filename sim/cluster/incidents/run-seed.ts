@@ -1,0 +1,68 @@
+/** Applies faults that overlap or follow each other, and grades the explanations of `doctor` by what the simulation did. */
+import { electionsOf } from "../../../src/base/incidents/elections.js";
+import { byClock } from "../../../src/base/incidents/events.js";
+import { incidentsOf, type Incident } from "../../../src/base/incidents/incidents.js";
+import { Records } from "../../../src/base/incidents/records.js";
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { FAULTS } from "./faults.js";
+import { LOOK_MS, Site } from "./site.js";
+
+/** A leader without a quorum steps down after up to two election timeouts, and its last follower needs two more. */
+const EFFECT_MS_MAX = 4000;
+/** A stall and a silence are dated from the last sign of life before them, which may be half an election timeout old. */
+const ONSET_MS = 500;
+
+export interface Graded {
+  readonly elections: number;
+  readonly explained: number;
+  /** The wrong sentences, and the story of the run. */
+  readonly wrong: readonly string[];
+  readonly story: string;
+}
+
+export async function runIncidentSeed(seed: number): Promise<Graded> {
+  const site = new Site(new SeededRandom(seed));
+  const { scheduler, hosts } = site;
+  const random = site.random.stream("faults");
+  await scheduler.run(() => hosts.every(({ machine }) => machine.process?.member !== undefined));
+  await site.pass(1200);
+  const story: string[] = [];
+  let host = random.pick(hosts);
+  for (let left = random.between(2, 4); left > 0; left--) {
+    const leader = hosts.find(({ member }) => member?.leadership.isLeader) ?? host;
+    host = random.pick([story.length > 0 ? host : leader, leader, random.pick(hosts)]);
+    const [name, ms] = [random.pick(Object.keys(FAULTS)), random.between(600, 6000)];
+    if (host.machine.process !== undefined) {
+      story.push(
+        `${Math.round(scheduler.now)}: ${name} at ${host.machine.name}${host === leader ? " (leader)" : ""}, ${ms} ms`,
+      );
+      FAULTS[name]!(site, host, ms);
+    }
+    await site.pass(random.below(4000));
+  }
+  const during = grade(site);
+  await site.pass(7000);
+  const after = grade(site);
+  return { ...after, wrong: [...new Set([...during.wrong, ...after.wrong])], story: story.join("; ") };
+}
+
+function grade(site: Site): Omit<Graded, "story"> {
+  const records = site.records().map((record) => byClock(record, site.scheduler.now));
+  const elections = electionsOf(new Records(records));
+  const isTrue = ({ kind, cause, member, time }: Incident): boolean => {
+    const deeds = site.deeds.filter((deed) => deed.cause === cause && deed.members.includes(member!));
+    if (kind === "start") return deeds.some(({ from }) => from < time); // a hung disk can delay the start, or lose its record
+    if (kind !== "election")
+      return deeds.some(({ from, until }) => from <= time + ONSET_MS && until >= time - ONSET_MS);
+    // The cause must have begun while the former leader still had its majority.
+    const { formerTerm } = elections.find(({ at }) => at === time)!;
+    const lostAt = Math.min(time, (site.ledUntil.get(formerTerm) ?? time) + LOOK_MS);
+    return deeds.some(({ from, until }) => from <= lostAt && until >= lostAt - EFFECT_MS_MAX);
+  };
+  const named = incidentsOf(records, 0).filter(({ cause }) => cause !== null && cause !== "unknown");
+  return {
+    elections: elections.length,
+    explained: named.filter(({ kind }) => kind === "election").length,
+    wrong: named.filter((each) => !isTrue(each)).map(({ time, sentence }) => `${Math.round(time)}: ${sentence}`),
+  };
+}

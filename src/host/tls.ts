@@ -61,6 +61,12 @@ export interface PeerTls extends PortTlsOptions {
   readonly serverName?: string | undefined;
 }
 
+/** The options that a server's flags give. */
+export interface ServerFlagsTls extends PeerTls {
+  /** Its revocation list applies, whichever of its other files the flags replace. */
+  readonly clusterDir?: string | undefined;
+}
+
 /** The settings for connections to other members. */
 export function peerTrustSettings({ trustedCaFile, serverName }: PeerTls = {}): Pick<
   TlsSettings,
@@ -98,7 +104,7 @@ export function maybeIssueOwnClient({ trustedCaFile, caKeyFile }: PortTlsOptions
  * @throws TlsError, DiskError
  */
 export async function tlsSettings(
-  tls: PeerTls,
+  tls: ServerFlagsTls,
   own: {
     readonly dataDir: string;
     readonly port: "client" | "peer";
@@ -132,15 +138,18 @@ export async function tlsSettings(
     ...file("clientKey", tls.clientKeyFile),
     ...peerTrustSettings(tls),
     ...file("revocationList", tls.crlFile),
-    ...(own.port === "client" &&
-      tls.trustedCaFile !== undefined && {
-        optionalRevocationList: join(dirname(tls.trustedCaFile), REVOKED_CLIENTS_FILE),
-      }),
+    ...(own.port === "client" && { optionalRevocationList: revocationPaths(tls) }),
     clientCertificateRequired: tls.clientCertAuth ?? false,
     allowedNames: tls.allowedCommonNames ?? [],
     allowedHostnames: tls.allowedHostnames ?? [],
     anyClientAddress: tls.anyClientAddress ?? false,
   };
+}
+
+/** The chart has no cluster directory, and keeps the list beside the authority's key. */
+function revocationPaths({ clusterDir, caKeyFile, trustedCaFile }: ServerFlagsTls): string[] {
+  const folders = [clusterDir, ...[caKeyFile, trustedCaFile].map((file) => file && dirname(file))];
+  return [...new Set(folders.flatMap((folder) => (folder === undefined ? [] : join(folder, REVOKED_CLIENTS_FILE))))];
 }
 
 /** The hosts under which others verify the certificate of a port. */

@@ -6,7 +6,7 @@ import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluste
 import type { AutopilotOptions, ServerOptions } from "../../host/options.js";
 import type { BackupOptions } from "../../backup/service/index.js";
 import type { ClientLimits } from "../../host/client-ports.js";
-import type { ClientTls, PeerTls } from "../../host/tls.js";
+import type { ClientTls, PeerTls, ServerFlagsTls } from "../../host/tls.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { defaultOptions, type MemberOptions } from "../../server/member/options.js";
 import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
@@ -207,7 +207,8 @@ function tlsOf(given: GivenFlags, prefix: "" | "peer-"): PeerTls | undefined {
   const port = prefix || "client-";
   const caKeyFile = path(`${prefix}ca-key-file`);
   const certificateHosts = listOf(given, "certificate-hosts").flatMap((host) => host.trim() || []);
-  const tls: PeerTls = {
+  const tls: ServerFlagsTls = {
+    ...(given.has("cluster-dir") && { clusterDir: path("cluster-dir") }),
     certFile: path(`${prefix}cert-file`),
     keyFile: path(`${prefix}key-file`),
     clientCertFile: path(`${prefix}client-cert-file`),

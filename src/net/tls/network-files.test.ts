@@ -9,7 +9,7 @@ import { until } from "../../base/testing/until.js";
 import { RenewedFiles } from "./renewed-files.js";
 import { Revocations } from "./revocations.js";
 
-test("changes on a network file system are noticed without a call that blocks", async (t) => {
+test("changes on a network file system are noticed without a call that blocks, and a list that hangs rejects all", async (t) => {
   const folder = fs.mkdtempSync(join(tmpdir(), "walnut-network-"));
   t.after(() => {
     t.mock.restoreAll();
@@ -28,5 +28,8 @@ test("changes on a network file system are noticed without a call that blocks", 
   fs.writeFileSync(path, "new");
   fs.writeFileSync(optionalRevocationList, "not a list");
   await until(() => files.current().join() === "new" && revocations.reload() !== undefined, "both changes");
+  t.mock.method(fs.promises, "lstat", () => new Promise(() => undefined));
+  const isRejected = (): boolean => /does not answer/.test(revocations.rejectionReason([]) ?? "");
+  await until(isRejected, "the rejection", { withinMs: 120_000 });
   for (const mock of blocking) assert.equal(mock.callCount(), 0);
 });

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import test from "node:test";
 import { createAuthority, readAuthorities } from "./authority.js";
+import { pem } from "./der.js";
 import { Revocations, revokedSerials, serialOf, withRevoked } from "./revocations.js";
 import { TestAuthority } from "./testing/authority.js";
 
@@ -71,4 +72,32 @@ test("a list is read again after a failed read, although it has not changed", (t
   assert.match(lists.reload() ?? "", /EMFILE/);
   syncBuiltinESMExports();
   assert.equal(lists.reload(), undefined);
+});
+
+test("all lists of a file count, however it was saved, and a damaged one is not skipped", () => {
+  const { cert, key } = createAuthority("client", 0);
+  const { signer } = readAuthorities({ name: "", bytes: Buffer.from(cert) }, { name: "", bytes: Buffer.from(key) });
+  const [one, two] = [withRevoked(undefined, ["01"], signer, 0), withRevoked(undefined, ["02"], signer, 0)];
+  const [a, b] = [pem("X509 CRL", one), pem("X509 CRL", two)];
+  const read = (parts: (string | Uint8Array)[]) => [
+    ...revokedSerials(Buffer.concat(parts.map((part) => Buffer.from(part)))),
+  ];
+  const utf16 = Buffer.from(`\ufeff${a}${b}`.replaceAll("\n", "\r\n"), "utf16le");
+  for (const parts of [
+    [a, b],
+    [one, two],
+    [a.trim(), b],
+    ["Issuer: a\n", a, cert, b],
+    ["\ufeff", a, "\ufeff", b],
+    [utf16],
+  ])
+    assert.deepEqual(read(parts), ["01", "02"]);
+  for (const parts of [
+    [a, b.slice(0, 99)],
+    [a, b.slice(99)],
+    [a, b.replace("\n", "\n!")],
+    [a, two],
+    [one, b],
+  ])
+    assert.throws(() => read(parts), { code: "TLS_INVALID" });
 });

@@ -6,6 +6,7 @@ import { sign, type X509Certificate } from "node:crypto";
 import { concatBytes } from "../../base/bytes.js";
 import type { Log } from "../../base/platform/index.js";
 import type { PortCertificates } from "../../base/security-page.js";
+import { textOfFile } from "../../base/text-file.js";
 import type { Authority } from "./authority.js";
 import { extension, signatureOf } from "./certificates.js";
 import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv } from "./der.js";
@@ -13,12 +14,12 @@ import { describeError } from "../../base/errors.js";
 import { invalid } from "./errors.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource, TlsSettings } from "./settings.js";
+import { pemBlocks } from "./x509/pem.js";
 
 const NO_SERIALS: ReadonlySet<string> = new Set();
-const PEM = /^-----BEGIN X509 CRL-----\s([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;
 
 /**
- * The serial numbers in a DER or PEM list, in the format of `serialOf`. @throws TlsError `TLS_INVALID` if it is
+ * The serial numbers in a file of DER or PEM lists, in the format of `serialOf`. @throws TlsError `TLS_INVALID` if it is
  * invalid
  */
 export function revokedSerials(bytes: Uint8Array): ReadonlySet<string> {
@@ -64,10 +65,25 @@ export function withRevoked(
 const integerOf = (hex: string): Uint8Array => integer(Buffer.from(/^[0-7]/.test(hex) ? hex : `00${hex}`, "hex"));
 
 function entriesOf(bytes: Uint8Array): DerField[] {
-  const text = PEM.exec(Buffer.from(bytes).toString("latin1"))?.[1];
-  const [list, ...extra] = fieldsOf(text === undefined ? bytes : Buffer.from(text, "base64"));
-  const [body] = list?.tag === Tag.sequence ? fieldsOf(list.value) : [];
-  if (body?.tag !== Tag.sequence || extra.length > 0) throw invalid("this is not a certificate revocation list");
+  const lists = derOf(bytes).flatMap((der) => fieldsOf(der));
+  if (lists.length === 0) throw invalid("this is not a certificate revocation list");
+  return lists.flatMap(entriesOfList);
+}
+
+/** No list of a file may be skipped, because that would revive its certificates. */
+function derOf(file: Uint8Array): Uint8Array[] {
+  // `cat` joins two lines if a file lacks its last line end.
+  const text = textOfFile(file).replaceAll("-----BEGIN", "\n$&");
+  if (text.includes("\x06")) return [file]; // the tag of an object identifier, which each list has and no text
+  const blocks = pemBlocks(Buffer.from(text)).filter(({ label }) => label === "X509 CRL");
+  if (2 * blocks.length !== (text.match(/(?:BEGIN|END) X509 CRL/g)?.length ?? 0))
+    throw invalid("a PEM block of the certificate revocation list is damaged");
+  return blocks.map(({ bytes }) => bytes);
+}
+
+function entriesOfList(list: DerField): DerField[] {
+  const [body] = list.tag === Tag.sequence ? fieldsOf(list.value) : [];
+  if (body?.tag !== Tag.sequence) throw invalid("this is not a certificate revocation list");
   // Version, algorithm, issuer and times precede the entries, extensions follow; the version and the second time are optional.
   const fields = fieldsOf(body.value);
   if (fields[0]?.tag === Tag.integer) fields.shift();
@@ -102,19 +118,20 @@ export function serialOf(certificate: X509Certificate): string {
 
 /** The revocation lists of a port. */
 export class Revocations {
-  readonly #optional: OptionalList | undefined;
+  readonly #optional: readonly OptionalList[];
   readonly #lists: readonly (RevocationList | OptionalList)[];
 
-  constructor({ revocationList, optionalRevocationList: path }: TlsSettings, log: Pick<Log, "warn">) {
-    this.#optional = path === undefined ? undefined : new OptionalList(path, log);
-    this.#lists = [revocationList && new RevocationList(revocationList), this.#optional].filter(
+  constructor({ revocationList, optionalRevocationList: paths = [] }: TlsSettings, log: Pick<Log, "warn">) {
+    this.#optional = [paths].flat().map((path) => new OptionalList(path, log));
+    this.#lists = [revocationList && new RevocationList(revocationList), ...this.#optional].filter(
       (list) => list !== undefined,
     );
   }
 
-  /** The optional list at the last `reload`. */
+  /** The optional lists at the last `reload`. */
   report(): Pick<PortCertificates, "revoked" | "revokedEarlier"> {
-    return { revoked: [...(this.#optional?.listed ?? [])], revokedEarlier: this.#optional?.lost ?? [] };
+    const revoked = new Set(this.#optional.flatMap(({ listed }) => [...listed]));
+    return { revoked: [...revoked], revokedEarlier: this.#optional.flatMap(({ lost }) => lost) };
   }
 
   /** Reads the lists that have changed. @returns why one of them cannot be read */

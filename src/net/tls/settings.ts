@@ -24,8 +24,8 @@ export interface TlsSettings {
   readonly clientCertificateRequired?: boolean;
   /** Revoked certificates in DER or PEM, which are rejected. */
   readonly revocationList?: PemSource;
-  /** The path of a further list, which need not exist. */
-  readonly optionalRevocationList?: string;
+  /** The paths of further lists, which need not exist. */
+  readonly optionalRevocationList?: string | readonly string[];
   /** Accepted common names of the other side's certificate. Cannot be combined with `allowedHostnames`. */
   readonly allowedNames?: readonly string[];
   /** The other side's certificate must be valid for one of these hosts or addresses. */

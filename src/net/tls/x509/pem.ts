@@ -17,7 +17,8 @@ export interface PemBlock {
 
 const BEGIN = /^-----BEGIN (.*)-----$/;
 const END = /^-----END (.*)-----$/;
-const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+/** Without a repeated group, which could overflow the stack on a large revocation list. */
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** The blocks of a file in order. */
 export function pemBlocks(file: Uint8Array): PemBlock[] {
@@ -49,7 +50,9 @@ function textOf(file: Uint8Array): string {
 function blockOf(label: string, lines: readonly string[]): PemBlock | undefined {
   const body = lines.findIndex((line) => !line.includes(":"));
   const text = lines.slice(Math.max(body, 0)).join("").replaceAll(/[ \t]/g, "");
-  return BASE64.test(text) ? { label, bytes: Buffer.from(text, "base64"), hasHeaders: body > 0 } : undefined;
+  return text.length % 4 === 0 && BASE64.test(text)
+    ? { label, bytes: Buffer.from(text, "base64"), hasHeaders: body > 0 }
+    : undefined;
 }
 
 /** Formats the block for OpenSSL. */

@@ -1,5 +1,6 @@
 /** One certificate is revoked, and the other certificates of its user keep working. */
 import assert from "node:assert/strict";
+import { appendFileSync, readFileSync } from "node:fs";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import { PATIENTLY, SecureSite } from "../support/secure-site.js";
@@ -104,4 +105,50 @@ test("revoke rejects what is no client certificate of the folder, and a damaged 
   assert.match(await site.must(`walnut authority list ${DIR}`), /^abcd +revoked.*\n\w+ +valid .*walnut-member$/m);
   await site.must("truncate -s 50 prod/revoked-clients.crl");
   await site.fails(revoke("member/cert.pem"), /is damaged .* copy it again/);
+});
+
+test("the folder's list applies with certificates from elsewhere, as does one beside them; passwords stay", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.must(`walnut certificate m1 --etcd-member ${DIR} -o m1/pki`);
+  const files = ["--trusted-ca-file=pki/ca.pem", "--cert-file=pki/cert.pem", "--key-file=pki/key.pem"];
+  await site.start("m1", ["--cluster-dir=prod", ...files]);
+  await site.must(`for name in a b; do walnut certificate shop ${DIR} --gateway --read /shop/ -o $name; done`);
+  await site.must(`${version(site, "a")}; walnut authority revoke a/cert.pem ${DIR}`);
+  site.copy(["m1"]);
+  await site.fails(version(site, "a"), REJECTED);
+  assert.doesNotMatch((await site.findings()).join("\n"), /revocations-/);
+  await site.must(`walnut get /shop/a --endpoints ${site.urls[0]} ${filesOf("b")} --user "shop:$(cat a/password)"`);
+  await site.must(`walnut authority revoke b/cert.pem ${DIR}; cp prod/revoked-clients.crl m1/pki`);
+  await site.fails(version(site, "b"), REJECTED);
+});
+
+test("of simultaneous commands, each that succeeds has taken effect", async (t) => {
+  const site = new SecureSite(t);
+  const successes = async (line: string): Promise<number> => {
+    const results = await Promise.all([1, 2, 3, 4].map((n) => site.shell(`n=${n}; walnut ${line}`)));
+    return results.filter(({ code }) => code === 0).length;
+  };
+  assert.equal(await successes("init prod m$n=127.0.0.1"), 1);
+  assert.equal(await successes(`authority add ${DIR}`), 1);
+  assert.equal(await successes(`authority revoke a$n --force ${DIR}`), 4);
+  assert.equal((await site.must(`walnut authority list ${DIR}`)).match(/^a\d +revoked/gm)?.length, 4);
+});
+
+test("revoke names the certificates of an etcd member that stay valid; list shows each state", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.must(`walnut certificate m1 --etcd-member ${DIR} -o member`);
+  assert.match(
+    await site.must(`walnut authority revoke member/cert.pem ${DIR} 2>&1`),
+    /peer-client-cert\.pem stay valid.*--only peer/,
+  );
+  const path = site.path("prod", "issued-clients.jsonl");
+  const row = JSON.parse(readFileSync(path, "utf8").split("\n")[0]!) as object;
+  for (const change of [
+    { serial: "01", notAfter: "2001-01-01" },
+    { serial: "02", issuer: "CN=gone" },
+  ])
+    appendFileSync(path, `${JSON.stringify({ ...row, ...change })}\n`);
+  assert.match(await site.must(`walnut authority list ${DIR}`), / revoked .*\n01 +expired .*\n02 +untrusted /);
 });

@@ -24,6 +24,7 @@ import { globalsOf } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { FILES, mustClusterDir, type Port, PORTS, refuse, type Secret, SECRETS } from "./layout.js";
+import { lockFolder } from "./lock-folder.js";
 import { changeRootPassword, isAdded, SECRET_FILES, secretFilesAfter } from "./secrets.js";
 import { type Files, writeFiles } from "./write-files.js";
 import type { OwnContext } from "../command-line/command.js";
@@ -55,6 +56,7 @@ export const authorityRemove = commandFor("remove");
 async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {
   const dir = mustClusterDir(flags.clusterDir, cleanEnvironment());
   const folder = new ClusterDir(dir);
+  await lockFolder(folder.path);
   const { ports, secrets } = partsOf(step, flags, folder, dir);
   if (step !== "add" && !flags.force) {
     const why = await whyUnsafe({ ports, secrets }, folder, flags);

@@ -15,6 +15,7 @@ import { ClusterDir } from "./cluster-dir.js";
 import { etcdFiles, etcdSteps } from "./etcd-files.js";
 import { issuedBy, listWith, maybeIssuedBy, recordIssued, revokedIn, userOf } from "./issued.js";
 import { FILES, mustClusterDir, refuse } from "./layout.js";
+import { lockFolder } from "./lock-folder.js";
 import { type Files, namesIn, writeFiles } from "./write-files.js";
 import type { OwnContext } from "../command-line/command.js";
 
@@ -37,6 +38,7 @@ export async function certificate(_context: OwnContext, [name]: [string], flags:
   const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
   if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ -`);
   if (name === MEMBER_NAME) refuse(`the certificates of members have the name ${MEMBER_NAME}: choose another`);
+  await lockFolder(folder.path);
   const output = resolve(flags.output || name);
   if (flags.secret === undefined) await checkOutput(output, name, flags);
   else if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(flags.secret))

@@ -11,8 +11,9 @@ import { createAuthority } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { print } from "../print/print.js";
 import { FILES, refuse } from "./layout.js";
+import { lockFolder } from "./lock-folder.js";
 import { newPasswordFile } from "./secrets.js";
-import { namesIn, writeFiles } from "./write-files.js";
+import { makeFolder, namesIn, writeFiles } from "./write-files.js";
 import type { OwnContext } from "../command-line/command.js";
 
 interface InitFlags {
@@ -31,6 +32,9 @@ export async function init(
   const lines = words.flatMap((word) => word.split(",").filter(Boolean)).map(memberLine);
   const members = parseMemberList(lines.join("\n"), (why) => refuse(`the list of members is invalid: ${why}`));
   const backupUrl = flags.backupUrl === undefined ? undefined : parseBackupUrl(flags.backupUrl).url;
+  const emulate = emulatedVersion(flags.emulate);
+  await makeFolder(dir);
+  await lockFolder(dir);
   if ((await namesIn(dir)).length > 0) {
     const wayOut = `Name a new folder. To change a cluster, edit its files ${FILES.members} and ${FILES.configuration}`;
     refuse(`${dir} is not empty, and new keys would lock out the members and clients of its cluster. ${wayOut}`);
@@ -45,7 +49,7 @@ export async function init(
     [FILES.backupKey]: await newIdentityFile(),
     [FILES.members]: `${MEMBERS_HEADING}${lines.join("\n")}\n`,
     // Last, because no member starts without it.
-    [FILES.configuration]: configurationText(backupUrl, emulatedVersion(flags.emulate)),
+    [FILES.configuration]: configurationText(backupUrl, emulate),
   });
   print(...nextSteps(shellPath(dir), members, backupUrl).split("\n"));
 }

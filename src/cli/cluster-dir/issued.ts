@@ -23,6 +23,7 @@ import { cleanEnvironment } from "../environment.js";
 import { note, print } from "../print/print.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { ClusterDirError, FILES, mustClusterDir, refuse } from "./layout.js";
+import { lockFolder } from "./lock-folder.js";
 import { writeFiles } from "./write-files.js";
 
 export interface IssuedFlags {
@@ -124,6 +125,7 @@ export async function authorityRevoke({ rejectUrl }: OwnContext, words: string[]
   for (const word of words) rejectUrl("<certificates>", word);
   const dir = mustClusterDir(flags.clusterDir, cleanEnvironment());
   const folder = new ClusterDir(dir);
+  await lockFolder(folder.path);
   const issued = readIssued(folder);
   const given = words.map((word) =>
     existsSync(word) ? mustBeIssued(folder, word) : mustBeSerial(word, issued, flags),
@@ -146,6 +148,11 @@ export async function authorityRevoke({ rejectUrl }: OwnContext, words: string[]
     `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(dir)}\`.`,
     "3. If the client's password has leaked too, change it with `walnut user passwd`.",
   );
+  if (all.some(({ serial, subject }) => serials.includes(serial) && userOf(subject) === MEMBER_NAME))
+    note(
+      "this etcd member's peer-cert.pem and peer-client-cert.pem stay valid, and give access to all data. " +
+        `To end them, replace the peer authority: \`walnut authority add --only peer --cluster-dir ${shellPath(dir)}\``,
+    );
   const users = new Set(all.flatMap(({ serial, subject }) => (added.has(serial) && userOf(subject)) || []));
   for (const { state, subject } of all) if (state === "valid") users.delete(userOf(subject) ?? "");
   users.delete(MEMBER_NAME);

@@ -13,6 +13,11 @@ export function namesIn(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : fail(folder, error)));
 }
 
+/** Does nothing if it exists. @throws ClusterDirError */
+export async function makeFolder(folder: string): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 }).catch((error: unknown) => fail(folder, error));
+}
+
 /**
  * Only the owner can read a new file or folder, except for a revocation list. A replaced file keeps its owner and its mode, so that its service can still read it.
  *
@@ -26,7 +31,7 @@ export async function writeFiles(
 ): Promise<void> {
   const temporary = (name: string): string => join(folder, `.${name}.tmp`);
   const failed = (error: unknown): never => fail(folder, error);
-  await mkdir(folder, { recursive: true, mode: 0o700 }).catch(failed);
+  await makeFolder(folder);
   try {
     for (const [name, text] of Object.entries(files))
       await stage(temporary(name), join(folder, name), text).catch(failed);

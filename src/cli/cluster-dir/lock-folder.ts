@@ -1,0 +1,26 @@
+/** Lets the commands on one cluster directory take turns, because each writes files from what it has read. */
+import { existsSync, openSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describeError } from "../../base/errors.js";
+import { lockDescriptor } from "../../base/platform/node/locks.js";
+import { note } from "../print/print.js";
+import { refuse } from "./layout.js";
+
+const RETRY_MS = 50;
+const WAIT_MS_MAX = 120_000;
+
+/** The lock ends with the process, and leaves no file that could be copied. @throws ClusterDirError */
+export async function lockFolder(path: string): Promise<void> {
+  if (process.platform === "win32" || !existsSync(path)) return;
+  try {
+    const fd = openSync(path, "r");
+    for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs += RETRY_MS) {
+      if (lockDescriptor(fd, path, "database")) return;
+      await sleep(RETRY_MS);
+    }
+  } catch (error) {
+    // A system without locks must still be able to revoke.
+    return note(`run only one command at a time on ${path}, because it cannot be locked: ${describeError(error)}`);
+  }
+  refuse(`another process has locked ${path} for ${WAIT_MS_MAX / 1000} seconds: repeat this command when it has ended`);
+}

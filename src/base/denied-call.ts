@@ -9,9 +9,9 @@ export interface DeniedCall {
   readonly action: string;
   /** The time of the last one, in milliseconds since 1970. */
   readonly at: number;
-  /** Undefined if no command line can allow them. */
+  /** Undefined if no command line can or should allow them. */
   readonly grant?: Grant | undefined;
-  /** Another user, not root, that may write these keys. They are probably those of another application. */
+  /** Another user, not root, that may write some of these keys. They are probably those of another application. */
   readonly holder?: string | undefined;
 }
 

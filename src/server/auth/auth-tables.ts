@@ -303,6 +303,14 @@ export class AuthTables {
     return rights !== undefined && (rights.isRoot || rights[access].covers(key, rangeEnd));
   }
 
+  /** Another user, without the role root, that may write some key of a range. */
+  maybeOtherWriter(username: string, { key, rangeEnd }: Need): string | undefined {
+    return this.userNames().find((other) => {
+      const rights = this.#rightsOf(other);
+      return other !== username && rights?.isRoot === false && rights.write.overlaps(key, rangeEnd);
+    });
+  }
+
   /** A role that no other user has, preferably that of the user's name. If the user has none, a name for a new one. */
   roleOnlyOf(username: string): string {
     if (this.#holders.size === 0) {

@@ -113,3 +113,15 @@ test("a denial that is reported twice is not counted as omitted", () => {
     [undefined, undefined],
   );
 });
+
+test("no command allows a write to a range that overlaps the keys of another user", () => {
+  const { auth, calls, deny } = setUp();
+  const perm = { permType: PermissionType.WRITE, key: bytes("p"), rangeEnd: bytes("q") };
+  auth.grantPermission({ name: "app", perm });
+  for (const range of ["\0-\0", "a-\0", "a-z", "a-p1", "p1-z", "p-"]) {
+    assert.equal(deny("one", "write", ...(range.split("-") as [string, string])), undefined, range);
+    assert.deepEqual([calls.recent().at(-1)!.holder, calls.recent().at(-1)!.grant], ["app", undefined], range);
+  }
+  for (const range of ["a-p", "q-\0", "o-"])
+    assert.ok(deny("one", "write", ...(range.split("-") as [string, string])), range);
+});

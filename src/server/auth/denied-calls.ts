@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - memory and log lines are bounded, and one user cannot use up the share of the others;
- * - a suggested permission covers only the denied range, takes none away, and goes to a role that no other user has.
+ * - a suggested permission covers only the denied range, takes none away, and goes to a role that no other user has;
+ * - it allows no write to a key that another user may write.
  */
 import { type DeniedCall, grantCommands } from "../../base/denied-call.js";
 import { quoteBytes } from "../../base/go-quote.js";
@@ -75,10 +76,7 @@ export class DeniedCalls {
       !auth.isAdmin({ username: user, revision: 0 }) &&
       (needs.length === 0 || needs.some((need) => !auth.permits(user, need)));
     const all = [...this.#recent.values()].flatMap((ranges) => [...ranges.values()]);
-    const users = auth.userNames().filter((username) => !auth.isAdmin({ username, revision: 0 }));
-    const holderOf = ({ user, needs: [need] }: Denial): string | undefined =>
-      need && users.find((other) => other !== user && auth.permits(other, { ...need, access: "write" }));
-    return all.filter(isOpen).map((denial) => ({ ...describe(denial, auth), holder: holderOf(denial) }));
+    return all.filter(isOpen).map((denial) => describe(denial, auth));
   }
 
   #add(user: string, added: readonly Need[]): void {
@@ -90,11 +88,12 @@ export class DeniedCalls {
     const denial = { user, needs, at: this.#d.clock.wallNow() };
     setNewest(this.#recent, user, setNewest(ranges, range, denial, RANGES_MAX), USERS_MAX);
     if (!this.#admitsLine(user, `${needs.length} ${range}`)) return;
-    const { action, grant } = describe(denial, this.#d.current.tables.auth);
+    const { action, grant, holder } = describe(denial, this.#d.current.tables.auth);
     const commands = grant && grantCommands(user, grant, (name) => `walnut ${name.join(" ")}`);
     this.#d.log.warn("permission denied", {
       "user-name": user,
       action,
+      ...(holder !== undefined && { "other-writer": holder }),
       ...(commands && { "allow-with": commands.join("; ") }),
       ...(this.#omitted > 0 && { "omitted-denials": this.#omitted }),
     });
@@ -136,8 +135,8 @@ const rangeIdOf = ({ key, rangeEnd }: Need): string =>
   JSON.stringify([key.slice(0, KEY_BYTES_MAX), rangeEnd.slice(0, KEY_BYTES_MAX)]);
 
 function describe({ user, needs, at }: Denial, auth: AuthTables): DeniedCall {
-  const call = { user, at };
   const [need] = needs;
+  const call = { user, at, holder: need && auth.maybeOtherWriter(user, need) };
   if (need === undefined) return { ...call, action: "make a call that needs the role root" };
   const { text, flags, keys } = formOf(need);
   const action = `${needs.map(({ access }) => access).join(" and ")} ${text}`;
@@ -152,6 +151,7 @@ function describe({ user, needs, at }: Denial, auth: AuthTables): DeniedCall {
     );
   const own = need.access === "read" ? PermissionType.READ : PermissionType.WRITE;
   const type = needs.length > 1 || present?.some(({ permType }) => permType !== own) ? "readwrite" : need.access;
+  if (call.holder !== undefined && type !== "read") return { ...call, action };
   return { ...call, action, grant: { role, isNewRole: present === undefined, type, flags, keys } };
 }
 

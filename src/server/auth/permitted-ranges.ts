@@ -77,6 +77,12 @@ export class PermittedRanges {
     return limit === OPEN || (rangeEnd !== "\0" && rangeEnd <= limit);
   }
 
+  /** Whether any key of such a range is covered. */
+  overlaps(key: string, rangeEnd: string): boolean {
+    const next = this.#begins[this.#lastBeginningUpTo(key) + 1];
+    return this.hasKey(key) || (next !== undefined && (rangeEnd === "\0" || next < rangeEnd));
+  }
+
   #allowsReversed(begin: string, end: string): boolean {
     this.#tree ??= new PermissionTree(this.#ranges.map(spanOf));
     return this.#tree.allows({ begin, end });

@@ -37,7 +37,7 @@ function problemOf(cluster: ClusterView, calls: readonly DeniedCall[]): Problem 
 }
 
 const actionOf = ({ action, holder }: DeniedCall): string =>
-  holder === undefined ? action : `${action}, which the user ${JSON.stringify(holder)} may write`;
+  holder === undefined ? action : `${action}, where the user ${JSON.stringify(holder)} may write`;
 
 /** One member may have denied a read of a range, and another a write. The second grant would replace the first. */
 function grantsOf(calls: readonly DeniedCall[]): Grant[] {

@@ -34,9 +34,10 @@ test("each kind of denied call is logged, and only root learns of them and of th
     `${page("/v3/lock/lock")} --fail-with-body -d '${JSON.stringify(lock)}'`,
   ];
   for (const call of [...calls, `${asApp} watch /watched`, `${asApp} defrag`]) await site.fails(call, /denied/);
+  await site.must(`${page("/v3/election/observe")} -d '{"name":"${btoa("/vote")}"}'`); // it ends without an error, as in etcd
 
   const lines = (): string[] => site.log("m1").filter((line) => line.includes('"msg":"permission denied"'));
-  await until(() => lines().length >= 9, "a line for each denial", PATIENTLY);
+  await until(() => lines().length >= 10, "a line for each denial", PATIENTLY);
   const logged = lines().map((line) => JSON.parse(line) as Record<string, string>);
   assert.deepEqual(
     logged.map((line) => `${line["user-name"]}: ${line["action"]}`),
@@ -50,6 +51,7 @@ test("each kind of denied call is logged, and only root learns of them and of th
       'app: read and write the prefix "/locks/job/"',
       'app: read the key "/watched"',
       "app: make a call that needs the role root",
+      'app: read the prefix "/vote/"',
     ],
   );
   assert.equal(logged[0]!["allow-with"], "walnut role grant-permission --prefix app read traefik");
@@ -70,6 +72,7 @@ test("each kind of denied call is logged, and only root learns of them and of th
 
   await site.must(`walnut certificate bank ${DIR} --readwrite /bank/`);
   await site.fails(`${asApp} del --prefix /bank/`, /denied/);
+  await site.fails(`${asApp} del --prefix /`, /denied/);
   const foreign = (await doctor()).findings.find(({ code }) => code === "permission-denied")!;
   assert.deepEqual(
     foreign.steps.flatMap(({ commands }) => commands),

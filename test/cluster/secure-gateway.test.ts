@@ -76,8 +76,10 @@ test("a certificate identifies its user at the gateway, but not for a web page o
 
   // A client without a password cannot log in again, so a change of users must not fail its calls.
   const change = { isOver: false };
-  const calling = ["kv/put", "kv/range", "kv/deleterange", "kv/put"].map(async (path) => {
-    do assert.match(await shop.post(0, path, KEY), /^200/);
+  await shop.post(0, "lease/grant", { ID: 1, TTL: 600 });
+  const paths = ["kv/put", "kv/range", "kv/deleterange", "kv/put", "lock/lock", "lock/unlock", "election/campaign"];
+  const calling = paths.map(async (path) => {
+    do assert.match(await shop.post(0, path, { ...KEY, name: btoa(`/shop/${path}`), lease: 1 }), /^200/);
     while (!change.isOver);
   });
   const changed = site.must(`walnut certificate other ${DIR} --readwrite /other/ --readwrite /more/`);

@@ -72,7 +72,9 @@ export function concurrencyHandlers(dependencies: ServiceDependencies): [string,
           const { name } = decodeRequest(LeaderRequest, bytes.slice());
           checkCall(dependencies, call, "stream", false);
           const context = contextOf(call);
-          return encoded(access, context, elections.observe(name, context, call.metadata("hasleader") === "true"));
+          const requiresLeader = call.metadata("hasleader") === "true";
+          const leaders = elections.observe(name, context, requiresLeader, (error) => access.denied?.onError(error));
+          return encoded(access, context, leaders);
         },
       },
     ],

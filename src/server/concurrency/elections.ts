@@ -135,9 +135,15 @@ export class Elections {
    * those that were compacted, may be missing. Runs until canceled, and ends without an error where the leader may
    * not be read or watched, as in etcd.
    *
+   * @param onHidden gets the error that the caller does not get
    * @throws RequestError when the member stops or the caller cancels
    */
-  async *observe(name: Uint8Array, context: CallContext, requiresLeader: boolean): AsyncGenerator<Leadership> {
+  async *observe(
+    name: Uint8Array,
+    context: CallContext,
+    requiresLeader: boolean,
+    onHidden?: (error: unknown) => void,
+  ): AsyncGenerator<Leadership> {
     const candidates = new Candidates(this.#member, name);
     try {
       for (;;) {
@@ -151,6 +157,10 @@ export class Elections {
       }
     } catch (error) {
       if (isCanceled(context) || endsObserver(error)) throw error;
+      // The user of a certificate needs no new login after a change of users or roles.
+      if (context.token === undefined && (error as CodedError<string>).code === "AUTH_OLD_REVISION")
+        yield* this.observe(name, context, requiresLeader, onHidden);
+      else onHidden?.(error);
     }
   }
 

@@ -514,7 +514,8 @@ async function runUnary(
  * repeated. Patroni would try to log in after this error, and without a password it would never recover.
  */
 function isOvertaken(error: unknown, call: GatewayCall): boolean {
-  if (!(error instanceof CodedError) || error.code !== "AUTH_OLD_REVISION") return false;
+  if (!(error instanceof CodedError) || error.code !== "AUTH_OLD_REVISION")
+    return error instanceof Error && isOvertaken(error.cause, call); // locks and elections wrap it
   return (call.metadata("token") ?? call.metadata("authorization")) === undefined;
 }
 

@@ -113,6 +113,6 @@ function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
 
 function whatFills(cluster: ClusterView, contacts: readonly Answering[]): Step {
   const title =
-    "If db is still near its quota, or fills again, see what fills it. Delete keys, or raise --quota-backend-bytes on all members";
+    "If db is still near its quota, or fills again, see what fills it. Delete keys, revoke leaked leases, or raise --quota-backend-bytes on all members";
   return step(title, cluster.command(["sizes"], contacts.slice(0, 1)));
 }

@@ -92,7 +92,12 @@ test("prefixQuotas become a file, and change no pod", async () => {
   const manifests = JSON.stringify(await render(values, []));
   assert.ok(manifests.includes(String.raw`"quotas":"/registry/*/=1GiB\n/shop/=100MiB\n"`));
   assert.deepEqual(await podOf(values), await podOf({}));
-  for (const prefixQuotas of [{ "/a/*": "1MiB" }, { "/a/": "much" }, { "/a/": "0MiB" }])
+  await render({ prefixQuotas: { "/my app/": "0.5 Gi", "/shard=1/": "1B" } }, []);
+  for (const prefixQuotas of [
+    ...["/a/*", "", "#a", "“/a/”", "- /a/", "/a/,/b/", "/a/\nb"].map((prefix) => ({ [prefix]: "1MiB" })),
+    ...["much", "0MiB", "1.2.3MB", ".5MB", "0.1B", "9999TB"].map((size) => ({ "/a/": size })),
+    Object.fromEntries(Array.from({ length: 257 }, (_, at) => [`/${at}/`, "1MiB"])),
+  ])
     await assert.rejects(render({ prefixQuotas }, []), /prefixQuotas/);
 });
 

@@ -26,6 +26,17 @@ test("an invalid line is named with the way out, and the other lines are read", 
     "/b*/=1MiB": /only for the last level/,
     "/*/b/=1MiB": /only for the last level/,
     '"/b/"=1MiB': /without quotes/,
+    "“/b/”=1MiB": /without quotes/,
+    "/b/=1kB, /d/=1kB": /one PREFIX=SIZE/,
+    "b=1kB d=1kB": /one PREFIX=SIZE/,
+    "/b/=1kB/d/=1kB": /one PREFIX=SIZE/,
+    "/b/,/d/=1kB": /one PREFIX=SIZE/,
+    "/b/==1kB": /one PREFIX=SIZE/,
+    "- /b/=1kB": /begin the line/,
+    "1. b/=1kB": /begin the line/,
+    "// /b/=1kB": /begin the line/,
+    "/caf\ufffd/=1kB": /as UTF-8/,
+    "\u200b/b/=1kB": /invisible/,
     "/a/=2MiB": /line 1 has the same prefix/,
   };
   for (const [line, expected] of Object.entries(faults)) {
@@ -34,6 +45,7 @@ test("an invalid line is named with the way out, and the other lines are read", 
     assert.match(fault, expected);
     assert.equal(rules.length, 2);
   }
+  assert.equal(parseQuotaFile("/my app/=1\n/shard=1/=1\n_a:=1\n/it's/=1").fault, undefined);
   const many = Array.from({ length: 257 }, (_, i) => `/${i}/=1`).join("\n");
   assert.match(parseQuotaFile(many).fault!, /^line 257: the limit is 256 quotas/);
 });

@@ -5,6 +5,17 @@ import { parseSize } from "../../../base/typed-values.js";
 /** Each write is compared with each rule, and each rule has its own metrics. */
 const RULES_MAX = 256;
 
+/** A key may have any bytes, but these prefixes are mistakes that would limit nothing. The chart's members.yaml has the same rules. */
+const MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [
+    /[\ufffd\p{Cc}\p{Cf}]/u,
+    "the prefix has an invalid or invisible character: type it again, and save the file as UTF-8",
+  ],
+  [/^["'`„‚\p{Pi}\p{Pf}]|\/["'`\p{Pi}\p{Pf}]$/u, "write the prefix without quotes"],
+  [/=.*[\s,;]|\/=|\/:$|[,;]\s*\//, "write one PREFIX=SIZE in each line"],
+  [/^[^\p{L}/]+\s|^[-–•]\/|\s\//u, "begin the line with its prefix, or with # for a comment"],
+];
+
 /** One line of the file. */
 export interface QuotaRule {
   readonly line: number;
@@ -38,9 +49,10 @@ function parseRule(content: string, line: number, earlier: readonly QuotaRule[])
   const limitBytes = parseSize(size);
   if (limitBytes === undefined || limitBytes === 0)
     return `"${size.trim()}" is not a size above 0: write one such as 100MiB, or remove the line`;
+  const mistake = MISTAKES.find(([form]) => form.test(pattern));
+  if (mistake !== undefined) return mistake[1];
   const prefix = pattern.replace(/(?<=^|\/)\*\/$/, "");
   if (prefix.includes("*")) return `a * stands only for the last level of a prefix, as in /registry/*/`;
-  if (/^["']/.test(prefix)) return "write the prefix without quotes";
   const same = earlier.find((rule) => rule.pattern === pattern);
   if (same !== undefined) return `line ${same.line} has the same prefix: remove one of them`;
   if (earlier.length === RULES_MAX) return `the limit is ${RULES_MAX} quotas: cover several with one such as /apps/*/`;

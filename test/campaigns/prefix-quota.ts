@@ -27,7 +27,7 @@ const IN_FLIGHT = 4;
 const RENEWAL_MS = 200;
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 const WIDGETS_PATH = "/apis/example.com/v1/namespaces/default/widgets";
-const PREFIX_FULL = /walnut: prefix quota exceeded: \\?"\/registry\/example\.com\/\\?" may hold 8\.4 MB/;
+const PREFIX_FULL = /walnut: prefix quota exceeded: \\?"\/registry\/example\.com\/\\?" may hold 8\.0 MiB/;
 const NO_SPACE = /database space exceeded/;
 
 const widget = (name: string, bytes = WIDGET_BYTES): object => ({

@@ -15,7 +15,7 @@ storage:
   size: 8Gi # more than three times the quota of 2 GiB
   className: "" # the cluster's default
 
-prefixQuotas: {} # such as { /shop/: 100MiB, /registry/*/: 500MiB }
+prefixQuotas: {} # such as { /shop/: 100MiB, /registry/*/: 500MiB }; a key counts with its name, its value and 64 bytes
 
 resources:
   requests:

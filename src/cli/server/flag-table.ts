@@ -106,7 +106,7 @@ const MEMBER = {
   "prefix-quota-file": {
     ...OWN,
     ...TEXT,
-    help: "Path of a file with one PREFIX=SIZE in each line, such as /shop/=100MiB, or /registry/*/=500MiB for each child of a prefix. A write that would grow a prefix beyond its size is rejected. The file is read again while the member runs; while it does not exist, there are no quotas.",
+    help: "Path of a file with one PREFIX=SIZE in each line, such as /shop/=100MiB, or /registry/*/=500MiB for each child of a prefix. A key counts with its name, its value and 64 bytes. A write that would grow a prefix beyond its size is rejected. The file is read again while the member runs; while it does not exist, there are no quotas.",
   },
   "backend-batch-interval": {
     ...DURATION,

@@ -1,6 +1,7 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { columnsTable } from "../../base/columns.js";
 import { escapeLine } from "../../base/control-characters.js";
+import { quotaBytesText } from "../../base/human-bytes.js";
 import { type PrefixQuota, quotaShare } from "../../base/quota-page.js";
 import { readQuotas } from "../../tools/doctor/cluster/gather/read-quotas.js";
 import type { Source } from "../../tools/inspect/source.js";
@@ -139,8 +140,8 @@ function textLines(
 function quotaLines(quotas: readonly PrefixQuota[]): string[] {
   if (quotas.length === 0) return [];
   const rows = quotas.map(({ prefix, usedBytes, limitBytes }) => [
-    humanBytes(usedBytes),
-    humanBytes(limitBytes),
+    quotaBytesText(limitBytes, usedBytes),
+    quotaBytesText(limitBytes),
     share(usedBytes, limitBytes),
     escapeLine(prefix),
   ]);

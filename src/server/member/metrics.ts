@@ -50,7 +50,7 @@ export const METRICS = {
   walnut_proposals_repeated_total: { kind: "counter", help: "Proposals that were lost with a leader, and made again." },
   walnut_prefix_quota_used_bytes: {
     kind: "gauge",
-    help: "Bytes of the keys and values of a prefix with a quota, or of its largest child, by line of the quota file.",
+    help: "Bytes of the keys and values of a prefix with a quota, or of its largest child, plus 64 for each key, by line of the quota file.",
     labels: ["line"],
   },
   walnut_prefix_quota_limit_bytes: {

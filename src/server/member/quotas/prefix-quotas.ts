@@ -5,7 +5,7 @@
  */
 import { CodedError, describeError } from "../../../base/errors.js";
 import { quoteBytes } from "../../../base/go-quote.js";
-import { humanBytes } from "../../../base/human-bytes.js";
+import { quotaBytesText } from "../../../base/human-bytes.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/quota-page.js";
 import { bytesFromLatin1, textFromUtf8 } from "../../../base/text.js";
@@ -79,7 +79,7 @@ export class PrefixQuotas implements QuotaState {
     this.#rejected.add(textOf(prefix), rule.limitBytes, user);
     return new RequestError(
       "SERVER_PREFIX_FULL",
-      `${quoteBytes(bytesFromLatin1(prefix))} may hold ${humanBytes(rule.limitBytes)}; delete keys with this prefix, or raise its quota`,
+      `${quoteBytes(bytesFromLatin1(prefix))} may hold ${quotaBytesText(rule.limitBytes)}; delete keys with this prefix, or raise its quota`,
     );
   }
 

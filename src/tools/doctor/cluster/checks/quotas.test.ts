@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { QuotaPage } from "../../../../base/quota-page.js";
+import { parseSize } from "../../../../base/typed-values.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
 import { sampleFacts } from "../testing/sample-facts.js";
 
 const NONE: QuotaPage = { file: "/prod/quotas", fault: null, isCounting: false, quotas: [], rules: [], rejections: [] };
-const using = (usedBytes: number): QuotaPage => ({
+const using = (usedBytes: number, limitBytes = 1000): QuotaPage => ({
   ...NONE,
-  quotas: [{ prefix: "/shop/", line: 1, usedBytes, limitBytes: 1000 }],
-  rules: [{ pattern: "/shop/", limitBytes: 1000 }],
+  quotas: [{ prefix: "/shop/", line: 1, usedBytes, limitBytes }],
+  rules: [{ pattern: "/shop/", limitBytes }],
 });
 
 function judge(...pages: readonly (QuotaPage | null)[]): ClusterReport {
@@ -47,4 +48,18 @@ test("rejected writes and a quota without keys are notes", () => {
   assert.deepEqual([rejected.verdict, codes(rejected)], ["healthy", ["prefix-quota-exceeded"]]);
   assert.deepEqual(codes(judge(using(0), using(0), using(0))), ["quota-unused"]);
   assert.deepEqual(codes(judge(using(0), using(0), { ...using(0), isCounting: true })), []);
+});
+
+test("sizes agree with what was typed", () => {
+  const seen = (used: string, limit: string) =>
+    judge(using(parseSize(used)!, parseSize(limit))).checks.find(({ check }) => check === "quotas")?.seen;
+  assert.equal(seen("1MB", "1MiB"), "/shop/ has 976.5 KiB of 1.0 MiB (95 %)");
+  assert.equal(seen("1999MB", "2GB"), "/shop/ has 1.9 GB of 2.0 GB (99 %)");
+  for (const size of ["500 MiB", "1000 MiB", "128 MB", "1.25 GiB", "1.1 MiB", "12345 B"])
+    assert.equal(seen(size, size), `/shop/ has ${size} of ${size} (100 %)`);
+});
+
+test("the advice for a full database names leases, which no prefix quota limits", () => {
+  const facts = sampleFacts([{ dbBytes: 900, dbBytesInUse: 900, quota: { bytes: 1000 } }]);
+  assert.match(JSON.stringify(judgeCluster(facts, { flags: {}, variables: [] }).findings), /revoke leaked leases/);
 });

@@ -1,5 +1,5 @@
 /** The use of the prefixes that have a quota, and whether all members enforce the same ones. */
-import { humanBytes } from "../../../../base/human-bytes.js";
+import { quotaBytesText } from "../../../../base/human-bytes.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { type PrefixQuota, QUOTA_WARNING_SHARE, quotaShare } from "../../../../base/quota-page.js";
 import { utcText } from "../../../../base/utc-time.js";
@@ -41,7 +41,7 @@ export function checkQuotas(cluster: ClusterView): Outcome {
 
 function describe(quota: PrefixQuota): string {
   const { prefix, usedBytes, limitBytes } = quota;
-  return `${prefix} has ${humanBytes(usedBytes)} of ${humanBytes(limitBytes)} (${Math.floor(quotaShare(quota) * 100)} %)`;
+  return `${prefix} has ${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)} (${Math.floor(quotaShare(quota) * 100)} %)`;
 }
 
 function nearlyFull(cluster: ClusterView, quotas: readonly PrefixQuota[]): Problem[] {
@@ -66,7 +66,7 @@ function nearlyFullLines(cluster: ClusterView): Problem[] {
   if (full.length === 0) return [];
   const sizes = full.map(
     ({ member, line, usedBytes, limitBytes }) =>
-      `line ${line} of the quota file of ${nameOf(member)} has ${humanBytes(usedBytes)} of ${humanBytes(limitBytes)}`,
+      `line ${line} of the quota file of ${nameOf(member)} has ${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)}`,
   );
   const summary = `Writes that would grow a prefix beyond its quota are rejected: ${firstOf(sizes, "; ")}.`;
   const steps = [step("Delete keys, or raise the quota. A user with the role root sees the prefix in this report")];

@@ -1,11 +1,11 @@
 /** The card of the prefixes that have a quota. */
+import { quotaBytesText } from "../../../../base/human-bytes.js";
 import type { CheckupView } from "../../live/views.js";
 import { element } from "../dom.js";
-import { sizeText } from "../format.js";
 import { card, meter, rowsTable, type Tone } from "./parts.js";
 
 const ROWS_MAX = 8;
-const COLUMNS = [["Prefix"], ["Keys and values", "size"], ["Share", "number"]] as const;
+const COLUMNS = [["Prefix"], ["Used", "size"], ["Share", "number"]] as const;
 
 /** Undefined without quotas. @param toneOf the colour for a share of a quota */
 export function quotasCard(checkup: CheckupView | null, toneOf: (share: number) => Tone): HTMLElement | undefined {
@@ -13,7 +13,10 @@ export function quotasCard(checkup: CheckupView | null, toneOf: (share: number) 
   if (quotas.length === 0) return undefined;
   const rows = quotas.slice(0, ROWS_MAX).map(({ prefix, usedBytes, limitBytes }) => {
     const share = usedBytes / limitBytes;
-    const use = [`${sizeText(usedBytes)} of ${sizeText(limitBytes)}`, meter(share, toneOf(share))];
+    const use = [
+      `${quotaBytesText(limitBytes, usedBytes)} of ${quotaBytesText(limitBytes)}`,
+      meter(share, toneOf(share)),
+    ];
     return { id: prefix, cells: [element("strong", {}, prefix), use, `${Math.floor(share * 100)} %`] };
   });
   return card(

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { walnut } from "../support/binaries.js";
 import { asBytes } from "../support/client.js";
@@ -12,6 +13,7 @@ import { type Server, TestServers } from "../support/servers.js";
 
 const FULL = /walnut: prefix quota exceeded: \\?"\/apps\/shop\/\\?" may hold 1\.0 kB; delete keys/;
 const FAILED_PRECONDITION = 9;
+const UNKNOWN = 2;
 /** With this value, the key fills its prefix. */
 const [KEY, VALUE] = ["/apps/shop/a", "x".repeat(924)];
 
@@ -42,10 +44,14 @@ test("puts, transactions, locks, elections and the gateway are rejected; the too
   const posts = { "kv/put": { key: name }, "lock/lock": { name }, "election/campaign": { name } };
   for (const [path, body] of Object.entries(posts)) {
     const response = await fetch(`http://${address}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
-    assert.match(await response.text(), FULL, path);
+    const { code, message } = (await response.json()) as { code: number; message: string };
+    assert.match(message, FULL, path);
+    assert.equal(code, path === "kv/put" ? FAILED_PRECONDITION : UNKNOWN, path);
   }
   await client.call("Txn", { success: [{ request_put: { key: asBytes(KEY), value: asBytes(VALUE) } }] });
   await client.put("/apps/mail/a", "x");
+  const counted = await runWalnut(..."get --prefix /apps/shop/ --count-only -w fields --endpoints".split(" "), address);
+  assert.match(counted.stdout, /"Count" : 1\n/);
 
   const metrics = await page(server, "/metrics");
   assert.deepEqual(metrics.match(/^walnut_prefix_quota.*/gm), [
@@ -65,6 +71,7 @@ test("only a caller who may write to a prefix learns that it is full, and only r
     assert.equal((await command(...line.split(" "))).code, 0, line);
   assert.match((await command("put", "/apps/shop/b", "x", "--user=mail:mail")).stderr, /permission denied/);
   assert.match((await command("put", "/apps/shop/b", "x", "--user=root:root")).stderr, FULL);
+  await until(() => server.log.some((line) => /exceed a prefix quota.*"user-name":"root"/.test(line)), "the log line");
   assert.doesNotMatch(await page(server, "/walnut/quotas"), /apps/);
   assert.match((await command("sizes", "--user=root:root")).stdout, /100 % +\/apps\/shop\/\n/);
 });

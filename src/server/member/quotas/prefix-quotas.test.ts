@@ -12,7 +12,7 @@ import {
   stopMember,
   timePassesUntil,
 } from "../testing/fixture.js";
-import { QUOTA_FILE_MS } from "./prefix-quotas.js";
+import { type PrefixQuotas, QUOTA_FILE_MS } from "./prefix-quotas.js";
 
 const FILE = "/quotas";
 const FULL = { code: "SERVER_PREFIX_FULL", detail: /^"\/a\/" may hold 1(\.0)? kB; / };
@@ -99,7 +99,9 @@ test("the keys of an expired lease no longer count", async (t) => {
 test("a changed file takes effect; a mistake in it lifts no limit and stops no start", async (t) => {
   const f = await started(t);
   await f.setQuotas("/a/=500");
+  const use = (f.running.member.quotas as PrefixQuotas).maybeUse();
   await f.setQuotas("/a/=1000");
+  assert.ok((f.running.member.quotas as PrefixQuotas).maybeUse() === use, "a changed size needs no new count");
   await f.put("/a/1", 1000);
   await f.setQuotas("/a/=1 MiBs\n/b/=100");
   assert.match(f.report().fault!, /^\/quotas, line 1: "1 MiBs" is not a size/);
@@ -125,4 +127,11 @@ test("rejections are logged once a minute for each of 20 prefixes, and reported"
   await f.machine.clock.run(60_000);
   await reject("/a/");
   assert.deepEqual(lines().at(-1)!.fields, { prefix: "/a/", "limit-bytes": 1000, "omitted-rejections": 6 });
+});
+
+test("the page lists the 20 largest children of a *", async (t) => {
+  const f = await started(t);
+  await f.setQuotas("/*/=1000");
+  for (let i = 0; i <= 20; i++) await f.put(`/${i}/`, 100 + i);
+  assert.deepEqual([f.report().quotas.length, f.report().quotas.at(-1)!.prefix], [20, "/1/"]);
 });

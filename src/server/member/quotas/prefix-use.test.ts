@@ -24,10 +24,11 @@ async function counted(
   t: TestContext,
   file: string,
   sizes: Record<string, number>,
+  databaseBytesMax?: number,
 ): Promise<[PrefixUse, StoreFixture]> {
   const fixture = await storeFixture(t);
   for (const [key, bytes] of Object.entries(sizes)) fixture.put(key, "x".repeat(bytes - key.length - 64));
-  const use = new PrefixUse(fixture.store, parseQuotaFile(file).rules);
+  const use = new PrefixUse(fixture.store, parseQuotaFile(file).rules, databaseBytesMax);
   await fixture.during(use.counted);
   return [use, fixture];
 }
@@ -82,6 +83,14 @@ test("an overwrite may add 1 KiB to a full prefix, up to a quarter or 1 MiB abov
   assert.equal(use.exceededBy(sized("/full/3", 71))?.prefix, "/full/");
   assert.ok(passes(put("/full/1", 1000), put("/full/2", 1000), put("/other", 70)));
   assert.ok(!passes(put("/full/1", 81), put("/full/3", 71)), "a new key never gets the reserve");
+});
+
+test("in a small database, the least reserve is a 64th of its quota", async (t) => {
+  const [use] = await counted(t, "/a/=100", { "/a/1": 100 }, 64 * 500);
+  assert.deepEqual(
+    [use.exceededBy(sized("/a/1", 600)), use.exceededBy(sized("/a/1", 601))?.prefix],
+    [undefined, "/a/"],
+  );
 });
 
 test("each child has the limit of a *, unless it has its own line; the limit of the parent holds too", async (t) => {

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { UsedCertificate } from "../../../../base/security-page.js";
+import { ClusterView } from "../cluster-view.js";
 import { sampleFacts } from "../testing/sample-facts.js";
 import { whyStepIsUnsafe } from "./authorities.js";
+import { revocationProblems } from "./revocations.js";
 
 const SUMMARY = { subject: "O=web", issuer: "", notBefore: "2030", notAfter: "2040", canSign: false };
 const COMMAND = { subject: "O=walnut command,CN=root" };
@@ -37,4 +39,16 @@ test("a command holds up only the removal, and only while it runs", () => {
   assert.equal(isSafe("switch", [used("old", 1, 1, { ...COMMAND, connections: 1 })]), true);
   assert.equal(isSafe("remove", [used("old", 1, 1, { ...COMMAND, connections: 1 })]), false);
   assert.equal(isSafe("remove", [used("old", 1, 1, COMMAND)]), true);
+});
+
+test("members with an older revocation list, and those of a release that reads none, are named", () => {
+  const port = { openUrls: [], authorities: [], inUse: [] };
+  const members = [{ revoked: ["01"] }, { revoked: [] }, {}].map((list) => ({
+    security: { isAuthEnabled: true, plainClientUrls: [], peer: port, client: { ...port, ...list } },
+  }));
+  const findings = JSON.stringify(
+    revocationProblems(new ClusterView(sampleFacts(members), { flags: {}, variables: [] })),
+  );
+  assert.match(findings, /Copy the newest revoked-clients.crl into the cluster directory of m2\./);
+  assert.match(findings, /Upgrade m3,/);
 });

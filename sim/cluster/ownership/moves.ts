@@ -4,6 +4,7 @@ import {
   causeOf,
   mayContinue,
   relationToBackup,
+  stateOf,
   tenureOf,
   viewOf,
 } from "../../../src/backup/continuous/writing/attach/finding.js";
@@ -76,9 +77,10 @@ export class Actor {
   /** `walnut autopilot continue`. */
   order(isWritable: boolean): void {
     const { c, world } = this;
-    c.takesOver = [...(c.takesOver ?? []), tenureOf(world.backup)];
+    c.takesOver = [...(c.takesOver ?? []), stateOf(world.backup)];
+    c.conflict = tenureOf(world.backup);
     if (isWritable) this.seal(!mayContinue(factsOf(this.#rules, world, c)));
-    c.orderedAt = world.handOvers;
+    [c.orderedAt, c.orderedBeside] = [world.handOvers, world.backup.log];
     this.start(true);
   }
 
@@ -112,11 +114,11 @@ export class Actor {
       if (effect === "note-copy") world.copyEnd = { ...note, markIndex: world.backup.head.position.mark!.index };
       if (effect === "reject") c.rejectedAt = world.handOvers;
       if (effect === "check") c.isChecking = true;
-      if (effect === "hand-over") this.seal(!mayContinue(facts));
+
       if (effect === "begin") this.#begin(c, causeOf(facts));
       if (effect !== "begin" && effect !== "continue") continue;
       this.#step({ kind: "attached", tenure: tenureOf(world.backup) });
-      c.conflict = c.uncheckedAfter = c.rejectedAt = c.orderedAt = undefined;
+      c.conflict = c.uncheckedAfter = c.rejectedAt = c.orderedAt = c.orderedBeside = undefined;
       this.#appendFrame();
     }
     c.conflict = c.process.conflict ?? c.conflict;
@@ -173,8 +175,8 @@ export class Actor {
       [c.log, c.isCopy] = [backup.log, c.voters.length === 1];
       return this.#mayStart();
     }
-    const noted = { isKnown: c.conflict === tenure, isOrdered: c.takesOver?.includes(tenure) === true };
-    const event = { kind: "start", relation, ...noted, isUnchecked: c.uncheckedAfter !== undefined } as const;
+    const isParted = viewOf(factsOf(this.#rules, world, c)).finding === "parted";
+    const event = { kind: "start", relation, isKnown: c.conflict === tenure, isParted } as const;
     return this.#rules.step(AT_START, event).state.phase !== "rejected";
   }
 

@@ -10,6 +10,10 @@ test("no sequence of six moves breaks a law of the backup's ownership", () => {
 });
 
 const without = (facts: object): Partial<Rules> => ({ step: (state, event) => step(state, { ...event, ...facts }) });
+const forgetsConflict: Rules["step"] = (before, event) => {
+  const { state, effects } = step(before, event);
+  return { state: { ...state, conflict: undefined }, effects };
+};
 const lastRequestAlone: Rules["matchOf"] = (position, own) => {
   if (matchOf(position, own) === "differs") return "differs";
   return own.at(-1)?.index === position.index ? "proven" : "behind";
@@ -17,8 +21,8 @@ const lastRequestAlone: Rules["matchOf"] = (position, own) => {
 
 for (const [rule, change, law] of [
   ["only the last request is compared", { matchOf: lastRequestAlone }, "a timeline is a prefix of one history"],
-  ["each conflict holds a start back", without({ isKnown: false, isUnchecked: false }), "a restart changes nothing"],
-  ["an order counts only with its seal", without({ isOrdered: false }), "a decision needs no store"],
+  ["each conflict holds a start back", { step: forgetsConflict }, "a restart changes nothing"],
+  ["an order counts only with its seal", without({ isOrdered: false }), "the hand-over follows a decision"],
   ["a moved cluster does not ask", without({ hasMoved: false }), "a living owner keeps its backup"],
 ] as const) {
   test(`the search finds a broken law if ${rule}`, () => {

@@ -45,8 +45,11 @@ function maybeWrongUpload(before: World, { backup, clusters }: World): string | 
   if (!isPrefix(backup.log, writer.log)) return "a timeline is a prefix of one history";
   const { log, head, timeline } = before.backup;
   if (backup.writer === before.backup.writer || head.successor !== undefined) return undefined; // a person has made that seal
-  const dropped = timeline.record.clusterId === "a" && writer.clusterId === "b" ? [] : log.slice(commonLength(log, writer.log));
-  if (writesIn(dropped) > 0) return "only a person drops a write from the backup";
+  const dropped =
+    timeline.record.clusterId === "a" && writer.clusterId === "b" ? [] : log.slice(commonLength(log, writer.log));
+  const seen = before.clusters.find(({ name }) => name === writer.name)?.orderedBeside ?? [];
+  if (writesIn(dropped.filter((word) => !seen.includes(word))) > 0)
+    return "only a person drops a write from the backup";
   const owner = clusters.find((each) => each !== writer)!;
   if (owner.mode !== "serving" || owner.isCut || owner.rejectedAt !== undefined) return undefined;
   // Neither of two clusters with one ID can answer the other while both ask.
@@ -57,14 +60,16 @@ function maybeWrongUpload(before: World, { backup, clusters }: World): string | 
 }
 
 function maybeOutage(rules: Rules, world: World): string | undefined {
-  for (const [at, { rejectedAt, orderedAt, mode }] of world.clusters.entries()) {
+  for (const [at, { rejectedAt, orderedAt, orderedBeside, mode }] of world.clusters.entries()) {
     const isOrdered = orderedAt === world.handOvers;
     if (!isOrdered && rejectedAt !== world.handOvers) continue;
     const actor = new Actor(rules, world, at);
     actor.stop();
     actor.start(true);
-    if (mode === "held" || actor.c.mode === "held") return isOrdered ? "a decision needs no store" : "a restart changes nothing";
-    if (!isOrdered) continue;
+    if (mode === "held" || actor.c.mode === "held")
+      return isOrdered ? "a decision needs no store" : "a restart changes nothing";
+    const isOtherDown = world.clusters.every((each, other) => other === at || each.mode === "down");
+    if (!isOrdered || !isOtherDown || orderedBeside !== world.backup.log) continue;
     actor.upload();
     actor.upload();
     if (actor.world.backup.writer !== actor.c.name) return "the hand-over follows a decision";

@@ -35,6 +35,8 @@ export interface Cluster {
   /** For the laws alone: `World.handOvers` when the cluster was last rejected while it served, and when a person let it continue. */
   rejectedAt?: number | undefined;
   orderedAt?: number | undefined;
+  /** The entries of the backup that the person saw. */
+  orderedBeside?: readonly string[] | undefined;
 }
 
 export interface Backup {
@@ -60,7 +62,7 @@ export interface World {
 
 /** Equal states have the same JSON only if their fields have the same order. */
 export const NO_NOTES: Partial<Cluster> = Object.fromEntries(
-  "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt"
+  "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
     .split(" ")
     .map((name) => [name, undefined]),
 );

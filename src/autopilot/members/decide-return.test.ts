@@ -52,7 +52,8 @@ const replacing = backup("behind", {
   counts: { own: 1, backup: 0, holder: "copied-here" },
 });
 const listing = (relation: Relation, ...memberIds: string[]) => backup(relation, { end: { ...END, memberIds } });
-const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, ...listing(relation, ...ids) });
+const listedUrls = gone.flatMap(({ peerUrls }) => peerUrls);
+const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, listedUrls, ...listing(relation, ...ids) });
 const forcedFromIt = listing("behind", "3");
 const UNUSED = { last: { index: 3, term: 1 }, revision: 9 };
 const unused = { own: historyOf(3, 3, UNUSED), ...backup("behind") };
@@ -78,6 +79,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["the only voter, and the new members are empty", [empty(1), empty(2), starting(3)], "start", alone],
   ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer", alone],
   ["the only voter, also by the backup", gone, "start", aloneBeside("same", "3")],
+  ["the same, from before its list grew", gone, "wait no-answer", { ...aloneBeside("same", "3"), listedUrls: [] }],
   ["the only voter, but not by the backup", gone, "wait no-answer", aloneBeside("behind", "1", "3")],
   ["the only voter by the backup, and another has files", [returning(1)], "wait no-answer", aloneBeside("same", "3")],
   ["the only voter, and the store is down", gone, "wait no-answer", { ...alone, ...backup("unknown") }],

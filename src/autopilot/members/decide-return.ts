@@ -27,6 +27,8 @@ export interface ReturnFacts extends QuorumFacts {
   readonly answers: readonly Answer[];
   /** The name under which the directory was last used; undefined if the directory does not record it. */
   readonly formerName: string | undefined;
+  /** The peer URLs that were on its list while it last ran. */
+  readonly listedUrls?: readonly string[];
   readonly force: Orders["force"];
   /** Undefined until the backup was checked. */
   readonly backup: BackupFacts | "none" | undefined;
@@ -212,9 +214,9 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   return tlsWait(silent) ?? severalClustersWait(facts, silent) ?? whenListIsLonger(facts, silent);
 }
 
-/** The directory of the only voter may be a copy from before the silent members joined. The backup would then list them. */
-function whenListIsLonger({ own, backup }: ReturnFacts, silent: readonly Answer[]): Return | undefined {
-  if (backup !== "none" && silent.every(({ report }) => report === undefined)) {
+/** The directory of the only voter may be a copy from before the silent members joined. Such a copy predates the list, or the backup lists them. */
+function whenListIsLonger({ own, backup, listedUrls }: ReturnFacts, silent: readonly Answer[]): Return | undefined {
+  if (backup !== "none" && silent.every(({ report, peerUrls }) => !report && listedUrls?.includes(peerUrls[0]!))) {
     if (backup === undefined) return { kind: "look" };
     if (backup.end?.clusterId === own.clusterId && backup.end.memberIds?.join() === own.memberId) return undefined;
   }

@@ -49,8 +49,10 @@ export class Returns {
       obeyDecision(run, own, answers);
       const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
       let verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
-      if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen))
+      if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen)) {
         verdict = decideReturn({ ...known, ...now, backup: "none" });
+        if (verdict.kind === "start") await notes.save({ conflict: seen!.tenure });
+      }
       const wouldForce = orders.force !== undefined && !isOnlyVoter;
       switch (verdict.kind) {
         case "removed":
@@ -125,6 +127,7 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
   return {
     self,
     formerName,
+    listedUrls: notes.content.listedUrls,
     dataDir: context.options.dataDir,
     timing: context.timing,
     own,
@@ -161,27 +164,21 @@ function isReleased(
   seen?: BackupFacts,
 ): boolean {
   if (seen?.tenure === undefined) return false;
-  const { relation, tenure } = seen;
+  const { relation, tenure, isParted } = seen;
   const others = answers.flatMap((answer) =>
     isOnlyVoter || isApart(own, answer) ? [] : (maybeHistoryOf(answer) ?? []),
   );
   const noted = [notes.content, ...others.filter(({ clusterId }) => clusterId === own.clusterId)];
-  const { effects } = step(AT_START, {
-    kind: "start",
-    relation,
-    isKnown: noted.some(({ conflict }) => conflict === tenure),
-    isOrdered: noted.some(({ takesOver }) => takesOver?.includes(tenure)),
-    isUnchecked: notes.content.uncheckedAfter !== undefined,
-  });
-  return effects.includes("release");
+  const isKnown = noted.some(({ conflict }) => conflict === tenure);
+  return step(AT_START, { kind: "start", relation, isKnown, isParted }).effects.includes("release");
 }
 
 /** Notes a person's order, and tries it at once, so that the other history cannot start meanwhile. Otherwise the leader carries it out. */
 async function handOver(run: Run, notes: Notes, clusterId: string, seen?: BackupFacts): Promise<void> {
   const { backup, platform } = run.context;
   if (seen?.tenure === undefined) return;
-  notes.learn({ takesOver: [seen.tenure] });
-  await notes.save();
+  notes.learn({ takesOver: [seen.state!] });
+  await notes.save({ conflict: seen.tenure });
   const attempt = backup!.handOver(clusterId, seen).catch((error: unknown) => {
     if (!(error instanceof BackupError)) throw error;
     platform.log.warn("the backup is handed over to this cluster when the store accepts it", { error: error.detail });

@@ -44,7 +44,7 @@ export interface SourceStatus {
   readonly isCopy?: boolean | undefined;
   /** Set if the member went on alone after this entry while the store did not answer. Later entries in the backup are then not its own. */
   readonly uncheckedAfter?: number | undefined;
-  /** The tenures that a person has ordered this cluster to end. */
+  /** The states of the backup in which a person has ordered this cluster to take it over. */
   readonly takesOver?: readonly string[] | undefined;
   /** Size of `db`. */
   readonly databaseBytes: number;
@@ -181,7 +181,9 @@ export interface BackupComparison {
         readonly at: number;
       })
     | undefined;
-  /** The newest timeline's tenure, and whether the member's log may continue that timeline. */
+  /** See `finding.ts` for these four. */
+  readonly state?: string;
+  readonly isParted?: boolean;
   readonly tenure?: string;
   readonly mayContinue?: boolean;
   /** The clusters that had the backup before the member's own. */

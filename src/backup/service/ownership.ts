@@ -63,14 +63,13 @@ interface Events {
   checked: Pick<OwnerReply, "answeredBy"> & { readonly isOnlyVoter: boolean };
   attached: { readonly tenure: string };
   role: { readonly isFollower: boolean };
-  /** `isKnown`: the cluster has served beside this tenure. */
-  start: Pick<View, "isOrdered" | "isUnchecked"> & { readonly relation: Relation; readonly isKnown: boolean };
+  start: { readonly relation: Relation; readonly isKnown: boolean; readonly isParted?: boolean | undefined };
 }
 
 export type OwnershipEvent = { [Kind in keyof Events]: Events[Kind] & { readonly kind: Kind } }[keyof Events];
 
 type Note = "note-dispute" | "note-answer" | "note-copy";
-export type Effect = Note | "ask" | "check" | "continue" | "begin" | "hand-over" | "detach" | "reject" | "release";
+export type Effect = Note | "ask" | "check" | "continue" | "begin" | "detach" | "reject" | "release";
 
 /** Without a phase, the phase stays. */
 type Rule<Event> = readonly [
@@ -135,7 +134,12 @@ const isFirstLook = (view: View, { origin }: Ownership): boolean =>
 export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
   look: [
     ["A leader finds the backup empty or granted.", (v) => v.isLeader && isFree(v), "owner", "begin"],
-    ["A leader has a person's order for this tenure.", (v) => v.isLeader && v.isOrdered, "cleared", "hand-over"],
+    [
+      "A leader in a conflict has an order.",
+      (v) => v.isLeader && v.isOrdered && isConflict(v.finding),
+      "asking",
+      "ask",
+    ],
     ["There is a conflict that the member cannot settle.", isLost, "rejected", "note-dispute", "reject"],
     ["The original has writes, and the backup has none.", isWronged, "cleared", "begin"],
     ["Neither the original nor the backup has writes.", isOriginal, "asking", "note-dispute", "ask"],
@@ -174,9 +178,8 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
   role: [["The member follows a leader.", (e) => e.isFollower, "owner"]],
   start: [
     ["The backup has not moved on, or does not answer.", (e) => !["behind", "forked", "replaced"].includes(e.relation)],
-    ["A person has given an order for this tenure.", (e) => e.isOrdered, "cleared", "release"],
-    ["The cluster has served beside this tenure.", (e) => e.isKnown, "cleared", "release"],
-    ["It forked by serving without the store.", (e) => e.isUnchecked && e.relation === "forked", "cleared", "release"],
+    ["The cluster has served beside this tenure, or was ordered to.", (e) => e.isKnown, "cleared", "release"],
+    ["The log has parted, so it lacks no request.", (e) => e.isParted, "cleared", "release"],
     ["The data has not served since the backup moved on.", always, "rejected"],
   ],
 };

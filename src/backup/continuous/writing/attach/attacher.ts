@@ -13,7 +13,6 @@ import {
 } from "../../../service/index.js";
 import { COPY_KEY, disputeKey } from "../../format/keys.js";
 import { decodeCopyEnd, encodeRecord, REFUSAL_FILE, type CopyEnd } from "../../format/records.js";
-import { handOver } from "../../hand-over.js";
 import type { OwnerProbe } from "../../owner-check.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import type { Head, Timeline } from "../../reading/timeline.js";
@@ -76,7 +75,6 @@ export class Attacher {
     const effects = await this.#decide(facts);
     if (effects.includes("begin")) return this.#begin(facts);
     if (this.#ownership.question === undefined || effects.includes("continue")) await this.firstSnapshot.drop();
-    if (effects.includes("hand-over")) return this.attach(statusNow);
     if (!effects.includes("continue")) return undefined;
     const chain = this.#chainOf(facts.newest!.timeline, facts.newest!.head!, began);
     if (effects.includes("check")) void this.#check(facts.status);
@@ -109,7 +107,7 @@ export class Attacher {
   /** Carries out all effects but those that attach. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
   async #decide(facts: Facts): Promise<readonly Effect[]> {
     const d = this.#d;
-    const { status, newest } = facts;
+    const { newest } = facts;
     const view = await this.#withCounts(viewOf(facts), facts);
     const effects = [...this.#step({ kind: "look", ...view })];
     const { question } = this.#ownership;
@@ -121,7 +119,6 @@ export class Attacher {
     for (const effect of effects) {
       if (effect === "ask")
         effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
-      else if (effect === "hand-over") await handOver(d, status.clusterId, !mayContinue(facts), view.tenure);
       else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
       else if (effect === "note-copy") await writeRecord(d.store, COPY_KEY, note());
       else if (effect === "note-answer")
@@ -161,24 +158,19 @@ export class Attacher {
     const cause = causeOf(facts);
     const snapshotBytes = await this.firstSnapshot.upload(status, newest, cause);
     if (!(await this.#decide(facts)).includes("begin")) return undefined; // the owner may have answered during the upload
-    const [began, takesBack] = [clock.now(), isConflict(viewOf(facts).finding)];
-    const timeline = await this.firstSnapshot.commit(newest, takesBack || undefined);
+    const [began, { finding, isOrdered }] = [clock.now(), viewOf(facts)];
+    const timeline = await this.firstSnapshot.commit(newest, isConflict(finding) ? !mayContinue(facts) : undefined);
     if (timeline === undefined) return undefined;
-    if (takesBack) {
+    if (isConflict(finding) && !isOrdered) {
       log.warn(
         "took the backup back from another cluster, which had put no client's write into it: check who else has this backup URL",
         { url: store.url, "other-voters": positionOf(newest!).voters.join(" ") },
       );
     }
-    const chain = this.#chainOf(
-      timeline,
-      { sequence: 0, position: timeline.record.start, successor: undefined },
-      began,
-    );
-    return {
-      chain,
-      began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && comparison !== "unproven") },
-    };
+    const { start: position } = timeline.record;
+    const isSeamless = comparison === "unproven" && position.revision === positionOf(newest!).revision;
+    const chain = this.#chainOf(timeline, { sequence: 0, position, successor: undefined }, began);
+    return { chain, began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && !isSeamless) } };
   }
 
   #chainOf(timeline: Timeline, head: Head, confirmedAt: number): Chain {

@@ -6,7 +6,7 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
-import { mayContinue, relationToBackup, tenureOf } from "./finding.js";
+import { mayContinue, relationToBackup, stateOf, tenureOf } from "./finding.js";
 import { countWrites } from "./count-writes.js";
 
 const BATCH_BYTES = mebibytes(8);
@@ -26,7 +26,9 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
   const { index, at, revision, voters, memberIds } = await knownPosition(newest);
   const end = { clusterId: record.clusterId, index, at, revision, voters, memberIds };
-  return { relation, replaced, end, tenure: tenureOf(newest), mayContinue: mayContinue(facts) };
+  const isParted = comparison === "parted" && newest.head !== undefined && newest.head.successor === undefined;
+  const [tenure, state] = [tenureOf(newest), stateOf(newest)];
+  return { relation, replaced, end, tenure, state, isParted, mayContinue: mayContinue(facts) };
 }
 
 /** @throws BackupError, DiskError */

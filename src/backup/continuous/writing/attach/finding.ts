@@ -34,6 +34,9 @@ export function tenureOf({ timeline: { record }, head }: Tip): string {
   return record.id.slice(0, 20) + String(head.sequence).padStart(12, "0");
 }
 
+/** What an order is bound to. It changes with each request of the owner. */
+export const stateOf = (tip: Tip): string => `${tenureOf(tip)} ${positionOf(tip).mark?.request}`;
+
 export interface AttachFacts {
   readonly status: Omit<SourceStatus, "term" | "databaseBytes">;
   readonly newest: (Tip & { readonly end: BackupEnd }) | undefined;
@@ -60,7 +63,7 @@ export function viewOf(facts: AttachFacts): View {
     hasMoved: hasMoved(status, position),
     isCopy: status.isCopy === true,
     isUnchecked: status.uncheckedAfter !== undefined,
-    isOrdered: status.takesOver?.includes(tenure) === true,
+    isOrdered: status.takesOver?.includes(stateOf(newest)) === true,
     isContested: copyEnd?.clusterId === clusterId && (position.mark?.index ?? 0) <= copyEnd.markIndex,
     answered:
       refusal?.timelineId !== tenure ? undefined : refusal.sequence === newest.end.sequence ? "at-this-end" : "earlier",

@@ -5,6 +5,7 @@ import type { Entry } from "../../base/proto/raft.js";
 import { hexOfBytes, hexText } from "../../base/text.js";
 import {
   BackupError,
+  NOT_UPLOADING,
   type Addressee,
   type BackupComparison,
   type BackupEnd,
@@ -42,17 +43,6 @@ import { Writer, type Totals } from "./writing/writer.js";
 const PROGRESS_MS = 5000;
 /** Interval between two checks of the identity file. */
 const RELOAD_MS = 1000;
-
-const NOT_UPLOADING = {
-  role: "none",
-  timeline: 0,
-  durableIndex: 0,
-  uploadedAt: 0,
-  completeAt: 0,
-  snapshotAt: 0,
-  rehearsal: undefined,
-  rehearsalDueAt: 0,
-} as const;
 
 export class Backup implements BackupService {
   readonly url: string;

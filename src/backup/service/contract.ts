@@ -122,6 +122,22 @@ export interface BackupState {
   readonly gapAt?: number | undefined;
 }
 
+export const NOT_UPLOADING: BackupState = {
+  role: "none",
+  isConditional: undefined,
+  timeline: 0,
+  durableIndex: 0,
+  uploadedAt: 0,
+  completeAt: 0,
+  snapshotAt: 0,
+  rehearsal: undefined,
+  rehearsalDueAt: 0,
+  problems: [],
+  uploadedBytes: { log: 0, snapshot: 0 },
+  failures: { store: 0, log: 0, snapshot: 0, upkeep: 0, rehearsal: 0 },
+  gaps: 0,
+};
+
 /** The end of a backup. It moves with each upload. */
 export interface BackupEnd {
   readonly timelineId: string;

@@ -1,5 +1,5 @@
 /** A member's side of its continuous backup (docs/operate/backup.md). `backup/continuous` does the work. */
-export type * from "./contract.js";
+export * from "./contract.js";
 export { isClientWrite } from "./client-writes.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export {
@@ -15,4 +15,3 @@ export { sourceOfMember, type StartFacts } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
 export * from "./ownership.js";
 export { restoreCommand } from "./restore-command.js";
-export { OWNER_POLL_MS, OWNER_SILENT_MS } from "./contract.js";

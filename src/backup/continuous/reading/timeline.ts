@@ -19,7 +19,7 @@ import {
   type MergedName,
   type SnapshotName,
 } from "../format/keys.js";
-import { decodeManifest, type Manifest, type Position, type TimelineRecord } from "../format/records.js";
+import { decodeManifest, type FrameHeader, type Manifest, type TimelineRecord } from "../format/records.js";
 import type { StoredObject } from "../object-store.js";
 import { inOrder, joinParts, listNamed, maybeRecord, missing, undefinedIfUnreadable, withUrl } from "./objects.js";
 import { findRecord, listManifests } from "./timeline-record.js";
@@ -27,14 +27,7 @@ import { findRecord, listManifests } from "./timeline-record.js";
 export type TimelineDependencies = Pick<BackupDependencies, "store" | "codec" | "sha256">;
 
 /** The last frame; the timeline's start, with the sequence 0, if there is none. */
-export interface Head {
-  readonly sequence: number;
-  readonly position: Position;
-  /** Set if the timeline is sealed. */
-  readonly successor: string | undefined;
-  readonly cause?: TimelineRecord["cause"] | undefined;
-  readonly isForTwin?: boolean | undefined;
-}
+export type Head = Pick<FrameHeader, "sequence" | "position" | "successor" | "cause" | "isForTwin">;
 
 /** Where reading begins: no frame before `sequence` has an entry after `index`. A `SnapshotName` is one. */
 export interface Cursor {

@@ -14,21 +14,12 @@ export const REPORT_MS = 250;
 
 export type SourcePaths = Pick<BackupSource, "walDir" | "memberDir">;
 
+/** The methods that pass between the threads unchanged. */
+export type Forwarded = Omit<BackupService, "url" | "keyIds" | "state" | "follow" | "unfollow" | "answerFor" | "close">;
+
 /** Served by the backup's thread. */
-export interface BackupCalls extends Pick<
-  BackupService,
-  | "unfollow"
-  | "find"
-  | "askOwner"
-  | "answerFor"
-  | "compare"
-  | "countWrites"
-  | "entriesAfter"
-  | "handOver"
-  | "prepareRestore"
-  | "completeRestore"
-  | "close"
-> {
+export interface BackupCalls extends Pick<BackupService, "unfollow" | "answerFor" | "close"> {
+  forward(name: keyof Forwarded, args: readonly unknown[]): Promise<unknown>;
   /** The first call. Checks the settings, and returns the URL and the keys. */
   open(setup: BackupSetup): Promise<Pick<BackupService, "url" | "keyIds">>;
   follow(source: number, paths: SourcePaths): void;

@@ -6,20 +6,13 @@ import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
 import { heapBytes } from "../../../base/platform/node/memory-owners.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
-import type {
-  Addressee,
-  BackupFinding,
-  BackupSetup,
-  BackupSource,
-  RestoreOrder,
-  StoredMember,
-} from "../../service/index.js";
+import type { BackupSetup, BackupSource } from "../../service/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
 import { keyIdsOf } from "../codec.js";
 import { openBackupDependencies, scratchFolder } from "../node/index.js";
 import { DEFAULT_TIMING } from "../writing/options.js";
-import { REPORT_MS, type BackupCalls, type MemberCalls, type SourcePaths } from "./calls.js";
+import { REPORT_MS, type BackupCalls, type Forwarded, type MemberCalls, type SourcePaths } from "./calls.js";
 import { Link } from "./link.js";
 import { QueuedDisk } from "./queued-disk.js";
 
@@ -85,36 +78,8 @@ class Service implements BackupCalls {
     await this.#created?.unfollow();
   }
 
-  find(): Promise<BackupFinding> {
-    return this.#backup.find();
-  }
-
-  askOwner(to: Addressee, isNew: boolean): ReturnType<Backup["askOwner"]> {
-    return this.#backup.askOwner(to, isNew);
-  }
-
-  compare(member: StoredMember): ReturnType<Backup["compare"]> {
-    return this.#backup.compare(member);
-  }
-
-  countWrites(member: StoredMember): ReturnType<Backup["countWrites"]> {
-    return this.#backup.countWrites(member);
-  }
-
-  entriesAfter(clusterId: string, index: number): ReturnType<Backup["entriesAfter"]> {
-    return this.#backup.entriesAfter(clusterId, index);
-  }
-
-  handOver(...all: Parameters<Backup["handOver"]>): ReturnType<Backup["handOver"]> {
-    return this.#backup.handOver(...all);
-  }
-
-  prepareRestore(order: RestoreOrder): ReturnType<Backup["prepareRestore"]> {
-    return this.#backup.prepareRestore(order);
-  }
-
-  completeRestore(): Promise<boolean> {
-    return this.#backup.completeRestore();
+  forward(name: keyof Forwarded, args: readonly unknown[]): Promise<unknown> {
+    return Reflect.apply(this.#backup[name], this.#backup, args) as Promise<unknown>;
   }
 
   async close(): Promise<void> {

@@ -3,31 +3,15 @@
  *
  * Invariants: the totals never fall; the lag keeps growing across failed threads, until a new thread makes progress.
  */
-import type { BackupState, BackupTask, UploadRole } from "../../service/index.js";
+import { NOT_UPLOADING, type BackupState, type BackupTask, type UploadRole } from "../../service/contract.js";
 
 type Problem = BackupState["problems"][number];
 type Totals = Pick<BackupState, "uploadedBytes" | "failures" | "gaps">;
 
-const UNKNOWN: BackupState = {
-  role: "none",
-  isConditional: undefined,
-  timeline: 0,
-  durableIndex: 0,
-  uploadedAt: 0,
-  completeAt: 0,
-  snapshotAt: 0,
-  rehearsal: undefined,
-  rehearsalDueAt: 0,
-  problems: [],
-  uploadedBytes: { log: 0, snapshot: 0 },
-  failures: { store: 0, log: 0, snapshot: 0, upkeep: 0, rehearsal: 0 },
-  gaps: 0,
-};
-
 export class ShownState {
-  #reported = UNKNOWN;
+  #reported = NOT_UPLOADING;
   /** The totals of the threads that have ended. */
-  #before: Totals = UNKNOWN;
+  #before: Totals = NOT_UPLOADING;
   #gapAt: number | undefined;
   readonly #problems = new Map<BackupTask, Problem>();
   /** A new thread counts the lag from its own start. `first` is the `completeAt` of its first report. */
@@ -62,7 +46,7 @@ export class ShownState {
       this.#behind = undefined;
       const { isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps } = this.#reported;
       if (this.#reported.role !== "none")
-        this.#reported = { ...UNKNOWN, isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps };
+        this.#reported = { ...NOT_UPLOADING, isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps };
     } else if (this.#reported.role !== role) {
       this.#behind ??= { completeAt: this.#reported.completeAt || now };
       this.#reported = { ...this.#reported, role };
@@ -81,7 +65,12 @@ export class ShownState {
   onThreadEnded(): void {
     const { role, completeAt, uploadedBytes, failures, gaps } = this.state;
     this.#before = { uploadedBytes, failures: { ...failures, log: failures.log + 1 }, gaps };
-    this.#reported = { ...this.#reported, uploadedBytes: UNKNOWN.uploadedBytes, failures: UNKNOWN.failures, gaps: 0 };
+    this.#reported = {
+      ...this.#reported,
+      uploadedBytes: NOT_UPLOADING.uploadedBytes,
+      failures: NOT_UPLOADING.failures,
+      gaps: 0,
+    };
     this.#behind = role === "none" ? undefined : { completeAt };
   }
 }

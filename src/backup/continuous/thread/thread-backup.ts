@@ -7,19 +7,10 @@ import { describeError } from "../../../base/errors.js";
 import { formatDuration } from "../../../base/go-values.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
-import type {
-  Addressee,
-  BackupComparison,
-  BackupFinding,
-  BackupService,
-  BackupSetup,
-  BackupSource,
-  BackupState,
-  RestoreOrder,
-  StoredMember,
-} from "../../service/index.js";
+import type { BackupService, BackupSetup, BackupSource, BackupState, RestoreOrder } from "../../service/index.js";
 import { Retry } from "../../archive/retry.js";
 import { BackupThread, isOutOfMemory } from "./backup-thread.js";
+import type { Forwarded } from "./calls.js";
 import { ShownState } from "./shown-state.js";
 import { THREAD_CODE } from "./thread-code.js";
 
@@ -43,6 +34,12 @@ export interface ThreadDependencies extends Pick<Platform, "clock" | "log"> {
 export class ThreadBackup implements BackupService {
   url = "";
   keyIds: readonly string[] = [];
+  readonly find = this.#forwarded("find");
+  readonly askOwner = this.#forwarded("askOwner");
+  readonly compare = this.#forwarded("compare");
+  readonly countWrites = this.#forwarded("countWrites");
+  readonly entriesAfter = this.#forwarded("entriesAfter");
+  readonly handOver = this.#forwarded("handOver");
   readonly #d: ThreadDependencies;
   readonly #shown = new ShownState();
   readonly #pauses = new Retry(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -105,39 +102,18 @@ export class ThreadBackup implements BackupService {
     this.#shown.onRole("none", 0);
   }
 
-  async find(): Promise<BackupFinding> {
-    return this.#running().link.call("find");
-  }
-
-  async askOwner(to: Addressee, isNew: boolean): ReturnType<BackupService["askOwner"]> {
-    return this.#running().link.call("askOwner", to, isNew);
-  }
-
-  async compare(member: StoredMember): ReturnType<BackupService["compare"]> {
-    return this.#running().link.call("compare", member);
-  }
-
-  async countWrites(member: StoredMember): ReturnType<BackupService["countWrites"]> {
-    return this.#running().link.call("countWrites", member);
-  }
-
-  async entriesAfter(clusterId: string, index: number): ReturnType<BackupService["entriesAfter"]> {
-    return this.#running().link.call("entriesAfter", clusterId, index);
-  }
-
-  async handOver(clusterId: string, seen?: BackupComparison): ReturnType<BackupService["handOver"]> {
-    return this.#running().link.call("handOver", clusterId, seen);
+  #forwarded<Name extends keyof Forwarded>(name: Name): Forwarded[Name] {
+    return (async (...args: unknown[]) => this.#running().link.call("forward", name, args)) as Forwarded[Name];
   }
 
   async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {
     this.#restoring = this.#running();
-    return this.#restoring.link.call("prepareRestore", order);
+    return this.#forwarded("prepareRestore")(order);
   }
 
   /** Another thread does not know what was prepared, so the restore begins again. */
   async completeRestore(): Promise<boolean> {
-    const thread = this.#running();
-    return thread === this.#restoring && thread.link.call("completeRestore");
+    return this.#running() === this.#restoring && this.#forwarded("completeRestore")();
   }
 
   async close(): Promise<void> {

@@ -1,13 +1,9 @@
 /** Gathers the facts for `viewOf`. */
 import { joinPath, publishFile, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
-import {
-  BackupError,
-  isUnreadable,
-  type BackupEnd,
-  type BackupSource,
-  type SourceStatus,
-} from "../../../service/index.js";
+import { BackupError, isUnreadable, type BackupSource, type SourceStatus } from "../../../service/index.js";
+import { utf8FromText } from "../../../../base/text.js";
+import { maybeReadText } from "../../../archive/layout.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { matchOf, proofAfter, type Proof } from "../../format/proof.js";
 import { disputeKey } from "../../format/keys.js";
@@ -20,19 +16,15 @@ import {
   type Succession,
 } from "../../format/records.js";
 import { maybeRecord } from "../../reading/objects.js";
-import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
+import { headOrFault, Timeline } from "../../reading/timeline.js";
+import type { Opened } from "../../reading/opened.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
-import { continues, type Comparison } from "./finding.js";
+import { continues, type Comparison, type Tip } from "./finding.js";
 
 /** Entries before a snapshot that are searched for a request. */
 const MARK_ENTRIES_MAX = 64;
 
-/** The newest timeline. Without a head if that cannot be read. */
-export interface Newest {
-  readonly timeline: Timeline;
-  readonly end: BackupEnd;
-  readonly head: Head | undefined;
-}
+export type Newest = Tip & Opened;
 
 /** @throws BackupError */
 export async function maybeNewest(d: BackupDependencies): Promise<Newest | undefined> {
@@ -128,18 +120,13 @@ export async function maybeSuccession(
   name = SUCCESSION_FILE,
 ): Promise<Succession | undefined> {
   const path = joinPath(memberDir, name);
-  const found = await disk.stat(path);
-  if (found === undefined) return undefined;
-  const file = await disk.open(path, "read");
+  const text = await maybeReadText(disk, path, RECORD_BYTES_MAX);
   try {
-    const bytes = new Uint8Array(Math.min(found.size, RECORD_BYTES_MAX));
-    return decodeSuccession(bytes.subarray(0, await file.read(bytes, 0)));
+    return text === undefined ? undefined : decodeSuccession(utf8FromText(text));
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     log.warn("ignoring a file that is not a note about the backup", { path });
     return undefined;
-  } finally {
-    await file.close();
   }
 }
 

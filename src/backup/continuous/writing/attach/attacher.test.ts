@@ -34,6 +34,14 @@ function cloneOf({ running, store }: BackupFixture, member: object = ELSEWHERE):
   return BackupFixture.start({ machine, objects: store.objects, member });
 }
 
+async function withCloneInPlace(): Promise<[BackupFixture, BackupFixture]> {
+  const owner = await production();
+  const copy = await cloneOf(owner, {});
+  await pass(10, owner, copy);
+  await copy.put(5);
+  return [owner, copy];
+}
+
 async function drillOf(f: BackupFixture): Promise<BackupFixture> {
   const machine = machineOf(new SimDisk(), 2);
   machine.clock.jumpWall(60_000);
@@ -137,10 +145,7 @@ test("an ordinary restart uploads without waiting for an answer", async () => {
 });
 
 test("a clone at the same address gives way to an idle owner, although the clone has the first write", async () => {
-  const owner = await production();
-  const copy = await cloneOf(owner, {});
-  await pass(10, owner, copy);
-  await copy.put(5);
+  const [owner, copy] = await withCloneInPlace();
   await pass(3, owner, copy);
   assert.deepEqual(copy.problems(), REJECTED);
   await owner.put(1);
@@ -150,10 +155,7 @@ test("a clone at the same address gives way to an idle owner, although the clone
 });
 
 test("a member of a rejected clone that has not asked itself uploads nothing when it leads", async () => {
-  const owner = await production();
-  const copy = await cloneOf(owner, {});
-  await pass(10, owner, copy);
-  await copy.put(5);
+  const [owner, copy] = await withCloneInPlace();
   // Without that file, the next writer knows as little as another member of the clone.
   await copy.until(copy.d.disk.removeFile(`${layoutOf(DATA_DIR).memberDir}/${REFUSAL_FILE}`));
   const { index } = await owner.restore();
@@ -167,10 +169,7 @@ test("a member of a rejected clone that has not asked itself uploads nothing whe
 });
 
 test("a rejected clone that starts again uploads nothing, also after the idle owner has taken its backup back", async () => {
-  const owner = await production();
-  const copy = await cloneOf(owner, {});
-  await pass(10, owner, copy);
-  await copy.put(5);
+  const [owner, copy] = await withCloneInPlace();
   await owner.followAgain();
   await pass(30, owner, copy);
   assert.equal((await Catalog.open(owner.d)).newest.timeline.record.cause, "hand-over");

@@ -20,7 +20,7 @@ export type Comparison = Match | "missing" | "disputed";
 export const continues = (found: Comparison | undefined): boolean => found === "proven" || found === "unproven";
 
 /** A timeline. Without a head if that cannot be read. */
-interface Tip {
+export interface Tip {
   readonly timeline: { readonly record: TimelineRecord };
   readonly head: Head | undefined;
 }

@@ -6,10 +6,11 @@
  */
 import { describeError } from "../../../../base/errors.js";
 import { publishFile } from "../../../../base/platform/index.js";
-import { latin1FromBytes, utf8FromText } from "../../../../base/text.js";
+import { utf8FromText } from "../../../../base/text.js";
 import type { SourceStatus } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import type { Position } from "../../format/records.js";
+import { maybeReadText } from "../../../archive/layout.js";
 import { maybeNewest } from "../attach/attach-facts.js";
 import type { BackupOptions } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
@@ -100,17 +101,10 @@ export class Lag {
   }
 
   async #load(path: string): Promise<void> {
-    const { disk } = this.#d;
-    if ((await disk.stat(path)) === undefined) return;
-    const file = await disk.open(path, "read");
-    try {
-      const bytes = new Uint8Array(FILE_BYTES_MAX);
-      const time = Number(latin1FromBytes(bytes, 0, await file.read(bytes, 0)));
-      this.#noted = time > 0 ? time : -1;
-      if (time > 0) this.#earlier = Math.min(this.#earlier, time);
-    } finally {
-      await file.close();
-    }
+    const text = await maybeReadText(this.#d.disk, path, FILE_BYTES_MAX);
+    const time = Number(text);
+    if (text !== undefined) this.#noted = time > 0 ? time : -1;
+    if (time > 0) this.#earlier = Math.min(this.#earlier, time);
   }
 
   /** Queues an operation on the file. Its failure does not stop the backup. */

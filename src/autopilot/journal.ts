@@ -110,7 +110,11 @@ export class Journal {
     if (wait === undefined) this.#waits.delete(part);
     else if (last?.reason !== wait.reason) {
       const { cause, reason, needsPerson, choices, situation, unreached } = wait;
-      const details = { ...(choices && { choices, situation }), ...(unreached && { unreached }) };
+      const details = {
+        ...(choices && { choices }),
+        ...(situation !== undefined && { situation }),
+        ...(unreached && { unreached }),
+      };
       this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson: false, ...details });
       this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
       if (!needsPerson) this.#log.info("autopilot waits", { part, cause, reason });

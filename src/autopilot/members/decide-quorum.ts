@@ -91,8 +91,8 @@ function lossOf(facts: QuorumFacts): string {
   const empty = facts.answers.filter(isEmpty);
   const silent = silentVoters(facts);
   const clauses = [
-    "the cluster has no leader",
-    ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not run at ${peerUrls.join(",")}`),
+    "this member finds no leader",
+    ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not answer it at ${peerUrls.join(",")}`),
     ...(empty.length === 0 ? [] : [`there is no data at ${namesOf(empty)}`]),
   ];
   return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first.`;

@@ -26,11 +26,11 @@ export function tlsWait(answers: readonly Answer[]): Wait | undefined {
   if (failed.length === 0) return undefined;
   // Go's wording of an expiry has the current time, which would be a new reason in each round.
   const cause = failed[0]!.tlsFailure!.replace(/current time \S+/, "the current time");
-  return askFor(
-    "peer-tls",
-    `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost. Check the clocks. With --cluster-dir, all machines ` +
-      "need a current copy of the folder of one `walnut init`. Without it, renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides",
-  );
+  const situation = `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost`;
+  const advice =
+    "Check the clocks. With --cluster-dir, all machines need a current copy of the folder of one `walnut init`. " +
+    "Without it, renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
+  return { ...askFor("peer-tls", `${situation}. ${advice}`), situation };
 }
 
 /** @param rest follows the names of the silent members */
@@ -65,7 +65,7 @@ export function listsWait(list: WantedList, answers: readonly Answer[]): Wait | 
 export function quorumWait(lost: readonly MemberAddress[]): Wait {
   return askFor(
     "no-quorum",
-    `the cluster has no leader${lost.length === 0 ? "" : `, and there is no data at ${namesOf(lost.toSorted((a, b) => (a.name < b.name ? -1 : 1)))}`}. ` +
+    `this member finds no leader${lost.length === 0 ? "" : `, and there is no data at ${namesOf(lost.toSorted((a, b) => (a.name < b.name ? -1 : 1)))}`}. ` +
       "Nothing is lost if a majority runs again on its own disks. If a majority is gone for good, `walnut doctor --endpoints` with the " +
       "client URLs prints the command that continues from the best survivor",
   );

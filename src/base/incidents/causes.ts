@@ -10,6 +10,8 @@ export interface Reason {
   readonly member: string | null;
   /** Whole sentences, with what to do. */
   readonly text: string;
+  /** The length of a stall or a partition. */
+  readonly ms?: number;
   /** The stall that the text tells in full. */
   readonly stall?: MemberEvent<"stall"> | undefined;
 }
@@ -60,15 +62,15 @@ export function reasonOfStall(
   const cause = STALL_CAUSES.includes(recorded) ? recorded : "unknown";
   const [predicate, advice] = cause === "unknown" && lackedCpu ? HIDDEN_LIMIT : STALLS[cause];
   const whose = client === undefined ? "" : `: ${client}`;
-  return { cause, member, text: `${member} ${predicate} for ${secondsText(ms)}${whose}. ${advice}` };
+  return { cause, member, ms, text: `${member} ${predicate} for ${secondsText(ms)}${whose}. ${advice}` };
 }
 
 /** Both sides ran, and neither heard the other. @param isDns whether a name had no address */
 export function reasonOfPartition(member: string, others: readonly string[], ms: number, isDns: boolean): Reason {
   const lost = `${member} had no contact with ${others.join(" and ")} for ${secondsText(ms)}`;
   return isDns
-    ? { cause: "dns", member, text: `${lost}, because DNS gave no address for a peer URL. Check the name server.` }
-    : { cause: "network", member, text: `${lost}, while both sides were running. Check the network between them.` };
+    ? { cause: "dns", member, ms, text: `${lost}, because DNS gave no address for a peer URL. Check the name server.` }
+    : { cause: "network", member, ms, text: `${lost}, while both sides were running. Check the network between them.` };
 }
 
 /** For example `1.4 s` or `95 s`. */

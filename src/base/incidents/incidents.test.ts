@@ -33,7 +33,7 @@ test("an election is told once, with the stall of the former leader, and its log
   const former = record(3, stall("cpu-limit"), late);
   const sentence = "m2 replaced m3 as leader. m3 was throttled by its CPU limit for 1.4 s. Raise the limit.";
   assert.deepEqual(incidentsOf([...followers(), former], 0), [
-    { time: 51_300, kind: "election", member: "m3", cause: "cpu-limit", sentence },
+    { time: 51_300, kind: "election", member: "m3", cause: "cpu-limit", sentence, ms: 1_400 },
   ]);
   assert.equal(maybeOwnIncident(former, former.events[1]!)?.sentence, sentence);
 });

@@ -15,6 +15,8 @@ export interface Incident {
   /** Only an election, a stall, an exit with an error and a start after a crash have one. */
   readonly cause: Cause | null;
   readonly sentence: string;
+  /** The length of the stall or the silence that it tells of. */
+  readonly ms?: number | undefined;
 }
 
 /** How far back a report goes. */
@@ -52,8 +54,15 @@ export function maybeOwnIncident(record: EventRecord, event: MemberEvent): Incid
 }
 
 function incidentOfElection(records: Records, election: Election): Incident {
-  const { cause, member, text } = reasonOfElection(records, election);
-  return { time: election.at, kind: "election", member, cause, sentence: `${changeText(records, election)} ${text}` };
+  const { cause, member, text, ms } = reasonOfElection(records, election);
+  return {
+    time: election.at,
+    kind: "election",
+    member,
+    cause,
+    sentence: `${changeText(records, election)} ${text}`,
+    ...(ms !== undefined && { ms }),
+  };
 }
 
 function maybeIncident(
@@ -104,8 +113,8 @@ function maybeIncident(
   }
 }
 
-function stallAt(time: number, { cause, member, text }: Reason): Incident {
-  return { time, kind: "stall", member, cause, sentence: text };
+function stallAt(time: number, { cause, member, text, ms }: Reason): Incident {
+  return { time, kind: "stall", member, cause, sentence: text, ms };
 }
 
 /** Undefined if another sentence tells of this silence. */
@@ -135,7 +144,7 @@ function maybeLostPeer(
         ? " DNS gave no address for it."
         : "";
   const sentence = `${name} heard nothing from ${peerName} for ${secondsText(ms)}.${why}`;
-  return { time: at, kind: "lost-peer", member: peerName, cause: null, sentence };
+  return { time: at, kind: "lost-peer", member: peerName, cause: null, sentence, ms };
 }
 
 /** A leader that lost all its followers at once was cut off itself; otherwise the follower was. Undefined if a longer silence tells of it. */

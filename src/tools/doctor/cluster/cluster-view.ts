@@ -15,6 +15,8 @@ import { type Step, step } from "./finding.js";
 /** The causes of autopilot's waits for a choice between two histories. */
 export const HISTORY_CHOICES: readonly string[] = ["forked", "replaced"];
 
+const CLOCK_OFF_MS = 60_000;
+
 /** A member that has answered. */
 export interface Answering extends MemberFacts {
   readonly state: MemberState;
@@ -55,7 +57,7 @@ export class ClusterView {
   }
 
   get leader(): Answering | undefined {
-    return this.answering.find(({ state }) => state.isLeader);
+    return this.current.find(({ state }) => state.isLeader) ?? this.answering.find(({ state }) => state.isLeader);
   }
 
   /** The number of voters that make a quorum. Too low if the member list is unknown. */
@@ -68,9 +70,40 @@ export class ClusterView {
     return this.answering.filter(({ state: { read } }) => isKnown(read) && read.failure === null);
   }
 
-  /** The alarms that any member knows of. */
+  /** The members that speak for the cluster: those that serve and can write, or else all that answer. */
+  get current(): readonly Answering[] {
+    const sound = this.serving.filter(({ state }) => state.hasLeader && !state.isStalled);
+    return sound.length > 0 ? sound : this.answering;
+  }
+
+  /** Whether it has no leader while others serve. What it says about the cluster is out of date. */
+  isCutOff(member: Answering): boolean {
+    return !member.state.hasLeader && !this.current.includes(member);
+  }
+
+  /** Undefined if no member has told, as for a user other than root. */
+  get hasClusterDir(): boolean | undefined {
+    const pages = this.answering.flatMap(({ state }) => state.security ?? []);
+    if (this.facts.folder !== undefined) return true;
+    return pages.length === 0 ? undefined : pages.some(({ folder }) => folder !== undefined);
+  }
+
+  /** Whose clock is far off: `this machine` if it differs from all members. Null if none is, and undefined if no member has told its time. */
+  get wrongClock(): string | null | undefined {
+    const aheadMs = ({ state: { events } }: Answering): number | undefined =>
+      events !== null && isKnown(events) ? events.aheadMs : undefined;
+    const told = this.answering.filter((member) => aheadMs(member) !== undefined);
+    const off = told.filter((member) => Math.abs(aheadMs(member)!) > CLOCK_OFF_MS);
+    if (off.length === 0) return told.length === 0 ? undefined : null;
+    if (told.length === 1) return `this machine or ${namesOf(off)}`;
+    return off.length === told.length ? "this machine" : namesOf(off);
+  }
+
+  /** A member that is cut off may still have an alarm that was cleared. */
   get alarms(): Alarm[] {
-    return this.answering.flatMap(({ state: { alarms } }) => (isKnown(alarms) ? alarms : []));
+    return this.answering
+      .filter((member) => !this.isCutOff(member))
+      .flatMap(({ state: { alarms } }) => (isKnown(alarms) ? alarms : []));
   }
 
   /** Whether another member has a connection to it, so that its process exists. */
@@ -125,7 +158,8 @@ export class ClusterView {
   /** Where to send a request for the whole cluster: the members that serve, but for those that the steps take away. */
   contacts(except: readonly MemberFacts[] = []): Answering[] {
     const remaining = (members: readonly Answering[]): Answering[] => members.filter((each) => !except.includes(each));
-    return remaining(this.serving).length > 0 ? remaining(this.serving) : remaining(this.answeringVoters);
+    const best = remaining(this.current).filter(({ isLearner }) => !isLearner);
+    return best.length > 0 ? best : remaining(this.answeringVoters);
   }
 
   /** A step that ends with this same check. */

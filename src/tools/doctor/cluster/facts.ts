@@ -181,8 +181,8 @@ export interface MemberState {
   readonly security: SecurityPage | null;
   /** Null without a file of quotas, and for a user other than root. */
   readonly quotas: QuotaPage | null;
-  /** Its recent events, by the clock of `ClusterFacts.time`. Null for etcd, and for an earlier release. */
-  readonly events: EventRecord | null | Unknown;
+  /** Its recent events, by the clock of `ClusterFacts.time`, and how far its own clock is ahead. Null for etcd, and for an earlier release. */
+  readonly events: (EventRecord & { readonly aheadMs?: number }) | null | Unknown;
   /** From the metrics: when its process started, in milliseconds since 1970, and how many leaders it has seen since. */
   readonly run: { readonly startedAt: number; readonly leaders: number } | null;
   /** Whether it has served a read without a certificate and without a user. */

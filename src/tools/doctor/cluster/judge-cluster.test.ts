@@ -306,3 +306,19 @@ test("Walnut beside an etcd that differs in nested puts is a warning, and critic
   assert.equal(severity("3.5.30", "3.6.14"), "warning");
   assert.equal(severity("3.5.30", "3.5.33", NOSPACE), "critical");
 });
+
+test("no command is sent to a member whose disk hangs", () => {
+  const sparse = { ...NOSPACE, ...FULL, dbBytesInUse: 1e9 };
+  const given = facts([{ ...sparse, isStalled: true }, sparse, sparse]);
+  assert.deepEqual(commandsOf(given, "disk-stalled"), []);
+  assert.deepEqual(commandsOf(given, "alarm-nospace"), ["defrag @m2", "defrag @m3", "alarm disarm @m2,@m3"]);
+});
+
+test("the revocation list is suspected only if the member still sends its certificate", () => {
+  const advice = (certificates: readonly CertificateFacts[]): string => {
+    const more = { certificates, folder: { path: "/c", files: [], members: [] } };
+    return findingOf(facts([{ connectedPeers: ["a2"] }, "down", {}], more), "member-unreachable").steps[0]!.title;
+  };
+  assert.match(advice(withCertificate("2029-07-01", "2031-07-01").certificates), /empty or damaged/);
+  assert.match(advice([{ use: "server", place: "http://m2:2379", validity: DENIED }]), /^(?!.*damaged).*open files/);
+});

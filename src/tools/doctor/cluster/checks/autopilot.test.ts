@@ -70,3 +70,18 @@ test("a member that waits during its start is not told to continue unless it off
   assert.doesNotMatch(advice("no-answer"), /autopilot continue/);
   assert.match(advice("election"), /autopilot continue/);
 });
+
+test("a rejected peer certificate gets only the advice that applies", () => {
+  const waits = [{ ...waiting(true, "why").waits![0]!, name: "peer-tls" }];
+  const more = { autopilot: [samplePilot(1, { waits })], folder: { path: "/c", files: [], members: [] } };
+  const record = { clusterId: "c1", memberId: "a1", electionMs: 1000, now: 0, names: {}, events: [] };
+  const advice = (...ahead: number[]): string =>
+    judge(
+      sampleFacts(
+        ahead.map((aheadMs) => ({ events: { ...record, aheadMs } })),
+        more,
+      ),
+    ).findings[0]!.steps[0]!.title;
+  assert.equal(advice(0, -9e9, 0), "Correct the clock of m2. Then check again");
+  assert.equal(advice(0, 0, 0), "Give all machines a current copy of the same cluster directory. Then check again");
+});

@@ -1,5 +1,5 @@
 /** What autopilot cannot settle without a person. */
-import { type ClusterView, counted, pilotName } from "../cluster-view.js";
+import { type ClusterView, counted, namesOf, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 import { waitSentence } from "../pilot-sentences.js";
@@ -20,32 +20,28 @@ const REJOIN = step(
   "Do not continue: the cluster has a leader. Repair the network of the waiting member, which then catches up by itself",
 );
 
+/** A member cannot tell a cluster without a leader from its own isolation. */
+const LEADERLESS = ["no-quorum", "no-election"];
+
 /** Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
   const pilots = cluster.facts.autopilot;
   const waits = pilots.flatMap((pilot) => pilot.waits.map((wait) => ({ pilot, ...wait })));
+  const isRefuted = (name: string): boolean => cluster.serving.length > 0 && LEADERLESS.includes(name);
   const byReason = new Map<string, typeof waits>();
   for (const wait of waits.filter(({ needsPerson }) => needsPerson)) {
     if (wait.name === "backup-rejected" && cluster.hasHistoryChoice) continue; // its reason advises a hand-over
+    // If the member answers, the check of the leader tells whether it is still cut off.
+    if (isRefuted(wait.name) && cluster.answering.some(({ id }) => id === wait.pilot.memberId)) continue;
     const key = wait.reason ?? wait.name;
     byReason.set(key, [...(byReason.get(key) ?? []), wait]);
   }
   const findings = [...byReason.values()].map((same): Problem => {
-    const { name, situation, choices = [] } = same[0]!;
-    // The commands are steps of their own. After a lost quorum, only the check of the quorum sees enough to advise one.
-    // Releases before 0.3 send them only as a part of the reason.
-    const reason = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
-    const steps =
-      cluster.leader !== undefined && (name === "backup-unread" || name === "behind-backup")
-        ? name === "backup-unread"
-          ? [DROP_FORCE]
-          : [
-              REJOIN,
-              ...choices.filter(({ kind }) => kind !== "continue").map((choice) => choiceStep(same[0]!.pilot, choice)),
-            ]
-        : name === "no-quorum" && cluster.answering.length > 0
-          ? []
-          : choices.map((choice) => choiceStep(same[0]!.pilot, choice));
+    const { name, situation, choices = [], pilot: first } = same[0]!;
+    const steps = isRefuted(name) ? [REJOIN] : stepsOf(cluster, first, same[0]!);
+    // The commands are steps of their own. Releases before 0.3 send them only as a part of the reason.
+    const told = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
+    const reason = isRefuted(name) ? "it finds no leader, although other members have one" : told;
     if (name === "forked" && choices.length === 1) steps.unshift(KEEP_THIS_SIDE);
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
@@ -65,6 +61,28 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
   });
   const state = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
   return { seen: `on ${counted(pilots.length, "member")}, ${state}`, findings };
+}
+
+function stepsOf(cluster: ClusterView, pilot: PilotFacts, { name, choices = [] }: PilotFacts["waits"][number]): Step[] {
+  const hasLeader = cluster.leader !== undefined || cluster.serving.length > 0;
+  const offered = (some: readonly PilotChoice[]): Step[] => some.map((choice) => choiceStep(pilot, choice));
+  if (name === "peer-tls") return [cluster.checkAgain(`${tlsRemedy(cluster)}. Then check again`)];
+  if (hasLeader && name === "backup-unread") return [DROP_FORCE];
+  if (hasLeader && name === "behind-backup")
+    return [REJOIN, ...offered(choices.filter(({ kind }) => kind !== "continue"))];
+  // After a lost quorum, only the check of the quorum sees enough to advise a command.
+  return name === "no-quorum" && cluster.answering.length > 0 ? [] : offered(choices);
+}
+
+function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
+  if (wrongClock && wrongClock !== "this machine") return `Correct the clock of ${wrongClock}`;
+  const unseen = wrongClock === undefined ? "each member" : namesOf(silent);
+  const copy = "Give all machines a current copy of the same cluster directory";
+  const renew =
+    "Renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
+  const files =
+    hasClusterDir === undefined ? `${renew}, or the copies of the cluster directory` : hasClusterDir ? copy : renew;
+  return unseen === "" ? files : `Check the clock of ${unseen}. ${files}`;
 }
 
 /** The step for a command that a member offers. */

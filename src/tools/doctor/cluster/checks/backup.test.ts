@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import type { BackupPage } from "../facts.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
-import { sampleFacts, samplePilot } from "../testing/sample-facts.js";
+import { type MemberChange, sampleFacts, samplePilot } from "../testing/sample-facts.js";
 
 const PAGE: BackupPage = {
   url: "s3://b/p",
@@ -109,4 +109,30 @@ test("a copy that serves without a backup is a warning", () => {
   const facts = sampleFacts([{ backup: null }], { clusterId: "636f707900000001" });
   const { verdict, findings } = judgeCluster(facts, { flags: {}, variables: [] });
   assert.deepEqual([verdict, findings[0]?.code], ["warning", "backup-not-on-copy"]);
+});
+
+test("a member that is cut off speaks neither for the backup nor for the cluster, and gets no command", () => {
+  const stale = {
+    hasLeader: false,
+    isLeader: false,
+    read: { failure: "no leader" },
+    appliedIndex: 4900,
+    revision: 300,
+  };
+  const standIn = { ...PAGE, duty: "stand-in", lagSeconds: 400, ...failing("BACKUP_UNREACHABLE") };
+  const cutOff = { ...stale, backup: standIn, alarms: [{ type: "NOSPACE", member: "a1" }] };
+  const waits = [{ at: "2030-06-01T00:00:00Z", part: "members", name: "no-quorum", reason: "why", needsPerson: true }];
+  const found = (...members: MemberChange[]): string[] =>
+    judgeCluster(sampleFacts(members, { autopilot: [samplePilot(2, { waits })] }), {
+      flags: {},
+      variables: [],
+    }).findings.flatMap(({ code, steps }) => [
+      code,
+      ...steps.flatMap(({ commands }) => commands.filter((each) => !each.includes("doctor"))),
+    ]);
+  assert.deepEqual(found({ backup: { ...PAGE, duty: "leader" } }, cutOff, { backup: PAGE }), ["member-cut-off"]);
+  assert.match(found({ backup: null }, cutOff, { backup: PAGE }).join(), /move-leader a3/);
+  const withoutLeader = found({ ...stale, appliedIndex: 5000, backup: standIn }, cutOff, "down").join();
+  assert.match(withoutLeader, /backup\.db --endpoints=http:..m1/);
+  assert.doesNotMatch(withoutLeader, /backup\.db --endpoints=http:..m2/);
 });

@@ -3,6 +3,7 @@ import { formatDuration } from "../../../../base/go-values.js";
 import { shellWord } from "../../../../base/shell-word.js";
 import { utcText } from "../../../../base/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { LONG_COMMAND } from "../command-lines.js";
 import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 
@@ -42,12 +43,16 @@ export function checkBackup(cluster: ClusterView): Outcome {
     const page = backupOf(member);
     return page === undefined ? [] : [{ member, page }];
   });
-  const leading = all.find(({ page }) => page.duty === "leader");
+  const uploading = uploaders(cluster);
+  const leading = uploading.find(({ page }) => page.duty === "leader");
   const findings = [
     ...withoutBackup(cluster, all),
     ...differentUrls(all),
-    ...all.flatMap((each) => lag(cluster, each)),
-    ...problems(cluster, all),
+    ...uploading.flatMap((each) => lag(cluster, each)),
+    ...problems(
+      cluster,
+      all.filter(({ member }) => !cluster.isCutOff(member)),
+    ),
     ...(leading === undefined ? [] : rehearsal(leading)),
     ...all.flatMap(recentGap),
     ...unconditional(all),
@@ -57,7 +62,19 @@ export function checkBackup(cluster: ClusterView): Outcome {
   ];
   const gaps = cluster.gaps(({ backup }) => backup ?? {});
   if (leading !== undefined) return { seen: seenOf(leading.page), findings, gaps };
+  if (cluster.serving.length > 0 && cluster.leader === undefined)
+    return { seen: "", findings, gaps: gaps.length > 0 ? gaps : ["the leader has not answered"] };
   return { seen: "no leader uploads", findings, gaps: findings.length > 0 ? gaps : [...gaps, "no leader uploads"] };
+}
+
+/** The members that know how far the backup is. One that is cut off stands in for the leader, but does not see the leader's uploads. */
+export function uploaders(cluster: ClusterView): BackedUp[] {
+  const { leader } = cluster;
+  const members = leader === undefined ? cluster.current : [leader];
+  return members.flatMap((member) => {
+    const page = backupOf(member);
+    return page === undefined || page.duty === "none" ? [] : [{ member, page }];
+  });
 }
 
 /**
@@ -100,13 +117,13 @@ function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[
     return [{ code: "backup-not-on-copy", severity: "warning", members, summary, steps }];
   }
   const restart = step(`Restart ${namesOf(lacking)} with the --backup-* flags of the others, one at a time`);
-  const leader = lacking.find(({ state }) => state.isLeader);
+  const leader = lacking.find((member) => member === cluster.leader);
   if (leader === undefined) {
     const summary = `There is no --backup-url on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
     return [{ code: "backup-not-on-member", severity: "warning", members, summary, steps: [restart] }];
   }
   const move = all
-    .filter(({ member }) => !member.isLearner)
+    .filter(({ member }) => !member.isLearner && cluster.current.includes(member))
     .slice(0, 1)
     .map(({ member }) => step(`Let ${nameOf(member)} lead`, cluster.command(["move-leader", member.id], [leader])));
   const summary = `Nothing is backed up: the leader, ${nameOf(leader)}, has no --backup-url.`;
@@ -130,6 +147,8 @@ function differentUrls(all: readonly BackedUp[]): Problem[] {
 
 function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): Problem[] {
   if (lagSeconds <= LAG_WARNING_SECONDS) return [];
+  const newest = cluster.contacts().toSorted((a, b) => b.state.appliedIndex - a.state.appliedIndex)[0] ?? member;
+  const options = { ...LONG_COMMAND, withoutUser: cluster.facts.loginProblem !== null };
   return [
     {
       code: "backup-lags",
@@ -142,7 +161,7 @@ function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): 
         ),
         step(
           "Until then, keep a snapshot on another machine",
-          cluster.command(["snapshot", "save", "backup.db"], [member]),
+          cluster.command(["snapshot", "save", "backup.db"], [newest], options),
         ),
       ],
     },

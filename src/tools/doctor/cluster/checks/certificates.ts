@@ -17,9 +17,14 @@ const RENEWALS: Readonly<Record<CertificateFacts["use"], string>> = {
   outgoing:
     "Replace the member's files of --peer-client-cert-file and --peer-client-key-file; it reads them at the next connection",
   client: "Replace the files of --cert and --key, also for other clients that use them",
-  seen: "Give that client a new certificate; with a cluster directory, `walnut certificate NAME --force` writes one",
+  seen: "Give that client a new certificate",
   authority:
     "Issue a new certificate for the authority, give it to all members and clients, and restart the members one at a time",
+};
+
+const RENEWALS_IN_FOLDER: Partial<typeof RENEWALS> = {
+  seen: "Give that client a new certificate; `walnut certificate NAME --force` writes one",
+  authority: "Replace the authorities of the cluster directory; `walnut authority --help` has the steps",
 };
 
 type Validity = Exclude<CertificateFacts["validity"], Unknown>;
@@ -114,15 +119,17 @@ function problemOf(
     summary: `The certificate ${subject === "" ? "" : `${subject} `}of ${place} ${what}.`,
     steps: [cluster.checkAgain(`${remedy}. Then check again`)],
   });
+  const renewal = (cluster.hasClusterDir === true ? RENEWALS_IN_FOLDER[use] : undefined) ?? RENEWALS[use];
   if (now > until)
     return problem(
       "certificate-expired",
       use === "seen" ? "warning" : "critical",
       `expired at ${notAfter}`,
-      RENEWALS[use],
+      cluster.wrongClock === "this machine" ? "Correct the clock of this machine" : renewal,
     );
   if (now < from) {
-    const remedy = "Correct the clock of this machine, or of the one that issued the certificate";
+    const { wrongClock = "this machine, or of the one that issued the certificate" } = cluster;
+    const remedy = `Correct the clock of ${wrongClock ?? "the machine that issued the certificate"}`;
     return problem("certificate-not-yet-valid", "critical", `is not valid before ${notBefore}`, remedy);
   }
   const left = until - now;
@@ -130,9 +137,9 @@ function problemOf(
     const what =
       "can sign other certificates (CA:TRUE), so whoever has its key may be able to make one for root or for a member";
     return canSign === true
-      ? problem("certificate-can-sign", "warning", what, `Issue it with CA:FALSE. ${RENEWALS[use]}`)
+      ? problem("certificate-can-sign", "warning", what, `Issue it with CA:FALSE. ${renewal}`)
       : undefined;
   }
   const span = left < DAY_MS ? "less than a day" : counted(Math.floor(left / DAY_MS), "day");
-  return problem("certificate-expires", "warning", `expires in ${span}, at ${notAfter}`, RENEWALS[use]);
+  return problem("certificate-expires", "warning", `expires in ${span}, at ${notAfter}`, renewal);
 }

@@ -3,6 +3,7 @@ import { RECENT_MINUTES } from "../../../../base/limits.js";
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.js";
 import { type Histogram, isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
+import { recentStalls, totalMs } from "./incidents.js";
 
 /** Bounds of etcd's buckets. A sync that takes longer delays the heartbeats, which are 100 ms apart. */
 const LOG_SYNC_MS_MAX = 128;
@@ -52,15 +53,32 @@ function slownessOf({ state: { disk } }: Answering): string[] {
   ];
 }
 
+/** Walnut sees the end of a sync only when its thread runs again. Its stalls tell what it has waited for; without any, the lag of its event loop does. */
+function lacksCpu(cluster: ClusterView, member: Answering): boolean {
+  const stalls = recentStalls(cluster, member);
+  const cpuMs = totalMs(
+    stalls.filter(({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy")),
+  );
+  const diskMs = totalMs(stalls.filter(({ cause }) => cause === "disk"));
+  const { load } = member.state;
+  return cpuMs + diskMs > 0 ? cpuMs > diskMs : isKnown(load) && (load.recent?.laggingMinutes ?? 0) > 0;
+}
+
 function problemOf(cluster: ClusterView, member: Answering): Problem | undefined {
   const name = nameOf(member);
   const slowness = slownessOf(member);
   if (!member.state.isStalled && slowness.length === 0) return undefined;
+  if (!member.state.isStalled && lacksCpu(cluster, member)) {
+    const summary = `${name} has lacked CPU time, which also delays its syncs: ${slowness.join(", and ")}.`;
+    const advice = `Raise the CPU limit of ${name}, or move other programs off its machine. If the syncs stay slow, look at its disk`;
+    return { code: "too-little-cpu", severity: "warning", members: [member.id], summary, steps: [step(advice)] };
+  }
   const successor = cluster.serving.find(
     (other) => isKnown(other.state.disk) && !other.state.isStalled && slownessOf(other).length === 0,
   );
+  // A leader whose disk hangs hands over by itself, so the command would come too late.
   const handOver =
-    member.state.isLeader && successor !== undefined
+    member === cluster.leader && !member.state.isStalled && successor !== undefined
       ? [
           step(
             `Move the leadership to ${nameOf(successor)}, whose disk keeps up`,

@@ -84,7 +84,12 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
     summary: `${start} A majority agrees, so replace ${namesOf(odd)}.`,
     steps: [
       ...(odd.some(({ isLearner }) => isLearner) ? [] : [compare]),
-      ...replace(cluster, odd[0]!, agreeing[0]!, cluster.contacts(odd)),
+      ...replace(
+        cluster,
+        odd[0]!,
+        agreeing.find((each) => cluster.current.includes(each)) ?? agreeing[0]!,
+        cluster.contacts(odd),
+      ),
     ],
   };
 }

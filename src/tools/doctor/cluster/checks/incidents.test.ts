@@ -10,8 +10,8 @@ const MINUTE = 60_000;
 
 const judged = (...changes: MemberChange[]) => judgeCluster(sampleFacts(changes), { flags: {}, variables: [] });
 const codes = (change: MemberChange): string[] => judged(change, {}, {}).findings.map(({ code }) => code);
-const recording = (events: MemberEvent[]): MemberChange => ({
-  events: { clusterId: "c1", memberId: "a1", electionMs: 1_000, now: NOW, names: { a1: "m1", a2: "m2" }, events },
+const recording = (events: MemberEvent[], memberId = "a1") => ({
+  events: { clusterId: "c1", memberId, electionMs: 1_000, now: NOW, names: { a1: "m1", a2: "m2" }, events },
 });
 
 /** One in each of those minutes before now. */
@@ -54,4 +54,34 @@ test("for a former leader without events, its metrics are quoted, but no cause i
   const [incident] = judged(recording(elections([1])), { disk }).incidents;
   assert.equal(incident!.cause, "unknown");
   assert.match(incident!.sentence, /m2 has had 2 log syncs of more than a second/);
+});
+
+test("three crashes in a quarter of an hour are a warning, which names a known error", () => {
+  const starts = (minutes: number[], isUnclean = true): MemberEvent[] =>
+    minutes.map((minute) => ({ kind: "start", at: NOW - minute * MINUTE, term: 1, isUnclean }));
+  assert.deepEqual(codes(recording(starts([14, 9, 1]))), ["frequent-crashes"]);
+  assert.deepEqual(codes(recording(starts([16, 9, 1]))), []);
+  assert.deepEqual(codes(recording(starts([14, 9, 1], false))), []);
+  const exit = { kind: "exit", at: NOW - 2 * MINUTE, term: 1, code: "DISK_FULL" } as const;
+  const [finding] = judged(recording([...starts([14, 9]), exit, ...starts([1])])).findings;
+  assert.match(finding!.steps[0]!.title, /its disk was full/);
+});
+
+test("a follower that was cut off for 13 s is a warning", () => {
+  const found = (ms: number): string[] => {
+    const silence = { kind: "silence", at: NOW - MINUTE, term: 1, ms } as const;
+    const leader = recording([{ ...silence, peer: "a2", wasLeader: true }]);
+    const follower = recording([{ ...silence, peer: "a1", wasLeader: false }], "a2");
+    return judged(leader, follower, {}).findings.map(({ code, members }) => `${code} ${members.join()}`);
+  };
+  assert.deepEqual([found(13_000), found(9_000)], [["stalls a2"], []]);
+});
+
+test("slow syncs are not blamed on the disk of a member that has lacked CPU time", () => {
+  const disk = { logSyncs: histogram(1000, 50), commits: histogram(9) };
+  const load = { failedWrites: 0, recent: { failingMinutes: 0, laggingMinutes: 2 }, files: null };
+  const stall = { kind: "stall", at: NOW - MINUTE, term: 1, ms: 900 } as const;
+  assert.deepEqual(codes({ disk, load }), ["too-little-cpu"]);
+  assert.deepEqual(codes({ disk, ...recording([{ ...stall, cause: "cpu-limit" }]) }), ["too-little-cpu"]);
+  assert.deepEqual(codes({ disk, load, ...recording([{ ...stall, cause: "disk" }]) }), ["disk-slow"]);
 });

@@ -1,16 +1,17 @@
 /** What has happened lately, from the events of Walnut's members and the metrics of etcd's (docs/operate/incidents.md). */
-import { isOrderly, reasonOfStall, secondsText } from "../../../../base/incidents/causes.js";
-import { type EventRecord, eventsOf } from "../../../../base/incidents/events.js";
+import { isOrderly, reasonOfEnd, reasonOfStall, secondsText } from "../../../../base/incidents/causes.js";
+import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/incidents/events.js";
 import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.js";
-import type { Span } from "../../../../base/incidents/records.js";
+import { Records, type Span } from "../../../../base/incidents/records.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { type Answering, type ClusterView, counted, idsOf, nameOf } from "../cluster-view.js";
 import { isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 
-/** The limits of the alerts: within this time, so many elections and so long a total of stalls. */
+/** The limits of the alerts: within this time, so many elections and crashes, and so long a total of stalls. */
 const RECENT_MS = 15 * 60_000;
 const ELECTIONS_MAX = 3;
+const CRASHES_MAX = 2;
 const STALLED_MS_MAX = 10_000;
 /** A sync that takes longer costs etcd its leadership. */
 const LONG_SYNC_MS = 1_024;
@@ -26,19 +27,20 @@ export function incidentsIn(cluster: ClusterView): Incident[] {
   );
 }
 
-/** Elections that nobody asked for, and stalls. */
+/** Elections that nobody asked for, crashes and stalls. */
 export function checkIncidents(cluster: ClusterView): Outcome {
   const since = Date.parse(cluster.facts.time) - RECENT_MS;
   const gaps = cluster.gaps(({ events }) => events ?? {}, cluster.answering);
   if (!cluster.answering.some(recordOf)) return { ...outcomeOfMetrics(cluster, since), gaps };
-  const recent = incidentsIn(cluster).filter(({ time }) => time >= since);
+  const recent = incidentsIn(cluster).filter(({ time, ms = 0 }) => time + ms >= since);
   const elections = recent.filter(({ kind, cause }) => kind === "election" && !isOrderly(cause));
   const stalls = recent.filter(({ kind }) => kind === "stall");
   return {
     seen: `${counted(elections.length, "unplanned election")} and ${counted(stalls.length, "other stall")} in 15 minutes`,
     findings: [
       ...(elections.length > ELECTIONS_MAX ? [frequentElections(cluster, elections)] : []),
-      ...cluster.answering.flatMap((member) => maybeStalls(member, since) ?? []),
+      ...cluster.answering.flatMap((member) => maybeCrashes(member, since) ?? []),
+      ...cluster.answering.flatMap((member) => maybeStalls(cluster, member, recent) ?? []),
     ],
     gaps,
   };
@@ -55,17 +57,44 @@ function frequentElections({ facts }: ClusterView, elections: readonly Incident[
   };
 }
 
-function maybeStalls(member: Answering, since: number): Problem | undefined {
-  const stalls = eventsOf(recordOf(member), "stall").filter(({ at, ms }) => at + ms >= since);
-  const totalMs = stalls.reduce((sum, { ms }) => sum + ms, 0);
-  if (totalMs <= STALLED_MS_MAX) return undefined;
+/** Those that the member has recorded in the last 15 minutes. */
+export function recentStalls({ facts }: ClusterView, member: Answering): MemberEvent<"stall">[] {
+  return eventsOf(recordOf(member), "stall").filter(({ at, ms }) => at + ms >= Date.parse(facts.time) - RECENT_MS);
+}
+
+export const totalMs = (spans: readonly Pick<Span, "ms">[]): number => spans.reduce((sum, { ms }) => sum + ms, 0);
+
+/** A member that was cut off has served no write either. While that lasts, the check of the leader reports it. */
+function maybeStalls(cluster: ClusterView, member: Answering, recent: readonly Incident[]): Problem | undefined {
+  const name = nameOf(member);
+  const partitions = recent.filter(
+    (each) => each.member === name && (each.cause === "network" || each.cause === "dns"),
+  );
+  const own = recentStalls(cluster, member).map((stall) => ({ ms: stall.ms, text: reasonOfStall(name, stall).text }));
+  const cutOff = (member.state.hasLeader ? partitions : []).map(({ ms = 0, sentence }) => ({ ms, text: sentence }));
+  const stalls = totalMs(cutOff) > totalMs(own) ? cutOff : own; // no sum, because they may overlap
+  if (totalMs(stalls) <= STALLED_MS_MAX) return undefined;
   const longest = stalls.toSorted((a, b) => b.ms - a.ms)[0]!;
   return {
     code: "stalls",
     severity: "warning",
     members: [member.id],
-    summary: `${nameOf(member)} was stalled for ${secondsText(totalMs)} in the last 15 minutes.`,
-    steps: [step(`The longest stall: ${reasonOfStall(nameOf(member), longest).text.replace(/\.$/, "")}`)],
+    summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes.`,
+    steps: [step(`The longest stall: ${longest.text.replace(/\.$/, "")}`)],
+  };
+}
+
+function maybeCrashes(member: Answering, since: number): Problem | undefined {
+  const [name, record] = [nameOf(member), recordOf(member)];
+  const starts = eventsOf(record, "start").filter(({ at, isUnclean }) => isUnclean && at >= since);
+  if (record === undefined || starts.length <= CRASHES_MAX) return undefined;
+  const { text } = reasonOfEnd(name, new Records([record]).endBefore(record.memberId, starts.at(-1)!));
+  return {
+    code: "frequent-crashes",
+    severity: "warning",
+    members: [member.id],
+    summary: `${name} started ${starts.length} times in the last 15 minutes without an orderly stop before.`,
+    steps: [step(`The last time, ${text.replace(/\.$/, "")}`)],
   };
 }
 

@@ -3,7 +3,6 @@ import { REVOKED_CLIENTS_FILE } from "../../../../base/security-page.js";
 import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
-import { showsFolder } from "./folder.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
 
 /** Members that do not answer, and endpoints that belong to no member. */
@@ -46,10 +45,14 @@ function isWaiting(cluster: ClusterView, member: MemberFacts): Problem {
 /** It may be a part of the quorum, so its removal is not offered. */
 function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
   const name = nameOf(member);
+  // A member that hangs, or has no file descriptor left, sends no certificate.
+  const shakesHands = cluster.facts.certificates.some(
+    ({ place, validity }) => member.clientUrls.includes(place) && isKnown(validity),
+  );
   const remedy =
-    cluster.facts.folder === undefined && !cluster.answering.some(showsFolder)
-      ? "the process may hang: read its log, and restart it"
-      : `read its log: a member rejects all clients while its ${REVOKED_CLIENTS_FILE} is empty or damaged, so copy that file again. If the log names no cause, the process may hang: restart it`;
+    shakesHands && cluster.hasClusterDir === true
+      ? `read in its log why it rejects clients. If its ${REVOKED_CLIENTS_FILE} is empty or damaged, copy that file again`
+      : "read its log: it may have too many open files. If the log names no cause, the process may hang: restart it";
   const title = `Make sure that this machine reaches the client URL of ${name}. If it does, ${remedy}. Then check again`;
   return {
     code: "member-unreachable",
@@ -63,7 +66,8 @@ function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
 function isDown(cluster: ClusterView, member: MemberFacts): Problem {
   const name = nameOf(member);
   const contacts = cluster.contacts();
-  const spare = cluster.answeringVoters.length - cluster.majority;
+  const spare =
+    cluster.answeringVoters.filter(({ state }) => state.hasLeader && !state.isStalled).length - cluster.majority;
   const hasQuorum = cluster.serving.length > 0;
   const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
   const byHand = [
@@ -79,7 +83,7 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
   ];
   const byAutopilot = [
     cluster.checkAgain(
-      `Start ${name}. If its data is lost, start it with --autopilot and an empty data directory: it joins by itself. Then check again`,
+      `Start ${name}. If its data is lost, start it with ${cluster.hasClusterDir === true ? "" : "--autopilot and "}an empty data directory: it joins by itself. Then check again`,
     ),
     step("Or, if it is to leave the cluster, take it off the list of members"),
   ];

@@ -42,7 +42,7 @@ function stuckEntries(cluster: ClusterView, member: Answering): Problem | undefi
   const cause = "its heartbeats reach the other members, but its entries do not";
   const advice = `Check that large packets pass from ${name} to the others, for example with ping -M do -s 1472. A wrong MTU is the usual cause`;
   const common = { members: [member.id], steps: [step(advice)] };
-  if (stuckSeconds >= STUCK_SECONDS_MIN) {
+  if (stuckSeconds >= STUCK_SECONDS_MIN && member === cluster.leader) {
     const summary = `No write has succeeded for ${Math.round(stuckSeconds)} seconds. ${name} leads, and ${cause}.`;
     return { ...common, code: "entries-stuck", severity: "critical", summary };
   }
@@ -110,9 +110,13 @@ function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
     severity: "warning",
     members: [member.id],
     summary: `${name} ${[...lag, ...unread].join(", and ")}.`,
-    steps: [
-      cluster.checkAgain("A member that has just started catches up by itself. Check again"),
-      step(`If ${name} does not catch up, look at ${cause}`),
-    ],
+    // Another finding has the cause, and its steps.
+    steps:
+      cluster.isCutOff(member) || member.state.isStalled
+        ? []
+        : [
+            cluster.checkAgain("A member that has just started catches up by itself. Check again"),
+            step(`If ${name} does not catch up, look at ${cause}`),
+          ],
   };
 }

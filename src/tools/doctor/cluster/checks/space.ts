@@ -93,7 +93,7 @@ function compact(cluster: ClusterView, contacts: readonly Answering[]): Step[] {
 /** The leader last, so that at most one election follows. */
 function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
   const piloted = all.filter((member) => cluster.hasAutopilot(member, "space"));
-  const members = all.filter((member) => !piloted.includes(member));
+  const members = all.filter((member) => !piloted.includes(member) && !member.state.isStalled);
   const voters = members.filter(({ isLearner }) => !isLearner);
   const commands = voters
     .toSorted((a, b) => Number(a.state.isLeader) - Number(b.state.isLeader))

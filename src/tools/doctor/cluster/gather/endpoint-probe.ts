@@ -159,7 +159,8 @@ export class EndpointProbe {
     const record = page.status === 200 ? parseEventRecord(page.text) : undefined;
     if (record === undefined) return null;
     // The member made the record while this process waited for it. Only what that does not explain is a difference of the clocks.
-    return byClock(record, Math.min(Math.max(record.now, askedAt), wallNow()));
+    const now = Math.min(Math.max(record.now, askedAt), wallNow());
+    return { ...byClock(record, now), aheadMs: record.now - now };
   }
 
   async #security(): Promise<MemberState["security"]> {

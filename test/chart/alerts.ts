@@ -7,10 +7,12 @@ import { run } from "../support/tools.js";
 import { PROGRAMS } from "./helm.js";
 
 /** Asserts that each case fires its alerts, and no others. @param folder for promtool's input */
-export async function assertAlertsFire(rulesFile: string, job: string, folder: string): Promise<void> {
+export async function assertAlertsFire(rulesFile: string, job: string, folder: string, namespace = ""): Promise<void> {
   const tests = [
-    ...Object.entries(QUIET).map(([name, series]) => testOf(name, job, series, [])),
-    ...Object.entries(ALERT_CASES).map(([name, { series, also = [] }]) => testOf(name, job, series, [name, ...also])),
+    ...Object.entries(QUIET).map(([name, series]) => testOf(name, job, series, [], namespace)),
+    ...Object.entries(ALERT_CASES).map(([name, { series, also = [] }]) =>
+      testOf(name, job, series, [name, ...also], namespace),
+    ),
   ];
   const path = join(folder, "cases.json");
   writeFileSync(path, JSON.stringify({ rule_files: [rulesFile], tests }));
@@ -18,7 +20,7 @@ export async function assertAlertsFire(rulesFile: string, job: string, folder: s
   assert.equal(code, 0, stdout + stderr);
 }
 
-function testOf(name: string, job: string, changes: Series, firing: readonly string[]): object {
+function testOf(name: string, job: string, changes: Series, firing: readonly string[], namespace: string): object {
   const series = Object.entries({ ...HEALTHY, ...changes }).map(([selector, values]) => {
     const [metric, labels = ""] = selector.split(/[{}]/);
     const instance = labels.includes("instance=") ? "" : 'instance="m1",';
@@ -28,7 +30,7 @@ function testOf(name: string, job: string, changes: Series, firing: readonly str
     };
   });
   const expectation = {
-    expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+    expr: `count by (alertname) (ALERTS{alertstate="firing",namespace="${namespace}"})`,
     eval_time: `${MINUTES}m`,
     exp_samples: firing.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 })),
   };

@@ -224,7 +224,7 @@ test("promtool accepts the chart's rules, and they fire too", async (t) => {
   const { code, stdout, stderr } = await run(join(PROGRAMS, "promtool"), ["check", "rules", path]);
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, new RegExp(`SUCCESS: ${spec.groups.flatMap(({ rules }) => rules).length} rules`));
-  await assertAlertsFire(path, "shop/walnut", dirname(path));
+  await assertAlertsFire(path, "shop/walnut", dirname(path), "shop");
 });
 
 test("members with TLS, a password and a backup serve, and have every metric of the rules and the dashboard", async (t) => {

@@ -43,6 +43,7 @@ const syncs = (all: number, slow: number): Series => ({
 /** A member for which no alert fires, although it is close to most limits. */
 export const HEALTHY: Series = {
   up: 1,
+  process_start_time_seconds: "0x60 1 2x8",
   etcd_server_has_leader: 1,
   [PILOT]: 0,
   etcd_server_leader_changes_seen_total: "1x60 2 3 4x8",
@@ -82,6 +83,11 @@ export const QUIET: Readonly<Record<string, Series>> = {
 };
 
 const one = (change: MemberChange): ClusterFacts => sampleFacts([change, {}, {}]);
+const CUT_OFF: Series = {
+  'etcd_server_has_leader{instance="m3"}': 0,
+  'walnut_backup_on_duty{instance="m3"}': 1,
+  'walnut_backup_lag_seconds{instance="m3"}': 60,
+};
 const LOAD = { failedWrites: 0, recent: null, files: null };
 const LEADERLESS = { hasLeader: false, isLeader: false, read: { failure: "no answer in time" } };
 
@@ -136,7 +142,13 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     finding: ["quorum", "no-answer"],
   },
   WalnutNoLeader: {
-    series: { etcd_server_has_leader: 0 },
+    series: { etcd_server_has_leader: 0, walnut_backup_lag_seconds: 11 },
+    also: ["WalnutBackupLags"],
+    facts: sampleFacts([LEADERLESS, "down", "down"]),
+    finding: ["leader", "no-leader"],
+  },
+  WalnutMemberCutOff: {
+    series: CUT_OFF,
     facts: sampleFacts([{}, {}, LEADERLESS]),
     finding: ["leader", "member-cut-off"],
   },
@@ -166,6 +178,11 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     })),
     finding: ["incidents", "frequent-elections"],
   },
+  WalnutFrequentRestarts: {
+    series: { process_start_time_seconds: "0x60 1 2 3x7" },
+    facts: withEvents((at, term) => ({ kind: "start", at, term, isUnclean: true })),
+    finding: ["incidents", "frequent-crashes"],
+  },
   WalnutStalls: {
     series: { 'walnut_stall_seconds_total{cause="swap"}': "100x60 105x9" },
     facts: withEvents((at, term) => ({ kind: "stall", at, term, ms: 2750, cause: "swap" })),
@@ -182,7 +199,7 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     finding: ["load", "writes-fail"],
   },
   WalnutTooLittleCpu: {
-    series: { nodejs_eventloop_lag_p99_seconds: 0.11 },
+    series: { nodejs_eventloop_lag_p99_seconds: 0.11, ...syncs(1000, 11) },
     facts: one({ load: { ...LOAD, recent: { failingMinutes: 0, laggingMinutes: 10 } } }),
     finding: ["load", "too-little-cpu"],
   },
@@ -222,7 +239,8 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     finding: ["peer-certificates", "certificate-expired"],
   },
   WalnutBackupOffDuty: {
-    series: { walnut_backup_on_duty: 0 },
+    series: { walnut_backup_on_duty: 0, ...CUT_OFF },
+    also: ["WalnutMemberCutOff"],
     facts: withBackup({}, null),
     finding: ["backup", "backup-not-on-leader"],
   },

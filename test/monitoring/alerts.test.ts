@@ -56,3 +56,12 @@ for (const [alert, { facts, finding }] of Object.entries(ALERT_CASES)) {
     assert.ok(ROWS.get(alert)!.checks.includes(`\`${finding[0]}\``));
   });
 }
+
+test("the dashboard shows the memory that the kernel cannot reclaim", () => {
+  assert.deepEqual(
+    queriesOf()
+      .join()
+      .match(/process_\w+_memory_bytes/g),
+    ["process_anonymous_memory_bytes"],
+  );
+});

@@ -17,23 +17,30 @@ groups:
           summary: "No member responds."
           runbook_url: docs/recover/quorum-is-lost.md
       - alert: WalnutNoLeader
-        expr: etcd_server_has_leader{job="walnut"} == 0
+        expr: etcd_server_has_leader{job="walnut"} == 0 unless on (job) etcd_server_has_leader{job="walnut"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no leader: it does not reach a majority of the members."
+          summary: "{{ $labels.instance }} has no leader, nor has any other member that responds."
           description: >-
             Bring the other members and their disks back if you can: that loses nothing. If most disks are lost for good,
             `walnut doctor` prints how to continue from a member that still has its data. With the Helm chart, run
             `kubectl exec -it POD -- walnut autopilot continue /var/lib/etcd/data` once, in such a pod.
             It shows what would be lost, and asks first.
           runbook_url: docs/recover/quorum-is-lost.md
+      - alert: WalnutMemberCutOff
+        expr: etcd_server_has_leader{job="walnut"} == 0 and on (job) etcd_server_has_leader{job="walnut"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, although other members have one. Its clients cannot write."
+          runbook_url: docs/operate/monitoring.md#a-member-is-cut-off
       - alert: WalnutNeedsPerson
         expr: walnut_autopilot_needs_person{job="walnut"} == 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Autopilot on {{ $labels.instance }} waits for a person. Its log has the reason."
+          summary: "Autopilot on {{ $labels.instance }} waits for a person. Run `walnut doctor`, which also asks the other members."
           runbook_url: docs/operate/autopilot.md#when-you-must-decide
       - alert: WalnutFrequentElections
         expr: increase(etcd_server_leader_changes_seen_total{job="walnut"}[15m]) > 3
@@ -42,6 +49,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees frequent elections. `walnut doctor` names their causes."
           runbook_url: docs/operate/incidents.md
+      - alert: WalnutFrequentRestarts
+        expr: changes(process_start_time_seconds{job="walnut"}[15m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes."
+          runbook_url: docs/operate/incidents.md#crash
       # It fires for the total of a member's stalls, with the label of the largest cause.
       - alert: WalnutStalls
         expr: >-
@@ -52,11 +65,13 @@ groups:
           summary: "{{ $labels.instance }} was stalled for more than 10 seconds in 15 minutes. Main cause: {{ $labels.cause }}."
           runbook_url: docs/operate/incidents.md#{{ $labels.cause }}
       # 0.128 is the bound of a bucket. One slow sync of an idle member says nothing about its disk.
+      # The duration includes waiting for a processor, for which WalnutTooLittleCpu fires.
       - alert: WalnutSlowDisk
         expr: >-
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="walnut"}[5m])) > 0.128
           and increase(etcd_disk_wal_fsync_duration_seconds_count{job="walnut"}[5m])
           - ignoring (le) increase(etcd_disk_wal_fsync_duration_seconds_bucket{job="walnut", le="0.128"}[5m]) >= 4
+          unless on (job, instance) min_over_time(nodejs_eventloop_lag_p99_seconds{job="walnut"}[10m]) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -138,15 +153,20 @@ groups:
           runbook_url: docs/operate/monitoring.md#a-certificate-expires
   - name: walnut-backup
     rules:
+      # This alert and the next leave out a member that is cut off: it stands in for a leader whose uploads it does not see.
       - alert: WalnutBackupOffDuty
-        expr: max by (job) (walnut_backup_on_duty{job="walnut"}) == 0
+        expr: >-
+          max by (job) (walnut_backup_on_duty{job="walnut"} unless on (job, instance)
+          (etcd_server_has_leader{job="walnut"} == 0 and on (job) etcd_server_has_leader{job="walnut"} == 1)) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "No member uploads the log."
           runbook_url: docs/operate/backup.md#metrics
       - alert: WalnutBackupLags
-        expr: walnut_backup_lag_seconds{job="walnut"} > 10
+        expr: >-
+          walnut_backup_lag_seconds{job="walnut"} > 10 unless on (job, instance)
+          (etcd_server_has_leader{job="walnut"} == 0 and on (job) etcd_server_has_leader{job="walnut"} == 1)
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -22,6 +22,8 @@ spec:
     {{- range $file.groups }}
     {{- if or $.Values.backup.url (ne .name "walnut-backup") }}
     {{- range .rules }}
+    {{- /* The operator routes by this label, which absent() and aggregations drop. */}}
+    {{- $_ := set .labels "namespace" $.Release.Namespace }}
     {{- $_ := set .annotations "runbook_url" (print $docs (trimPrefix "docs" .annotations.runbook_url)) }}
     {{- end }}
     - {{ toYaml . | nindent 6 | trim }}

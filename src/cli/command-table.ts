@@ -539,6 +539,7 @@ export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, E
           conflicts: ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"],
           heading: SERVER_HEADING,
         },
+        "--all": { help: "show every check, step and event on a terminal, as in a pipe", heading: SERVER_HEADING },
         "--skip <checks>": {
           help: `comma-separated checks to leave out: ${CHECK_NAMES.join(", ")}`,
           parse: values.parseChecks,

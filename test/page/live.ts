@@ -51,6 +51,10 @@ for (const binary of [walnut(), reference()]) {
     await page.until(`${has("h1", `${named!.name} does not answer`)} && ${has(".finding", named!.name)}`);
     assert.equal(await page.evaluate(ANSWERING), 2);
     await page.until(`${has(".scope", `${named!.name} could not be checked`)} && ${NO_DOUBT}`);
+    await page.until(has(".finding > .commands", `Start ${named!.name}`));
+    await page.until(
+      `${has("details:not([open])", "member remove")} && ${has("details:not([open]) .checks", "quorum")}`,
+    );
     await checkWidths(page, "cluster with a finding");
     await cluster.restart(named!);
     await page.until(`${ANSWERING} === 3 && !document.querySelector('.down') && !${has(".finding", "not answer")}`);
@@ -195,6 +199,7 @@ test("Kubernetes' objects have previews and whole labels, a value opens beside i
   assert.equal(await page.evaluate("document.querySelectorAll('.clients tbody tr').length"), 1);
   const [killed] = cluster.others(leader);
   await page.until(has(".journal li", " bootstrapped a new cluster: "));
+  assert.equal(await page.evaluate("document.body.textContent.match(/bootstrapped/g).length"), 1);
   await killed!.kill();
   await page.until(has(".journal li", ` cannot reach ${killed!.name}. `));
   await page.until(has('[data-id="The last hour"] [data-kind="lost-peer"]', killed!.name));

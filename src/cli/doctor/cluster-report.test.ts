@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { judgeCluster } from "../../tools/doctor/cluster/index.js";
-import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
-import { reportText } from "./cluster-report.js";
+import { type MemberChange, sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
+import { briefText, reportText } from "./cluster-report.js";
 
 const CONNECTION = { flags: {}, variables: [] };
 
@@ -55,4 +55,54 @@ test("autopilot's rows are sentences", () => {
     reportText(facts, judgeCluster(facts, CONNECTION), { width: Infinity }).filter((line) => line.includes("2030")),
     ["  - 2030-06-01T00:00:00Z m1 bootstrapped a new cluster.", "  - 2030-06-01T00:00:00Z m1 cannot reach m3."],
   );
+});
+
+function brief(...members: MemberChange[]): string[] {
+  const facts = sampleFacts(members);
+  return briefText(facts, judgeCluster(facts, CONNECTION), { width: 120 });
+}
+
+test("on a terminal the verdict comes first, and one fault is one problem", () => {
+  const behind = { appliedIndex: 1, read: { failure: "no answer in time" } };
+  const cases: [MemberChange, string, linesMax: number][] = [
+    [{}, "Healthy.", 10],
+    ["down", "Not healthy: 1 warning.", 20],
+    [{ ...behind, hasLeader: false }, "Not healthy: 1 warning.", 20],
+    [{ ...behind, isStalled: true }, "Not healthy: 1 critical problem.", 20],
+  ];
+  for (const [change, verdict, linesMax] of cases) {
+    const lines = brief({}, {}, change);
+    assert.equal(lines[0], verdict);
+    assert.ok(lines.length <= linesMax && !lines.includes("Not checked:"), lines.join("\n"));
+  }
+  assert.match(brief({}, {}, "down").join("\n"), /Start m3.*\n.*walnut doctor.*\n {2}--all shows 3 further steps/);
+  assert.ok(brief({}, {}, { hash: { unknown: "denied" } }).includes("  - m3: denied (hashes)"));
+});
+
+test("on a terminal, stalls of one cause are one line", () => {
+  const now = Date.parse(sampleFacts([]).time);
+  const events = [600, 4_100, 700].map(
+    (ms, i) => ({ kind: "stall", at: now - (3 - i) * 60_000, term: 1, ms, cause: "cpu-limit" }) as const,
+  );
+  const lines = brief({
+    events: { clusterId: "c1", memberId: "a1", electionMs: 1_000, now, names: { a1: "m1" }, events },
+  });
+  assert.deepEqual(
+    lines.filter((line) => line.includes("throttled")),
+    ["  23:59:00 3 times, the longest: m1 was throttled by its CPU limit for 4.1 s. Raise the limit."],
+  );
+});
+
+test("on a terminal, a problem of all members is told once", () => {
+  const full = { load: { failedWrites: 0, recent: null, files: { open: 9, max: 10 } } };
+  assert.match(brief(full, full, full).join(" "), /^Not healthy: 1 warning.*m1 has 9 .* also on m2 and m3/);
+});
+
+test("a member that answers is not to be started, whatever a peer says", () => {
+  const unreached = { names: "m3", rest: ". Start it" };
+  const waits = [
+    { at: "2030-06-01T00:00:00Z", part: "members", name: "no-answer", reason: "", unreached, needsPerson: false },
+  ];
+  const facts = sampleFacts([{}, {}, {}], { autopilot: [samplePilot(1, { waits })] });
+  assert.match(reportText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"), /cannot reach m3\.$/m);
 });

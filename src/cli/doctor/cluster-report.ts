@@ -2,18 +2,22 @@
 import { versionText } from "../../tools/doctor/cluster/facts.js";
 import { columnsTable } from "../../base/columns.js";
 import { escapeLine } from "../../base/control-characters.js";
-import type { Incident } from "../../base/incidents/incidents.js";
+import { groupsOf } from "../../base/majority.js";
+import { type Incident, REPORTED_MS } from "../../base/incidents/incidents.js";
 import { humanBytes } from "../../base/human-bytes.js";
 import {
   backupOf,
   type ClusterFacts,
   type ClusterReport,
+  foldFindings,
+  foldIncidents,
   isKnown,
   type JudgedCluster,
   type MemberFacts,
   type Severity,
   actionSentence,
   pilotName,
+  plainWaits,
   type PilotFacts,
   waitSentence,
 } from "../../tools/doctor/cluster/index.js";
@@ -52,13 +56,12 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings, inc
 /** The same for a person. */
 export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, hint }: TextOptions): string[] {
   const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
-  const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
   return joinParts([
     [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
-    facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
+    memberLines(facts),
     checkLines(report.checks),
     incidentLines("In the last hour (UTC):", report.incidents, width),
-    ...autopilotSections(facts.autopilot).map(({ title, rows }) => [
+    ...autopilotSections(facts).map(({ title, rows }) => [
       title,
       ...rows.flatMap((row) => paragraph("  - ", row, width)),
     ]),
@@ -67,6 +70,55 @@ export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, 
     gapLines(report.checks, width),
     [conclusion(report)],
   ]);
+}
+
+/** For a terminal: the verdict, each problem with its next step, the members, and the newest incidents. */
+export function briefText(facts: ClusterFacts, report: JudgedCluster, { width, hint }: TextOptions): string[] {
+  const findings = foldFindings(facts, report.findings);
+  const hasCommands = findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
+  // A member that does not answer is a finding, and explains the gaps.
+  const allAnswer = facts.members.length > 0 && facts.members.every(({ state }) => isKnown(state));
+  const incidents = foldIncidents(report.incidents);
+  const part = incidents.length > BRIEF_INCIDENTS ? `, the newest ${BRIEF_INCIDENTS} of ${incidents.length}` : "";
+  return joinParts([
+    [conclusion({ ...report, findings })],
+    ...findings.map((finding) => briefFinding(finding, width)),
+    hasCommands && hint !== undefined ? [hint] : [],
+    allAnswer || report.verdict === "incomplete" ? gapLines(report.checks, width) : [],
+    memberLines(facts, ["ID", "applied"]),
+    incidentLines(`In the last hour (UTC)${part}:`, incidents.slice(-BRIEF_INCIDENTS), width),
+    [...pilotSentences(facts), "Add --all to see every check, step and event."].flatMap((text) =>
+      paragraph("", text, width),
+    ),
+  ]);
+}
+
+const BRIEF_INCIDENTS = 4;
+
+/** A step that loses data is never shown without its alternatives. */
+function briefFinding(finding: Problem, width: number): string[] {
+  const [next, ...later] = finding.steps;
+  if (later.length < 2 || next!.loses !== null) return findingLines(finding, width);
+  return [...findingLines({ ...finding, steps: [next!] }, width), `  --all shows ${later.length} further steps.`];
+}
+
+/** The last action of the last hour, and one wait for each cause. */
+function pilotSentences({ autopilot, time }: ClusterFacts): string[] {
+  const actions = autopilot
+    .flatMap((pilot) =>
+      pilot.actions.map((row) => ({ ...actionSentence(pilotName(pilot), row), at: Date.parse(row.at) })),
+    )
+    .filter(({ at }) => at >= Date.parse(time) - REPORTED_MS)
+    .sort((a, b) => a.at - b.at);
+  const waits = autopilot.flatMap((pilot) =>
+    pilot.waits
+      .filter(({ needsPerson, unreached }) => !needsPerson && !(pilot.isServing && unreached))
+      .map((row) => ({ ...waitSentence(pilotName(pilot), row), name: row.name })),
+  );
+  return [
+    ...actions.slice(-1).map(({ lead }) => `Autopilot's last action: ${lead}.`),
+    ...groupsOf(waits, ({ name }) => name).map(([first]) => `Autopilot waits: ${first!.lead}${first!.rest}`),
+  ];
 }
 
 /** `--json` has all. */
@@ -91,6 +143,12 @@ export function checkLines(checks: ClusterReport<string>["checks"]): string[] {
 /** Puts an empty line between the parts that have lines. */
 export function joinParts(parts: readonly string[][]): string[] {
   return parts.filter((lines) => lines.length > 0).flatMap((lines, i) => (i === 0 ? lines : ["", ...lines]));
+}
+
+function memberLines({ members }: ClusterFacts, hidden: readonly string[] = []): string[] {
+  const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
+  const rows = [heading, ...members.map(memberRow)].map((row) => row.filter((_, i) => !hidden.includes(heading[i]!)));
+  return members.length === 0 ? [] : columns(rows);
 }
 
 function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): string[] {
@@ -170,9 +228,9 @@ export interface Section {
 }
 
 /** Waits for a person are findings instead. */
-export function autopilotSections(pilots: readonly PilotFacts[]): Section[] {
+export function autopilotSections(facts: ClusterFacts): Section[] {
   const rowsOf = (sentenceOf: typeof actionSentence, select: (pilot: PilotFacts) => PilotFacts["actions"]): string[] =>
-    pilots
+    facts.autopilot
       .flatMap((pilot) => select(pilot).map((row) => ({ pilot, ...row })))
       .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
       .map(({ at, pilot, ...row }) => {
@@ -183,7 +241,7 @@ export function autopilotSections(pilots: readonly PilotFacts[]): Section[] {
     { title: "Autopilot did lately:", rows: rowsOf(actionSentence, ({ actions }) => actions).slice(-ACTIONS_SHOWN) },
     {
       title: "Autopilot waits:",
-      rows: rowsOf(waitSentence, ({ waits }) => waits.filter(({ needsPerson }) => !needsPerson)),
+      rows: rowsOf(waitSentence, (pilot) => plainWaits(facts, pilot)),
     },
   ].filter(({ rows }) => rows.length > 0);
 }

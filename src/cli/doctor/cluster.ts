@@ -6,7 +6,7 @@ import { FILES, maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
-import { reportJson, reportText, type TextOptions } from "./cluster-report.js";
+import { briefText, reportJson, reportText, type TextOptions } from "./cluster-report.js";
 
 /** The exit code for each verdict. */
 export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
@@ -27,8 +27,9 @@ export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
     folder: await maybeOwnFolder({ ...flags }),
   };
   const report = judgeCluster(facts, connectionOf({ ...flags }));
+  const text = process.stdout.isTTY && !flags.all ? briefText : reportText;
   if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-  else print(...reportText(facts, report, textOptions({ ...flags })));
+  else print(...text(facts, report, textOptions({ ...flags })));
   return EXIT_CODES[report.verdict];
 }
 
@@ -62,5 +63,6 @@ function secretHint(given: Flags): string | undefined {
 export interface ClusterFlags {
   readonly endpoints?: string;
   readonly skip?: readonly CheckName[];
+  readonly all: boolean;
   readonly json: boolean;
 }

@@ -10,10 +10,11 @@ export {
   type MemberFacts,
   type PilotFacts,
 } from "./facts.js";
-export { namesOf, pilotName } from "./cluster-view.js";
+export { ClusterView, namesOf, pilotName } from "./cluster-view.js";
 export type { Finding, Severity } from "./finding.js";
 export { type ClusterReport, type ClusterVerdict, judgeCluster, type JudgedCluster } from "./judge-cluster.js";
+export { foldFindings, foldIncidents } from "./fold.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
-export { whyOldKeyIsNeeded } from "./checks/backup.js";
+export { uploaders, whyOldKeyIsNeeded } from "./checks/backup.js";
 export { quotasOf } from "./checks/quotas.js";
-export { actionSentence, waitSentence } from "./pilot-sentences.js";
+export { actionSentence, plainWaits, waitSentence } from "./pilot-sentences.js";

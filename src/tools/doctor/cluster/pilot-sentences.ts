@@ -1,6 +1,6 @@
 /** Turns the rows of autopilot's journal into sentences. A row has a code, and a reason only for clients that may read the member list. */
 import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS, FORMER_WAITS } from "../../../base/autopilot-codes.js";
-import type { JournalRow } from "./facts.js";
+import { type ClusterFacts, isKnown, type JournalRow, type PilotFacts } from "./facts.js";
 
 /** `lead` says what a member did or waits for. With `rest` appended, it is one or more whole sentences. */
 export interface PilotSentence {
@@ -25,4 +25,12 @@ export function waitSentence(member: string, row: Row): PilotSentence {
 function sentenceOf(member: string, { name, reason }: Row, predicates: Predicates, otherwise: string): PilotSentence {
   const predicate = Object.hasOwn(predicates, name) ? predicates[name] : otherwise;
   return { lead: `${member} ${predicate}`, rest: reason === null ? "." : `: ${reason.replace(/\.$/, "")}.` };
+}
+
+/** The waits that are no findings. A member takes a silent peer for stopped, so its advice is left out if all members answer. */
+export function plainWaits({ members }: ClusterFacts, { waits, isServing }: PilotFacts): JournalRow[] {
+  const allRun = isServing && members.every(({ state }) => isKnown(state));
+  return waits
+    .filter(({ needsPerson }) => !needsPerson)
+    .map((wait) => (allRun && wait.unreached ? { ...wait, unreached: { ...wait.unreached, rest: "" } } : wait));
 }

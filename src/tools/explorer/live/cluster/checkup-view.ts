@@ -4,14 +4,19 @@ import {
   actionSentence,
   backupOf,
   type ClusterFacts,
+  ClusterView,
   commandLine,
   type Connection,
   type Finding,
+  foldFindings,
+  foldIncidents,
   isKnown,
   judgeCluster,
   namesOf,
   pilotName,
+  plainWaits,
   quotasOf,
+  uploaders,
   waitSentence,
 } from "../../../doctor/cluster/index.js";
 import type { CheckupView, FindingView, PilotRowView } from "../views.js";
@@ -32,7 +37,7 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
   return {
     time,
     verdict,
-    findings: findings.map(findingView),
+    findings: foldFindings(facts, findings).map(findingView),
     checks: checks.map(({ check, result, seen }) => ({
       name: check,
       result: result === "incomplete" && passed.includes(check) ? "healthy" : result,
@@ -41,9 +46,11 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
     scope: escaped(scopeOf(facts)),
     gaps: [...login, ...reasons].map(escapeLine),
     command: commandLine(connection, ["doctor"], facts.endpoints),
-    backup: backupView(facts, time),
+    backup: backupView(new ClusterView(facts, connection), time),
     autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
-    incidents: incidents.map(({ time, kind, sentence }) => ({ time, kind, sentence: escapeLine(sentence) })).reverse(),
+    incidents: foldIncidents(incidents)
+      .map(({ time, kind, sentence }) => ({ time, kind, sentence: escapeLine(sentence) }))
+      .reverse(),
     quotas: quotasOf(facts).map((quota) => ({ ...quota, prefix: escapeLine(quota.prefix) })),
   };
 }
@@ -77,11 +84,11 @@ function findingView({ severity, summary, steps }: Finding): FindingView {
   };
 }
 
-function backupView({ members }: ClusterFacts, time: number): CheckupView["backup"] {
-  const pages = members.flatMap((member) => backupOf(member) ?? []);
-  const page = pages.find(({ duty }) => duty === "leader") ?? pages.find(({ duty }) => duty === "stand-in");
+function backupView(cluster: ClusterView, time: number): CheckupView["backup"] {
+  const { members } = cluster.facts;
+  const page = uploaders(cluster)[0]?.page;
   if (page === undefined) {
-    if (pages.length > 0) return "idle";
+    if (members.some(backupOf)) return cluster.leader === undefined && cluster.serving.length > 0 ? "unknown" : "idle";
     return members.some(({ state }) => isKnown(state) && state.backup === null) ? "none" : "unknown";
   }
   const at = (ageSeconds: number | null): number | null => (ageSeconds === null ? null : time - ageSeconds * 1000);
@@ -95,10 +102,11 @@ function backupView({ members }: ClusterFacts, time: number): CheckupView["backu
   };
 }
 
-function pilotRows({ autopilot }: ClusterFacts): PilotRowView[] {
-  return autopilot
+/** Waits for a person are findings instead. A bootstrap is one row, although each member reports it. */
+function pilotRows(facts: ClusterFacts): PilotRowView[] {
+  const rows = facts.autopilot
     .flatMap((pilot) =>
-      [...pilot.actions, ...pilot.waits].map((row, i) => {
+      [...pilot.actions, ...plainWaits(facts, pilot)].map((row, i) => {
         const [member, name, reason] = [escapeLine(pilotName(pilot)), escapeLine(row.name), escaped(row.reason)];
         const isWait = i >= pilot.actions.length;
         const { lead, rest } = (isWait ? waitSentence : actionSentence)(pilotName(pilot), row);
@@ -106,6 +114,7 @@ function pilotRows({ autopilot }: ClusterFacts): PilotRowView[] {
         return { time: Date.parse(row.at) || 0, member, name, reason, isWait, ...sentence };
       }),
     )
-    .sort((a, b) => Number(b.isWait) - Number(a.isWait) || b.time - a.time)
-    .slice(0, PILOT_ROWS_MAX);
+    .sort((a, b) => Number(b.isWait) - Number(a.isWait) || b.time - a.time);
+  const bootstrap = rows.find(({ name }) => name === "found");
+  return rows.filter((row) => row.name !== "found" || row === bootstrap).slice(0, PILOT_ROWS_MAX);
 }

@@ -227,6 +227,7 @@ function doctorCard(checkup: CheckupView | null): HTMLElement {
   const toneOf = (result: string): Tone =>
     result === "warning" || result === "critical" ? result : result === "healthy" ? "good" : "neutral";
   const ran = checks.filter(({ result }) => result !== "skipped");
+  const passed = ran.filter(({ result }) => result === "healthy").length;
   const skipped = checks.filter(({ result }) => result === "skipped").map(({ name }) => name);
   const title = `This page leaves out ${skipped.join(" and ")}. The command checks those, too`;
   return card(
@@ -235,15 +236,20 @@ function doctorCard(checkup: CheckupView | null): HTMLElement {
     ...findings.map(findingOf),
     scope === null ? undefined : element("p", { class: "scope note" }, scope),
     element(
-      "ul",
-      { class: "checks" },
-      ...ran.map(({ name, result, seen }) =>
-        element("li", { class: toneOf(result), title: `${result}${seen === "" ? "" : `: ${seen}`}` }, name),
+      "details",
+      { class: "folded", "data-id": "checks" },
+      element("summary", {}, `${passed} of ${ran.length} checks passed`),
+      element(
+        "ul",
+        { class: "checks" },
+        ...ran.map(({ name, result, seen }) =>
+          element("li", { class: toneOf(result), title: `${result}${seen === "" ? "" : `: ${seen}`}` }, name),
+        ),
       ),
     ),
     element(
       "details",
-      { "data-id": "gaps" },
+      { class: "folded", "data-id": "gaps" },
       element("summary", {}, "What was not checked"),
       ...gaps.map((gap) => element("p", { class: "note" }, gap)),
       commandsOf({ title, loses: null, commands: [command] }),
@@ -252,20 +258,23 @@ function doctorCard(checkup: CheckupView | null): HTMLElement {
 }
 
 function findingOf({ severity, summary, steps }: FindingView, i: number): HTMLElement {
+  // A step that loses data is never shown without its alternatives.
+  const shown = steps[0]?.loses === null ? 1 : steps.length;
   return element(
     "div",
     { class: `finding ${severity === "note" ? "neutral" : severity}`, "data-id": `finding ${i}` },
     element("p", {}, badge(severity === "note" ? "neutral" : severity, severity), " ", ...prose(summary)),
-    steps.length === 0
+    ...steps.slice(0, shown).map(commandsOf),
+    steps.length === shown
       ? undefined
-      : element("details", {}, element("summary", {}, "What to do"), ...steps.map(commandsOf)),
+      : element("details", {}, element("summary", {}, "Further steps"), ...steps.slice(shown).map(commandsOf)),
   );
 }
 
 function incidentsCard(checkup: CheckupView | null): HTMLElement {
   const title = "The last hour";
   if (checkup === null) return card(title, undefined, nothing("Not known yet."));
-  if (checkup.incidents.length === 0) return card(title, undefined, nothing("No member has reported an event."));
+  if (checkup.incidents.length === 0) return card(title, undefined, nothing("No member has reported an incident."));
   const items = checkup.incidents.map(({ time, kind, sentence }) =>
     element("li", { "data-kind": kind }, element("time", {}, timeText(time)), element("p", {}, ...prose(sentence))),
   );
@@ -281,7 +290,7 @@ function autopilotCard(checkup: CheckupView | null): HTMLElement {
       undefined,
       nothing(...prose("No member runs autopilot. Start Walnut with `--autopilot` to turn it on.")),
     );
-  if (rows.length === 0) return card("Autopilot", undefined, nothing("Autopilot has had nothing to do."));
+  if (rows.length === 0) return card("Autopilot", undefined, nothing("Autopilot has taken no action."));
   const items = rows.map(({ time, lead, rest, isWait }) =>
     element(
       "li",

@@ -27,8 +27,6 @@ test("the commands of the tutorial succeed, and print exactly what it shows", op
     cwd: folder,
     env: {
       PATH: [folder, dirname(process.execPath), process.env["PATH"]].join(":"),
-      ETCDCTL_DIAL_TIMEOUT: "5s", // for a busy machine
-      ETCDCTL_COMMAND_TIMEOUT: "10s",
     },
   });
   const printed = stdout.split(`${END_OF_STEP}\n`);

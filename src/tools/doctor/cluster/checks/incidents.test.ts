@@ -19,7 +19,8 @@ const elections = (minutes: number[], isAsked = false): MemberEvent[] =>
   minutes.flatMap((minute): MemberEvent[] => {
     const [at, term] = [NOW - minute * MINUTE, 100 - minute];
     const elected = { kind: "leader", at, term, leader: "a1", former: "a2", formerTerm: term - 1, lostAt: at } as const;
-    return isAsked ? [{ kind: "transfer", at, term: term - 1, why: "told" }, elected] : [elected];
+    const transfer = { kind: "transfer", at, term: term - 1 } as const;
+    return isAsked ? [{ ...transfer, why: "request" }, { ...transfer, why: "told" }, elected] : [elected];
   });
 
 test("more than three unplanned elections in a quarter of an hour are a warning", () => {

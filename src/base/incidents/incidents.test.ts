@@ -15,6 +15,7 @@ const record = (id: number, ...events: object[]): EventRecord => ({
 
 /** m3 led in term 2, and was last heard at 50 s. */
 const ELECTED = { kind: "leader", at: 51_300, term: 3, leader: "2", former: "3", formerTerm: 2, lostAt: 50_000 };
+const TOLD = { kind: "transfer", at: 50_000, why: "told" };
 const silence = (peer: number, more = {}) => ({
   kind: "silence",
   at: 50_000,
@@ -72,20 +73,36 @@ test("a leader that loses its quorum is not blamed for its followers", () => {
   ]);
 });
 
-test("a crash is named if the port was closed or the member came back at once, but not for a kill that came later", () => {
+test("a crash is named if the port was closed at once, but not for a kill that came later", () => {
   const restarted = (at: number) => record(3, { kind: "start", at, isUnclean: true });
-  assert.equal(told(...followers(), restarted(53_000))[0], "election crash m3");
+  assert.equal(told(...followers(), restarted(53_000))[0], "election unknown m3");
+  const late = silence(3, { at: 51_400, term: 3, failure: "refused" });
+  assert.equal(told(record(2, ELECTED, late), restarted(90_000))[0], "election unknown m3");
   assert.equal(told(...followers({ failure: "refused" }), restarted(90_000))[0], "election crash m3");
   assert.equal(told(...followers(), restarted(90_000))[0], "election unknown m3");
 });
 
 test("a transfer explains only the election that follows it", () => {
   const asked = (why: string, more = {}) =>
-    told(...followers(), record(3, { kind: "transfer", at: 49_990, why, ...more }));
+    told(record(2, TOLD, ELECTED), record(3, { kind: "transfer", at: 49_990, why, ...more }));
   assert.deepEqual(asked("stop"), ["election stop m3"]);
   assert.deepEqual(asked("request"), ["election transfer m3"]);
   assert.deepEqual(asked("disk"), ["election disk m3"]);
-  assert.deepEqual(asked("request", { at: 20_000 }), ["election unknown null"]);
+  assert.deepEqual(asked("request", { at: 20_000 }), ["election unknown m3"]);
+  assert.deepEqual(asked("stop", { at: 51_000 }), ["election unknown m3"]);
+});
+
+test("an exit with a known error is told as that error, and its restart is no crash", () => {
+  const full = record(
+    3,
+    { kind: "exit", at: 50_000, code: "DISK_FULL" },
+    { kind: "start", at: 53_000, isUnclean: true },
+  );
+  assert.deepEqual(told(...followers({ failure: "refused" }), full), [
+    "stop disk m3",
+    "election disk m3",
+    "start null m3",
+  ]);
 });
 
 test("a member whose clock is an hour ahead still explains the election", () => {
@@ -127,5 +144,9 @@ test("a leader that was cut off too briefly for an election is named once, and i
 
 test("a stall from which the leader had recovered does not explain its crash", () => {
   const crashed = record(3, stall("pause", { at: 48_500, ms: 800 }), { kind: "start", at: 53_000, isUnclean: true });
-  assert.deepEqual(told(...followers(), crashed), ["stall pause m3", "election crash m3", "start crash m3"]);
+  assert.deepEqual(told(...followers({ failure: "refused" }), crashed), [
+    "stall pause m3",
+    "election crash m3",
+    "start crash m3",
+  ]);
 });

@@ -1,4 +1,5 @@
 /** The faults of the trials, under the names that `doctor` gives to their causes. */
+import assert from "node:assert/strict";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { mebibytes } from "../../../src/base/units.js";
 import { asBytes, EtcdClient } from "../../support/client.js";
@@ -33,7 +34,6 @@ export async function writeListedKeys({ client }: Host): Promise<void> {
 }
 
 const restartAfter = (signal: NodeJS.Signals): Fault => ({
-  needsLeader: true,
   async apply(victim) {
     await victim.end(signal);
     return async () => victim.start();
@@ -48,13 +48,14 @@ const faults = {
     },
   },
   "cpu-limit": {
-    apply({ group }, _, random) {
+    apply(victim, _, random) {
+      const group = random.pick([victim.group, victim.machine]); // a container's limit, or its pod's
       group.limitCpu(random.pick([250, 500, 1000]));
       return () => group.limitCpu();
     },
   },
   "cpu-busy": {
-    async apply({ machine, group, pid }) {
+    async apply({ machine, group, pid, child: member }) {
       const allowed = await sh("awk '/^Cpus_allowed_list/ { print $2 }' /proc/$1/status", String(pid));
       const processor = /\d+$/.exec(allowed)![0];
       const pin = async (list: string): Promise<void> => void (await sh("taskset -acp $1 $2", list, String(pid)));
@@ -70,7 +71,7 @@ const faults = {
         await Promise.all(hogs.map(async ({ exited }) => exited));
         machine.weigh(HIGH_WEIGHT);
         group.weigh(1);
-        await pin(allowed);
+        await pin(allowed).catch((error: unknown) => assert.ok(member.killed, error as Error));
       };
     },
   },
@@ -89,21 +90,21 @@ const faults = {
     },
   },
   pause: {
-    apply({ group, pid }, _, random) {
+    apply({ group, child }, _, random) {
       if (random.oneIn(2)) {
         group.freeze(true);
         return () => group.freeze(false);
       }
-      process.kill(pid, "SIGSTOP");
-      return () => void process.kill(pid, "SIGCONT");
+      child.kill("SIGSTOP");
+      return () => void child.kill("SIGCONT");
     },
   },
   network: {
     // The bridge drops the packets. A rule on the member's own machine would give its system calls an error.
-    async apply({ name }) {
+    async apply({ name }, _, random) {
+      const ways = random.pick([["iifname", "oifname"], ["iifname"], ["oifname"]]);
       await sh(`nft 'add table bridge cut; add chain bridge cut peers { type filter hook forward priority 0; }
-        add rule bridge cut peers iifname "to-${name}" ether type ip drop
-        add rule bridge cut peers oifname "to-${name}" ether type ip drop'`);
+        ${ways.map((way) => `add rule bridge cut peers ${way} "to-${name}" ether type ip drop`).join("; ")}'`);
       return async () => void (await sh("nft delete table bridge cut"));
     },
   },

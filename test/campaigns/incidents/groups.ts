@@ -19,6 +19,17 @@ function base(controller: Controller): string {
   return join(ROOT, controller, path.replace(/\/walnut-incidents-\w+-campaign$/, ""));
 }
 
+/** The words that run a command as in a container, which sees its own group of the CPU controller as the root. */
+export const IN_CGROUP_NAMESPACE = [
+  "unshare",
+  "--cgroup",
+  "--mount",
+  "sh",
+  "-ec",
+  `type=$(findmnt -no FSTYPE "$0/") options=$(findmnt -no FS-OPTIONS "$0/"); umount "$0/"; mount -t $type -o $options none "$0/"; exec "$@"`,
+  IS_V2 ? ROOT : `${ROOT}/cpu`,
+];
+
 export class Group {
   readonly #path: string;
 

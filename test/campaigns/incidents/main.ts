@@ -1,8 +1,9 @@
 /**
- * Blind trials: applies a random fault to one of three members, and compares the explanation of `walnut doctor` with it. It fails if fewer than
- * 90 % of the explanations are right, or if any is wrong. It needs root, iproute2, nftables, e2fsprogs and a kernel with swap and loop devices.
+ * Blind trials: applies a random fault to one of three members, then a kill, a wipe, a stop, a second fault or nothing.
+ * It compares the explanation of `walnut doctor` with both. It fails if fewer than
+ * 75 % of the explanations name the first fault, or if any is wrong. It needs root, iproute2, nftables, e2fsprogs and a kernel with swap and loop devices.
  *
- *   npm run campaign -- incidents [--seed N] [--trials 50] [--only CAUSE,...] [--quiet MINUTES]
+ *   npm run campaign -- incidents [--seed N] [--trials 100] [--only CAUSE,...] [--quiet MINUTES]
  *
  *   --only   Apply only these causes
  *   --quiet  Apply no fault. Run a cluster from `walnut init` for this time, with one rolling restart, and fail if `doctor` warns
@@ -35,7 +36,7 @@ const causes = Object.keys(FAULTS) as Cause[];
 const { values } = parseArgs({
   options: {
     seed: { type: "string" },
-    trials: { type: "string", default: "50" },
+    trials: { type: "string", default: "100" },
     only: { type: "string", default: causes.join() },
     quiet: { type: "string" },
   },

@@ -11,7 +11,7 @@ import { walnut } from "../../support/binaries.js";
 import { asBytes, CallError, EtcdClient } from "../../support/client.js";
 import { eventually } from "../../support/cluster.js";
 import { launchCommand, type Running } from "../../support/servers.js";
-import { Group } from "./groups.js";
+import { Group, IN_CGROUP_NAMESPACE } from "./groups.js";
 import { sh } from "./shell.js";
 
 const NUMBERS = [1, 2, 3];
@@ -38,6 +38,8 @@ export class Host {
   /** When the puts that are still in flight began. */
   readonly #puts = new Set<{ readonly began: number }>();
   #running: Running | undefined;
+  #putCount = 0;
+  #acknowledged: string[] = [];
 
   constructor(number: number) {
     this.name = `m${number}`;
@@ -49,6 +51,10 @@ export class Host {
 
   get url(): string {
     return `http://${this.address}:2379`;
+  }
+
+  get child(): Running["child"] {
+    return this.#running!.child;
   }
 
   get pid(): number {
@@ -82,6 +88,7 @@ export class Host {
   async start(): Promise<void> {
     const flags = {
       name: this.name,
+      autopilot: "members",
       "data-dir": `disks/${this.name}/data`,
       "listen-client-urls": this.url,
       "advertise-client-urls": this.url,
@@ -90,6 +97,7 @@ export class Host {
       "initial-cluster": NUMBERS.map((n) => `m${n}=http://m${n}.test:2380`).join(),
     };
     const wrap = [...this.group.wrap, "nsenter", `--net=/run/netns/${this.name}`];
+    if (this.name === "m3") wrap.push(...IN_CGROUP_NAMESPACE);
     const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
     const { child, log } = (this.#running = launchCommand([...wrap, ...walnut().command, ...words], {}));
     child.stderr!.pipe(createWriteStream(`${this.name}.log`, { flags: "a" }));
@@ -112,8 +120,21 @@ export class Host {
   async put(): Promise<void> {
     const put = { began: performance.now() };
     this.#puts.add(put);
-    await this.client.put(`load/${this.name}`, "x".repeat(256)).catch(ignoreRejection);
+    const key = `load/${this.name}/${String(this.#putCount++).padStart(8, "0")}`;
+    await this.client.put(key, "x".repeat(64)).then(() => this.#acknowledged.push(key), ignoreRejection);
     this.#puts.delete(put);
+  }
+
+  /** The puts that were acknowledged since the last call, and are missing. */
+  async lostPuts(): Promise<string[]> {
+    const keys = this.#acknowledged.splice(0).sort();
+    const { kvs } = await this.client.call("Range", {
+      key: asBytes(keys[0]!),
+      range_end: asBytes(`load/${this.name}0`),
+      keys_only: true,
+    });
+    const found = new Set((kvs as { key: Uint8Array }[]).map(({ key }) => Buffer.from(key).toString()));
+    return keys.filter((key) => !found.has(key));
   }
 }
 
@@ -150,7 +171,8 @@ export class Site {
       const all = await Promise.all(this.hosts.map(async ({ client }) => client.status(PROMPT_MS)));
       const { term, leader: id } = all[0]!;
       const leader = this.hosts[all.findIndex(({ memberId }) => memberId === id)];
-      const isAgreed = leader !== undefined && all.every((each) => each.leader === id && each.term === term);
+      const isAgreed =
+        leader !== undefined && all.every((each) => each.leader === id && each.term === term && !each.isLearner);
       return isAgreed ? { leader, term } : "the members name different leaders";
     });
   }

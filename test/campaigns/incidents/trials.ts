@@ -1,18 +1,20 @@
 /** Runs the trials on one cluster. `main.ts` starts it in new namespaces and in the run's folder, with the seed, the number of trials and the causes. */
-import { writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { walnut } from "../../support/binaries.js";
-import { run } from "../../support/tools.js";
 import { type Cause, FAULTS, writeListedKeys } from "./faults.js";
 import { type Host, ignoreRejection, Site } from "./site.js";
-import { hasCause, type Incident, judge } from "./verdict.js";
+import { askDoctor, commandsIn, contradictionsIn, isDoctor, runAll } from "./report.js";
+import { type Applied, judge } from "./verdict.js";
 
 /** The time without a fault before each trial, and again before `doctor` runs. */
 const QUIET_MS = 2_000;
 const STALL_MS = 1_500;
 const EFFECT_WITHIN_MS = 20_000;
-const RIGHT_PERCENT_MIN = 90;
+const RIGHT_PERCENT_MIN = 75;
+const SEQUELS = ["nothing", "kill", "wipe", "fault", "stop"] as const;
+/** The faults that need nothing of a member but its process. */
+const SECOND_FAULTS = ["disk", "cpu-limit", "pause", "network"] as const;
 
 const [seed, trials, only] = process.argv.slice(2) as [string, string, string];
 const site = new Site();
@@ -27,15 +29,20 @@ async function hasEffect(victim: Host, term: number): Promise<boolean> {
   return false;
 }
 
-/** The elections and stalls that `doctor` reports since a time. Its whole report is kept in the run's folder. */
-async function incidentsSince(time: number, trial: number): Promise<Incident[]> {
-  const [node, ...args] = walnut().command;
-  const endpoints = site.hosts.map(({ url }) => url).join();
-  const { code, stdout, stderr } = await run(node!, [...args, "doctor", "--json", "--endpoints", endpoints]);
-  if (code === 1) throw new Error(`doctor failed: ${stderr}`);
-  writeFileSync(`doctor-${trial}.json`, stdout);
-  const { incidents = [] } = JSON.parse(stdout) as { readonly incidents?: readonly Incident[] };
-  return incidents.filter((incident) => incident.time >= time && hasCause(incident));
+/** Applies what follows the first fault while that lasts. @returns its cause, and the function that removes it */
+async function follow(sequel: (typeof SEQUELS)[number], first: Cause, target: Host, random: SeededRandom) {
+  if (sequel === "nothing") return undefined;
+  if (sequel === "fault") {
+    const cause = random.pick(SECOND_FAULTS.filter((each) => each !== first));
+    return { cause, remove: await FAULTS[cause].apply(target, site, random) };
+  }
+  const ended = target.end(sequel === "stop" ? "SIGTERM" : "SIGKILL"); // a frozen process ends only when it is thawed
+  const remove = async (): Promise<void> => {
+    await ended;
+    if (sequel === "wipe") rmSync(`disks/${target.name}/data`, { recursive: true });
+    await target.start();
+  };
+  return { cause: sequel === "stop" ? "stop" : "crash", remove };
 }
 
 /** Plays one trial, and prints its line. */
@@ -44,22 +51,45 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
   await pause(QUIET_MS);
   const { leader, term } = await site.healthy();
   const fault = FAULTS[cause];
-  const victim = fault.needsLeader !== true && random.oneIn(4) ? random.pick(site.others(leader)) : leader;
-  const began = new Date();
-  const remove = await fault.apply(victim, site, random);
-  const isEffective = await hasEffect(victim, term);
-  await pause(random.between(500, 1_500));
-  await remove();
-  const seconds = ((Date.now() - began.getTime()) / 1000).toFixed(1);
-  const after = await site.healthy();
-  await pause(QUIET_MS);
-  const incidents = await incidentsSince(since, trial);
+  const victim = fault.needsLeader !== true && random.oneIn(2) ? random.pick(site.others(leader)) : leader;
   const others = fault.stallsAll === true ? site.others(victim).map(({ name }) => name) : [];
-  const verdict = isEffective ? judge(incidents, cause, victim.name, others) : "without effect";
-  const applied = `${cause} at the ${victim === leader ? "leader" : "follower"} ${victim.name} for ${seconds} s`;
-  const effect = after.term > term ? "an election" : isEffective ? "a stall" : "nothing";
-  const told = incidents.map((each) => ` [${each.kind} ${each.cause} ${each.member ?? "-"}] ${each.sentence}`);
-  console.log(`${trial} ${began.toISOString().slice(11, 23)} ${verdict}: ${applied} caused ${effect}.${told.join("")}`);
+  const applied: Applied[] = [{ cause, members: [victim.name, ...others], at: Date.now() }];
+  const remove = await fault.apply(victim, site, random);
+  const isDown = cause === "crash" || cause === "stop";
+  const isEffective = (isDown && victim !== leader) || (await hasEffect(victim, term));
+  await pause(random.between(500, 1_500));
+  const sequel = random.pick(SEQUELS);
+  const target = isDown || random.oneIn(2) ? random.pick(site.others(victim)) : victim;
+  const at = Date.now();
+  const second = await follow(sequel, cause, target, random);
+  if (second !== undefined) applied.push({ cause: second.cause, members: [target.name], at });
+  await pause(QUIET_MS);
+  const during = await askDoctor(site, `${trial}-during`);
+  const advised = commandsIn(during);
+  if (advised.some((command) => command.includes(" move-leader ")))
+    applied.push({ cause: "transfer", members: site.hosts.map(({ name }) => name), at: Date.now() });
+  const flaws = await runAll(advised.filter((command) => !isDoctor(command)));
+  await Promise.all([remove(), second?.remove()]);
+  await site.healthy();
+  await pause(QUIET_MS);
+  const after = await askDoctor(site, String(trial));
+  flaws.push(
+    ...(await runAll([...new Set([...advised.filter(isDoctor), ...commandsIn(after)])])),
+    ...[during, after].flatMap(contradictionsIn),
+  );
+  for (const host of site.hosts) flaws.push(...(await host.lostPuts()));
+  const [early = [], incidents = []] = [during, after].map((report) =>
+    report.incidents?.filter(({ time }) => time >= since),
+  );
+  const isWrong = flaws.length > 0 || judge(early, applied) === "wrong";
+  const verdict = isWrong ? "wrong" : isEffective ? judge(incidents, applied) : "without effect";
+  const story = `${cause} at the ${victim === leader ? "leader" : "follower"} ${victim.name}, then ${sequel}${second ? ` (${second.cause}) at ${target.name}` : ""}`;
+  const told = [...(isWrong ? early : []), ...incidents]
+    .filter((each) => each.cause)
+    .map((each) => ` [${each.kind} ${each.cause} ${each.member ?? "-"}] ${each.sentence}`);
+  console.log(
+    `${trial} ${new Date(applied[0]!.at).toISOString().slice(11, 23)} ${verdict}: ${story}. ${flaws.join("; ")}${told.join("")}`,
+  );
   return verdict;
 }
 

@@ -2,17 +2,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { judge, type Verdict } from "./verdict.js";
 
-/** The verdict for a slow disk at m1. Each incident is `KIND CAUSE MEMBER`. */
+/** The verdict for a slow disk at m1, which is killed later. Each incident is `KIND CAUSE MEMBER`. */
 function verdictOf(...incidents: readonly string[]): Verdict {
   const words = incidents.map((text) => text.split(" "));
   const told = words.map(([kind = "", cause = "", member = ""]) => ({ time: 0, kind, cause, member, sentence: "" }));
-  return judge(told, "disk", "m1");
+  return judge(told, [
+    { cause: "disk", members: ["m1"], at: 0 },
+    { cause: "crash", members: ["m1"], at: 900 },
+  ]);
 }
 
 test("an explanation is right if it names the cause and the member, and blames nothing else", () => {
   assert.equal(verdictOf("stall disk m1", "election unknown", "start"), "right");
   assert.equal(verdictOf("election disk m1", "stall network m1"), "wrong");
   assert.equal(verdictOf("election disk m1", "stall disk m2"), "wrong");
+  assert.equal(verdictOf("election crash m1"), "wrong");
   assert.equal(verdictOf("election unknown m2"), "wrong");
 });
 

@@ -16,21 +16,32 @@ export type Verdict = "right" | "unknown" | "wrong";
 /** Other kinds of incidents have no cause. */
 export const hasCause = ({ kind }: Incident): boolean => kind === "election" || kind === "stall";
 
-/**
- * One incident that blames another cause or another member makes the whole explanation wrong.
- *
- * @param others further members at which the cause was present; they need not be named
- */
-export function judge(
-  incidents: readonly Incident[],
-  cause: string,
-  member: string,
-  others: readonly string[] = [],
-): Verdict {
-  const told = incidents.filter(hasCause);
-  const affected = [member, ...others];
-  const isTrue = ({ cause: named, member: blamed = "" }: Incident): boolean =>
-    named === "unknown" ? !blamed || affected.includes(blamed) : named === cause && affected.includes(blamed);
+/** A fault that was applied at this time. It was present at all of `members`, of which the first must be named. */
+export interface Applied {
+  readonly cause: string;
+  readonly members: readonly string[];
+  readonly at: number;
+}
+
+/** A stall is dated from the last sign of life before it. */
+const ONSET_MS = 500;
+/** `doctor` estimates the members' clocks from the times of their responses. */
+const CLOCK_MS = 200;
+
+/** Right if the first fault is named. One incident that blames anything else than an earlier fault makes the whole explanation wrong. */
+export function judge(incidents: readonly Incident[], applied: readonly Applied[]): Verdict {
+  const told = incidents.flatMap((each) =>
+    each.cause ? [each] : each.kind === "stop" ? [{ ...each, cause: "stop" }] : [],
+  );
+  const isTrue = ({ kind, cause, member, time }: Incident): boolean =>
+    (cause === "unknown" && !member) ||
+    applied.some(
+      (fault) =>
+        [fault.cause, "unknown"].includes(cause!) &&
+        fault.members.includes(member!) &&
+        fault.at <= time + (kind === "stall" ? ONSET_MS : CLOCK_MS),
+    );
   if (!told.every(isTrue)) return "wrong";
-  return told.some((each) => each.cause === cause && each.member === member) ? "right" : "unknown";
+  const { cause, members } = applied[0]!;
+  return told.some((each) => each.cause === cause && each.member === members[0]) ? "right" : "unknown";
 }

@@ -60,7 +60,7 @@ function maybeWrongUpload(before: World, { backup, clusters }: World): string | 
 }
 
 function maybeOutage(rules: Rules, world: World): string | undefined {
-  for (const [at, { rejectedAt, orderedAt, orderedBeside, mode }] of world.clusters.entries()) {
+  for (const [at, { rejectedAt, orderedAt, orderedBeside, refusal, mode }] of world.clusters.entries()) {
     const isOrdered = orderedAt === world.handOvers;
     if (!isOrdered && rejectedAt !== world.handOvers) continue;
     const actor = new Actor(rules, world, at);
@@ -69,7 +69,7 @@ function maybeOutage(rules: Rules, world: World): string | undefined {
     if (mode === "held" || actor.c.mode === "held")
       return isOrdered ? "a decision needs no store" : "a restart changes nothing";
     const isOtherDown = world.clusters.every((each, other) => other === at || each.mode === "down");
-    if (!isOrdered || !isOtherDown || orderedBeside !== world.backup.log) continue;
+    if (!isOrdered || !isOtherDown || refusal !== undefined || orderedBeside !== world.backup.log) continue;
     actor.upload();
     actor.upload();
     if (actor.world.backup.writer !== actor.c.name) return "the hand-over follows a decision";

@@ -90,6 +90,9 @@ function mayTakeBack({ counts, isUnchecked }: View): boolean {
   return counts.own > 0 || counts.holder !== "restored-here";
 }
 
+const hasOrder = ({ isLeader, isOrdered, finding, answered }: View): boolean =>
+  isLeader && isOrdered === true && isConflict(finding) && answered !== "at-this-end";
+
 const isLost = (view: View): boolean =>
   isConflict(view.finding) && !mayTakeBack(view) && !(view.finding === "parted" && view.isLeader);
 
@@ -134,12 +137,7 @@ const isFirstLook = (view: View, { origin }: Ownership): boolean =>
 export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
   look: [
     ["A leader finds the backup empty or granted.", (v) => v.isLeader && isFree(v), "owner", "begin"],
-    [
-      "A leader in a conflict has an order.",
-      (v) => v.isLeader && v.isOrdered && isConflict(v.finding),
-      "asking",
-      "ask",
-    ],
+    ["A leader in a conflict has an order, and no answer since.", hasOrder, "asking", "ask"],
     ["There is a conflict that the member cannot settle.", isLost, "rejected", "note-dispute", "reject"],
     ["The original has writes, and the backup has none.", isWronged, "cleared", "begin"],
     ["Neither the original nor the backup has writes.", isOriginal, "asking", "note-dispute", "ask"],

@@ -18,6 +18,7 @@ const [own, other] = [timeline("a"), timeline("b")];
 const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
 const standIn = { status: { clusterId: "a", role: "stand-in", appliedIndex: 5, voters: [] } } as const;
 const heir = { succession: { ...END, clusterId: "a" } };
+const ordered = { ...other, status: { ...standIn.status, role: "leader", takesOver: ["t 1"] } } as const;
 
 const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
   ["no backup", {}, "begin first"],
@@ -37,6 +38,8 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["it differs before a damaged head", { ...timeline("a", "damaged"), comparison: "differs" }, /their logs differ/],
   ["its head is damaged", timeline("a", "damaged"), "begin damage"],
   ["another cluster's backup", other, /belongs to cluster b, so .* --cluster-id a/],
+  ["it has an order", ordered, "ask hand-over"],
+  ["the owner has answered since", { ...ordered, refusal: heir.succession }, /belongs to cluster b/],
   ["another cluster's head is damaged", timeline("b", "damaged"), /belongs to cluster b/],
   ["it was restored from this end", { ...other, ...heir }, "ask restore"],
   ["from an earlier end", { ...other, succession: { ...heir.succession, sequence: 6 } }, /has written to it since/],

@@ -9,8 +9,8 @@ import { LOOK_MS, Site } from "./site.js";
 
 /** A leader without a quorum steps down after up to two election timeouts, and its last follower needs two more. */
 const EFFECT_MS_MAX = 4000;
-/** A stall and a silence are dated from the last sign of life before them, which may be half an election timeout old. */
-const ONSET_MS = 500;
+/** A stall includes any delay right before it that was too short to be one: half an election timeout, and two ticks. */
+const ONSET_MS = 700;
 
 export interface Graded {
   readonly elections: number;

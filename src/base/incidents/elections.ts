@@ -132,16 +132,7 @@ function maybeStall(
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);
-  if (longest === undefined) return undefined;
-  const { cause, firstCause = cause } = longest;
-  if (firstCause === cause) return { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
-  // Another cause has followed without a break.
-  return reasonOfStall(records.nameOf(id), {
-    ...longest,
-    cause: firstCause,
-    client: undefined,
-    ms: records.electionMs,
-  });
+  return longest && { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
 }
 
 const around = ({ electionMs }: Records, at: number): Span => ({
@@ -163,16 +154,16 @@ function maybeEnd(
     return isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
   // With a later term, the member has run again meanwhile, and its record of that is lost.
   if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) return undefined;
-  if (records.hasRefused(id, onset, election.formerTerm)) return reasonOfEnd(member, records.endBefore(id, next));
+  if (records.hasRefused(id, onset)) return reasonOfEnd(member, records.endBefore(id, next));
   const text = `${member} fell silent, and did not stop cleanly. The cause is unknown: it hung until it was killed, or its machine failed.`;
   return { cause: "unknown", member, text };
 }
 
 /** Says what was seen. */
-function unknown(records: Records, { former, formerTerm, lostAt, span }: Election): Reason {
+function unknown(records: Records, { former, lostAt, span }: Election): Reason {
   const name = records.nameOf(former);
   const seen = [
-    ...(records.hasRefused(former, around(records, lostAt), formerTerm) ? [`${name} refused connections.`] : []),
+    ...(records.hasRefused(former, around(records, lostAt)) ? [`${name} refused connections.`] : []),
     ...(records.silencesOf(former, span).length > 0 ? [`${name} was running, but heard nothing from a follower.`] : []),
     records.of(former) === undefined ? records.remarkOn(former, span) : "The cause is unknown.",
   ];

@@ -32,11 +32,11 @@ interface Details {
   /** `lostAt` is when the former leader was last heard, or when this member ceased to lead. The three are missing for the first leader of a run. */
   leader: { readonly leader: string; readonly former?: string; readonly formerTerm?: number; readonly lostAt?: number };
   transfer: { readonly why: TransferReason };
-  /** `client` says which call of whom. `firstCause` is the cause when the stall had become long enough for an election. */
+  /** `client` says which call of whom. */
   stall: {
     ms: number;
     cause: StallCause;
-    firstCause?: StallCause;
+
     client?: string | undefined;
     lackedCpu?: true | undefined;
   };

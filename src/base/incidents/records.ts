@@ -73,11 +73,11 @@ export class Records {
     return silences.flatMap((each) => [each, ...this.#answersTo(id, each)]).some(({ failure }) => failure === "dns");
   }
 
-  /** Whether another member found the port of this one closed when it fell silent, in that period and term. */
-  hasRefused(id: string, span: Span, term: number): boolean {
+  /** Whether another member found the port of this one closed when it fell silent, in that period. */
+  hasRefused(id: string, span: Span): boolean {
     return this.all
       .flatMap((record) => eventsOf(record, "silence"))
-      .some((each) => each.peer === id && each.failure === "refused" && each.term === term && isWithin(each.at, span));
+      .some((each) => each.peer === id && each.failure === "refused" && isWithin(each.at, span));
   }
 
   /** Both silences begin within an election timeout, in one term, and go on together. */

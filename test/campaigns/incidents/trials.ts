@@ -63,6 +63,9 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
   const at = Date.now();
   const second = await follow(sequel, cause, target, random);
   if (second !== undefined) applied.push({ cause: second.cause, members: [target.name], at });
+  // With a second fault, only one link may be left, and either end of it may be named.
+  for (const each of second ? applied.filter((one) => one.cause === "network" || one.cause === "dns") : [])
+    applied.push({ ...each, members: site.hosts.map(({ name }) => name) });
   await pause(QUIET_MS);
   const during = await askDoctor(site, `${trial}-during`);
   const advised = commandsIn(during);

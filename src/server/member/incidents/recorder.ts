@@ -48,6 +48,10 @@ export class Recorder {
   readonly #silences: Silences;
   #delays: Delays | undefined;
   #stall: MemberEvent<"stall"> | undefined;
+  /** Whether two ticks have found its cause: some counters are a turn late. */
+  #isSettled = false;
+  /** The part of the present delay that earlier stalls cover. */
+  #toldMs = 0;
   /** The term before the present delay: one that began in a leadership is often noticed after its end. */
   #calmTerm = 0;
   #term = 0;
@@ -149,27 +153,35 @@ export class Recorder {
       const ownMs = ms - ((this.#delays?.lateMs ?? Infinity) - lateMs) - stall.waitMs;
       const client = ownMs < options.electionMs / 2 ? undefined : describe();
       if (client === undefined) return;
-      const event = { kind: "stall", ...began, ms, cause: "client", client: limited(client) } as const;
+      const event = {
+        kind: "stall",
+        ...began,
+        ms: Math.round(ownMs),
+        cause: "client",
+        client: limited(client),
+      } as const;
       this.#recording.events.add(event);
       this.#onEnd(event);
     };
   }
 
-  #onDelay({ since, ms, cause, lackedCpu, isOver }: Delay, now: number): void {
+  #onDelay({ since, ms, cause: measured, lackedCpu, isOver }: Delay, now: number): void {
     const { clock } = this.#d;
+    const client = measured === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
+    const cause = measured === "client" && client === undefined ? "unknown" : measured;
+    const last = this.#stall;
+    if (last === undefined) this.#toldMs = 0;
+    else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && cause !== last.cause) {
+      // What follows another cause without a break is a stall of its own.
+      [this.#stall, this.#toldMs] = [undefined, this.#toldMs + last.ms];
+      this.#onEnd(last);
+    }
+    this.#isSettled = cause === last?.cause && cause !== "unknown";
     // A throttled member may have lost seconds since the tick began.
-    const at = Math.round(clock.wallNow() - (clock.now() - since));
-    const isNew = this.#stall === undefined;
+    const at = Math.round(clock.wallNow() - (clock.now() - since) + this.#toldMs);
     const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });
-    const client = cause === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
-    // Some counters are a turn late, so the first report of that length is not taken.
-    const wasLong = !isNew && stall.ms >= this.#d.options.electionMs * 0.7;
-    stall.ms = Math.round(ms);
-    stall.lackedCpu = lackedCpu;
-    stall.cause = cause === "client" && client === undefined ? "unknown" : cause;
-    stall.client = client === undefined ? undefined : limited(client);
-    if (wasLong) stall.firstCause ??= stall.cause;
-    if (isNew) this.#recording.events.add(stall);
+    Object.assign(stall, { ms: Math.round(ms) - this.#toldMs, cause, lackedCpu, client: client && limited(client) });
+    if (stall !== last) this.#recording.events.add(stall);
     if (!isOver) return;
     this.#stall = undefined;
     this.#onEnd(stall);

@@ -134,7 +134,11 @@ await TestServers.with(async (servers) => {
   for (let at = 0; at < Number(values.rounds); at++) {
     const { size, trouble } = shapes[at % shapes.length]!;
     console.log(`seed ${values.seed}, round ${at + 1}: ${size}, ${trouble}`);
-    await round(cluster, random, size, trouble);
+    await round(cluster, random, size, trouble).catch((error: unknown) => {
+      for (const { name, server } of cluster.members)
+        console.error(name, server.log.filter((line) => /autopilot|alarm|defragment/.test(line)).slice(-12));
+      throw error;
+    });
   }
   console.log("no write of the other application has failed, and no alarm was raised");
 });

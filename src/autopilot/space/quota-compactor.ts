@@ -11,7 +11,7 @@ import { CodedError } from "../../base/errors.js";
 import type { MeasuredHistory, Member, QuotaGuard, Space } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCompaction, queryFor, savedAt, type CompactionDecision } from "./decide-compaction.js";
-import { CLEAR_SHARE, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
+import { CLEAR_SHARE, floorOf, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
 import type { SpacePeers } from "./space-peers.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -34,7 +34,7 @@ export class QuotaCompactor implements QuotaGuard {
   #levels: Levels;
   #isWorking = false;
   #isCommitting = false;
-  /** Since when the file has been above its lasting limit. */
+  /** Since when the pages in use have been above the file's lasting limit. */
   #overdueSince: number | undefined;
   /** The last state in which no compaction helped, and when the next one may be measured. */
   #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;
@@ -88,11 +88,13 @@ export class QuotaCompactor implements QuotaGuard {
   }
 
   allowsOverrun(dbBytes: number): boolean {
-    const limit = (overdueMs: number): number =>
-      overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes, overdueMs);
-    if (dbBytes < limit(Infinity)) return true;
+    if (dbBytes < this.#overrunLimit()) return true;
     const now = this.#run.context.platform.clock.now();
-    return dbBytes < limit(now - (this.#overdueSince ??= now));
+    return dbBytes < this.#overrunLimit(now - (this.#overdueSince ??= now));
+  }
+
+  #overrunLimit(overdueMs?: number): number {
+    return overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes, overdueMs);
   }
 
   onCommit(): void {
@@ -103,7 +105,8 @@ export class QuotaCompactor implements QuotaGuard {
   check(): void {
     this.#quotaBytes = Math.min(this.#space.quotaBytes, this.#peers.quotaBytesMin);
     this.#setFloor(this.#floorBytes);
-    if (this.#space.fileBytes < this.#space.quotaBytes) this.#overdueSince = undefined;
+    // Writes reuse free pages, so a large file that waits for its defragmentation does not grow.
+    if (this.#space.heldBytes < Math.max(this.#space.quotaBytes, this.#overrunLimit())) this.#overdueSince = undefined;
     if (this.#isWorking || !this.#isDue()) return;
     this.#isWorking = true;
     this.#work().catch((error: unknown) => this.#run.fail(error));
@@ -120,7 +123,7 @@ export class QuotaCompactor implements QuotaGuard {
   }
 
   #setFloor(bytes: number): void {
-    this.#floorBytes = Math.min(bytes, this.#space.usedBytes);
+    this.#floorBytes = floorOf(this.#quotaBytes, Math.min(bytes, this.#space.usedBytes), this.slackBytes);
     this.#levels = levelsOf(this.#quotaBytes, this.#floorBytes);
   }
 

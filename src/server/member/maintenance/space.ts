@@ -43,6 +43,11 @@ export class Space {
     return this.#d.current.tables.backend.dataBytes;
   }
 
+  /** The same with the pages that a snapshot or a long read still holds. */
+  get heldBytes(): number {
+    return this.#d.current.tables.backend.sizeInUseBytes;
+  }
+
   /** Size of what was applied since. */
   get uncommittedBytes(): number {
     return this.#d.current.tables.backend.pendingBytes;

@@ -16,7 +16,7 @@ import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { TestServers } from "../support/servers.js";
 
 const QUOTA_BYTES = 4 * 2 ** 20;
-/** The largest write that the manual advises for this quota. */
+/** Each member may exceed the quota by one write. */
 const WRITE_BYTES_MAX = QUOTA_BYTES / 16;
 const FAILED_PRECONDITION = 9;
 

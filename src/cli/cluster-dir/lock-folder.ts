@@ -16,6 +16,7 @@ export async function lockFolder(path: string): Promise<void> {
     const fd = openSync(path, "r");
     for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs += RETRY_MS) {
       if (lockDescriptor(fd, path, "database")) return;
+      if (waitedMs === 3000) note(`waiting for another process, which has locked ${path}`);
       await sleep(RETRY_MS);
     }
   } catch (error) {

@@ -97,6 +97,8 @@ test("all lists of a file count, however it was saved, and a damaged one is not 
     [a, b.slice(99)],
     [a, b.replace("\n", "\n!")],
     [a, two],
+    [utf16, a],
+    [a, utf16],
     [one, b],
   ])
     assert.throws(() => read(parts), { code: "TLS_INVALID" });

@@ -76,7 +76,12 @@ function derOf(file: Uint8Array): Uint8Array[] {
   const text = textOfFile(file).replaceAll("-----BEGIN", "\n$&");
   if (text.includes("\x06")) return [file]; // the tag of an object identifier, which each list has and no text
   const blocks = pemBlocks(Buffer.from(text)).filter(({ label }) => label === "X509 CRL");
-  if (2 * blocks.length !== (text.match(/(?:BEGIN|END) X509 CRL/g)?.length ?? 0))
+  // Counted in the bytes, because joined lists may have different encodings.
+  const markers = Buffer.from(file)
+    .toString("latin1")
+    .replaceAll("\0", "")
+    .match(/(?:BEGIN|END) X509 CRL/g);
+  if (2 * blocks.length !== (markers?.length ?? 0))
     throw invalid("a PEM block of the certificate revocation list is damaged");
   return blocks.map(({ bytes }) => bytes);
 }

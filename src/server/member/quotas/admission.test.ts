@@ -11,7 +11,7 @@ import { PrefixUse } from "./prefix-use.js";
 import { parseQuotaFile } from "./quota-file.js";
 
 /** Each child of `/` may hold 16,000 bytes. A write stays in flight until the test applies it. */
-async function setUp(t: TestContext, databaseBytesMax?: number) {
+async function setUp(t: TestContext, databaseBytesMax = 32_000) {
   const store = await storeFixture(t);
   const use = new PrefixUse(store.store, parseQuotaFile("/*/=16000").rules, databaseBytesMax);
   await store.during(use.counted);
@@ -61,11 +61,11 @@ test("a sixteenth of a quota is in flight, or one larger write; other prefixes d
   assert.deepEqual([await rounds(), errors], [[2, 1], ["SERVER_PREFIX_FULL"]]);
 });
 
-test("during the count, a 64th of the database passes, within a sixteenth and all of the quota; the rest waits", async (t) => {
+test("during the count, a 64th of the database passes, or a sixteenth of the quota; the rest waits", async (t) => {
   for (const [spareBytes, passed] of [
     [100, 2],
     [4_000, 8],
-    [1e6, 32],
+    [16_000, 32],
   ] as const) {
     const { use, admission, put, rounds, errors } = await setUp(t, 64 * spareBytes);
     use.isCounting = true;
@@ -84,4 +84,10 @@ test("a write that waits too long times out, and is never proposed", async (t) =
   await settle();
   await clock.run(8_000);
   assert.deepEqual([await rounds(), errors], [[1], ["SERVER_TIMEOUT"]]);
+});
+
+test("in a large database, writes that fit a small quota do not wait for each other", async (t) => {
+  const { put, rounds, errors } = await setUp(t, 2 ** 31);
+  put("/a/", 5000, 4);
+  assert.deepEqual([await rounds(), errors], [[3], ["SERVER_PREFIX_FULL"]]);
 });

@@ -14,7 +14,7 @@ import type { CurrentTables } from "../tables/current-tables.js";
 import type { KeyWrite, Limited, PrefixUse, PutBytes } from "./prefix-use.js";
 import { WritesInFlight, type Waiter } from "./writes-in-flight.js";
 
-/** The share of a quota that one member has in flight at most. The other members cannot see it, so each may exceed the quota by this much. */
+/** One member has at most this share of a quota in flight, or `spareBytes` if that is more. The other members cannot see it. */
 const IN_FLIGHT_SHARE = 1 / 16;
 
 export interface AdmissionDependencies {
@@ -71,14 +71,15 @@ export class Admission {
     let fits = true;
     for (const { prefix, rule, usedBytes, bytes } of puts) {
       const [inFlight, { limitBytes }] = [this.#inFlight.bytesOf(prefix), rule];
-      const bytesMax = Math.max(
-        IN_FLIGHT_SHARE * limitBytes,
-        use.isCounting ? Math.min(limitBytes, use.spareBytes) : 0,
-      );
+      const bytesMax = Math.max(IN_FLIGHT_SHARE * limitBytes, use.spareBytes);
       if (inFlight > 0 && inFlight + bytes > bytesMax) return prefix;
       fits &&= usedBytes + inFlight + bytes <= limitBytes;
     }
-    return fits ? undefined : use.exceededBy(request, this.#inFlight.bytesOf)?.prefix;
+    const exceeded = fits ? undefined : use.exceededBy(request, this.#inFlight.bytesOf);
+    // Only the end of a write in flight wakes those that wait.
+    return (
+      exceeded && ([exceeded, ...puts].find(({ prefix }) => this.#inFlight.bytesOf(prefix) > 0) ?? exceeded).prefix
+    );
   }
 
   async #admitLater<Response>(

@@ -123,6 +123,11 @@ test("a transaction is judged by its larger branch, with what it deletes and ove
   );
 });
 
+test("beyond the reserve, a deletion makes no room for a put in the same transaction", async (t) => {
+  const [use] = await counted(t, "/a/=1000", { "/a/1": 2 ** 20, "/a/2": 1001 });
+  assert.equal(use.exceededBy(txnRequest({ success: [remove("/a/2"), put("/a/3", 1001)] }))?.prefix, "/a/");
+});
+
 test("the work for a transaction is linear in its operations, however many full prefixes it writes to", async (t) => {
   const children = times(1_000, (at) => `/x/${at}/`);
   const [use] = await counted(t, "/x/*/=500", Object.fromEntries(children.map((child) => [`${child}old`, 500])));

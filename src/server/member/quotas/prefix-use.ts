@@ -116,7 +116,12 @@ export class PrefixUse {
         rule.limitBytes + (mayUseReserve ? reserve : 0) - usedBytes - (bytesInFlight?.(prefix) ?? 0),
       );
       if (growthMax <= room) continue;
-      if ("key" in write || (growth ??= new TxnGrowth(this.#sizes, write)).of(prefix, bytes) > room)
+      // Simultaneous transactions may all count on the same deletion, so that must end somewhere.
+      if (
+        "key" in write ||
+        usedBytes > rule.limitBytes + reserve ||
+        (growth ??= new TxnGrowth(this.#sizes, write)).of(prefix, bytes) > room
+      )
         return { prefix, rule };
     }
     return undefined;

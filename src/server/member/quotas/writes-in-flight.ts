@@ -34,7 +34,7 @@ export class WritesInFlight {
   }
 
   cancel(waiter: Waiter): void {
-    for (const waiters of this.#waiters.values()) waiters.delete(waiter);
+    for (const [prefix, waiters] of this.#waiters) if (waiters.delete(waiter)) return this.#wake(prefix);
   }
 
   readonly #wake = (prefix: string): void => {

@@ -27,7 +27,7 @@ export function contradictionsIn({ members, findings }: Report): string[] {
   const answering = members.filter(({ answers }) => answers);
   const refuted = [
     ...(answering.some(({ isLeader }) => isLeader) ? ["the cluster has no leader", "there is no leader", "the quorum is lost:", "autopilot continue"] : []),
-    ...answering.flatMap(({ name }) => [`${name} does not run`, `${name} does not answer`]),
+    ...answering.flatMap(({ name }) => [`${name} does not run`, `${name} does not answer:`]),
   ];
   const told = JSON.stringify(findings).toLowerCase();
   return refuted.filter((claim) => told.includes(claim));

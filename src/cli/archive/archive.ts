@@ -50,6 +50,11 @@ export async function archiveHandOver(
     print(
       `Timeline ${ended.timeline} of ${d.store.url}, from cluster ${ended.clusterId}, has ended. It can be restored until retention removes it.`,
       `Cluster ${clusterId} begins the next timeline within a minute, if it runs with this URL. If you use \`walnut archive run\`, restart it.`,
+      ...(ended.clusterId === clusterId
+        ? [
+            "That ID already had the backup. If you meant another cluster, repeat this with the ID that `walnut doctor` shows.",
+          ]
+        : []),
     );
   } finally {
     d.store.close();

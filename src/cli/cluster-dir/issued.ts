@@ -145,7 +145,7 @@ export async function authorityRevoke({ rejectUrl }: OwnContext, words: string[]
     ...[...new Set(serials)].map(lineOf),
     "",
     "1. Copy the folder to each machine, and to your copy off the machines. A member needs no restart, and closes the certificate's connections.",
-    `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(dir)}\`.`,
+    `2. Check the result with \`walnut doctor --cluster-dir ${shellPath(dir)}\`. It warns of each member that lacks the list.`,
     "3. If the client's password has leaked too, change it with `walnut user passwd`.",
   );
   if (all.some(({ serial, subject }) => serials.includes(serial) && userOf(subject) === MEMBER_NAME))

@@ -106,3 +106,9 @@ test("a member that answers is not to be started, whatever a peer says", () => {
   const facts = sampleFacts([{}, {}, {}], { autopilot: [samplePilot(1, { waits })] });
   assert.match(reportText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"), /cannot reach m3\.$/m);
 });
+
+test("a member whose port is not closed is not said to need a start", () => {
+  const sound = sampleFacts([{}, {}, "down"]);
+  const facts = { ...sound, members: sound.members.with(2, { ...sound.members[2]!, state: { unknown: "timed out" } }) };
+  assert.match(briefText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"), /process of m3 hangs/);
+});

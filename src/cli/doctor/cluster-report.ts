@@ -95,10 +95,11 @@ export function briefText(facts: ClusterFacts, report: JudgedCluster, { width, h
 
 const BRIEF_INCIDENTS = 4;
 
-/** A step that loses data is never shown without its alternatives. */
+/** A step that loses data is never shown without its alternatives. Neither is a way out that only a person can choose. */
 function briefFinding(finding: Problem, width: number): string[] {
   const [next, ...later] = finding.steps;
-  if (later.length < 2 || next!.loses !== null) return findingLines(finding, width);
+  if (later.length < 2 || next!.loses !== null || finding.code === "backup-other-cluster")
+    return findingLines(finding, width);
   return [...findingLines({ ...finding, steps: [next!] }, width), `  --all shows ${later.length} further steps.`];
 }
 

@@ -13,6 +13,7 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "no-election": OF_NO_QUORUM,
   "member-cut-off": ["member-lags", "writes-fail", "autopilot-unreached"],
   "disk-stalled": ["member-lags", "stalls", "writes-fail", "disk-slow"],
+  "backup-other-cluster": ["autopilot-backup-rejected", "backup-lags"],
   "alarm-nospace": ["near-quota"],
 };
 
@@ -25,6 +26,10 @@ export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]):
     EFFECTS[cause.code]?.includes(code) === true &&
     (cause.check === "quorum" || members.every((id) => cause.members.includes(id)));
   const causes = findings.filter((each) => !findings.some((cause) => explains(cause, each)));
+  // Warnings about the past, and about a lag that another finding may explain, follow the other warnings.
+  const rankOf = ({ check, code, severity }: Finding): number =>
+    severity === "note" ? 2 : Number(severity === "warning" && (check === "incidents" || code === "backup-lags"));
+  causes.sort((a, b) => rankOf(a) - rankOf(b));
   return causes.flatMap((finding) => {
     const alike = SHARED.includes(finding.code) ? causes.filter(({ code }) => code === finding.code) : [finding];
     if (alike[0] !== finding) return [];

@@ -27,7 +27,8 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
     "Check the folder's disk or share, or the bucket's store, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
   BACKUP_FULL:
     "Enlarge the backup's volume or quota, or remove other data from it. Do not delete files of the backup: a shorter --backup-retention makes it smaller. The backup catches up by itself",
-  BACKUP_DENIED: "Correct the credentials or their rights, or create the bucket or folder",
+  BACKUP_DENIED:
+    "Mount the share again, or correct the URL, the credentials or their rights. Only for a new backup, create the bucket or folder",
   BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
   BACKUP_OTHER_CLUSTER: "Give this cluster a --backup-url of its own, and restart its members one at a time",
   BACKUP_WRONG_KEY:
@@ -241,10 +242,12 @@ function rehearsal({ member, page }: BackedUp): Problem[] {
 
 function recentGap({ member, page: { gapAgeSeconds: age = null, url } }: BackedUp): Problem[] {
   if (age === null || age > GAP_SHOWN_SECONDS) return [];
-  const summary = `${nameOf(member)} found ${timeText(age)} ago that entries were deleted before they were uploaded. Some moments cannot be restored.`;
+  const summary = `${nameOf(member)} found ${timeText(age)} ago that the backup could not be continued, and began a new timeline. Some moments cannot be restored.`;
   const steps = [
     step("See which times can be restored", ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`])),
-    step("Raise --max-wals, so that the members keep their log through a longer outage of the store"),
+    step(
+      "This is expected at the upgrade to 0.4. Otherwise raise --max-wals, so that the members keep their log through a longer outage of the store",
+    ),
   ];
   return [{ code: "backup-gap", severity: "warning", members: [member.id], summary, steps }];
 }

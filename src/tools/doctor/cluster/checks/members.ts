@@ -70,10 +70,12 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
     cluster.answeringVoters.filter(({ state }) => state.hasLeader && !state.isStalled).length - cluster.majority;
   const hasQuorum = cluster.serving.length > 0;
   const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
+  // Only a closed port shows that no process runs.
+  const start = why(member).includes("refused")
+    ? `Start ${name}`
+    : `The process of ${name} hangs or is paused, or its machine cannot be reached. Resume the process, or kill it and start it again`;
   const byHand = [
-    cluster.checkAgain(
-      `Start ${name}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`,
-    ),
+    cluster.checkAgain(`${start}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`),
     step(
       `Only if ${name} or its data is lost for good, remove it`,
       cluster.command(["member", "remove", member.id], contacts),
@@ -83,7 +85,7 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
   ];
   const byAutopilot = [
     cluster.checkAgain(
-      `Start ${name}. If its data is lost, start it with ${cluster.hasClusterDir === true ? "" : "--autopilot and "}an empty data directory: it joins by itself. Then check again`,
+      `${start}. If its data is lost, start it with ${cluster.hasClusterDir === true ? "" : "--autopilot and "}an empty data directory: it joins by itself. Then check again`,
     ),
     step("Or, if it is to leave the cluster, take it off the list of members"),
   ];

@@ -6,6 +6,7 @@
  * - It works in a fixed number of rounds, each of which asks all members at once. So it ends within 11 times the longer of the two
  *   timeouts, whatever the members do and however many there are.
  */
+import { isCopyId } from "../../../../base/copy-id.js";
 import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { usesTls } from "../../../../client/http-page.js";
 import type { ClientOptions } from "../../../../client/index.js";
@@ -217,7 +218,9 @@ async function certificatesOf(
   skipped: readonly CheckName[],
 ): Promise<CertificateFacts[]> {
   const started = (member: Listed): boolean => member.clientUrls.length > 0;
-  const peerUrls = roster.members.filter(started).flatMap((member) => member.peerUrls);
+  // A drill has no peer port, and its URL may be that of another cluster.
+  const isDrill = roster.members.length === 1 && isCopyId(roster.clusterId ?? "");
+  const peerUrls = (isDrill ? [] : roster.members).filter(started).flatMap((member) => member.peerUrls);
   const lists = await Promise.all([
     readClientCertificates(skipped.includes("certificates") ? [] : [...visits.keys()], client),
     readPeerCertificates(skipped.includes("peer-certificates") ? [] : peerUrls, client),

@@ -50,12 +50,6 @@ export function overrunLimitOf(
   return Math.min(overdueMs < CATCH_UP_MS ? Infinity : OVERRUN_FACTOR * quotaBytes, capacityBytes - copyBytes);
 }
 
-/** Pages that compactions have left half empty do not make `db` full, because a defragmentation follows. */
-export function floorOf(quotaBytes: number, keptBytes: number, slackBytes: number): number {
-  const isLoose = keptBytes - slackBytes < 0.8 * quotaBytes;
-  return isLoose ? Math.min(keptBytes, CLEAR_SHARE * quotaBytes) : keptBytes;
-}
-
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */
 export function levelsOf(quotaBytes: number, floorBytes: number): Levels {
   const isFull = floorBytes >= FULL_SHARE * quotaBytes;

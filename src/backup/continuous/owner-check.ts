@@ -140,8 +140,8 @@ export class OwnerResponder {
     // Look at the member's state only now: a state from before the read could be older than the question.
     const owner = this.#maybeOwner();
     if (owner === undefined || question === undefined || question.id === this.#answeredId) return;
-    if (question.clusterId !== owner.clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;
     const isOwn = this.#probe.isOwn(question);
+    if (question.clusterId !== owner.clusterId && (isOwn || question.clusterId !== UNKNOWN_CLUSTER)) return;
     if (question.needsLeader === true && (isOwn || !owner.isLeader)) return;
     if (isOwn) this.#probe.forget();
     await writeRecord(store, ANSWER_KEY, { ...question, by: owner.isLeader ? "leader" : "member" });

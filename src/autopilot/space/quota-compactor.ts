@@ -11,7 +11,7 @@ import { CodedError } from "../../base/errors.js";
 import type { MeasuredHistory, Member, QuotaGuard, Space } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCompaction, queryFor, savedAt, type CompactionDecision } from "./decide-compaction.js";
-import { CLEAR_SHARE, floorOf, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
+import { CLEAR_SHARE, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
 import type { SpacePeers } from "./space-peers.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -123,7 +123,7 @@ export class QuotaCompactor implements QuotaGuard {
   }
 
   #setFloor(bytes: number): void {
-    this.#floorBytes = floorOf(this.#quotaBytes, Math.min(bytes, this.#space.usedBytes), this.slackBytes);
+    this.#floorBytes = Math.min(bytes, this.#space.usedBytes);
     this.#levels = levelsOf(this.#quotaBytes, this.#floorBytes);
   }
 

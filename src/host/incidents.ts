@@ -24,7 +24,10 @@ export class HostedEvents implements Recording {
     this.#platform = platform;
     this.ownsProcess = ownsProcess;
     this.events = new EventLog(platform);
-    if (ownsProcess) this.counters.countContinues();
+    if (!ownsProcess) return;
+    this.counters.countContinues();
+    // Node's exit waits for a thread that hangs in a write, and no signal handler runs meanwhile.
+    process.once("exit", () => this.events.isHung && process.kill(process.pid, "SIGKILL"));
   }
 
   maybeBusiestClient(ms: number): string | undefined {

@@ -49,8 +49,8 @@ export function reasonOfEnd(member: string, end?: MemberEvent<"stop" | "exit">):
   if (disk !== undefined) return { cause: "disk", member, text: `${member} exited because ${disk}` };
   const how =
     end === undefined
-      ? "crashed or was killed. Read the end of its log, and look for an out-of-memory kill"
-      : `exited with the error ${end.code}. Read the end of its log`;
+      ? "crashed or was killed. Read its log from before the restart, and look for an out-of-memory kill"
+      : `exited with the error ${end.code}. Read its log from before the restart`;
   return { cause: "crash", member, text: `${member} ${how}.` };
 }
 

@@ -81,6 +81,8 @@ function maybeIncident(
   });
   switch (event.kind) {
     case "start":
+      if (records.followsWaitingRun(id, event))
+        return plain("start", `${member} started. Its last run had ended before it served.`);
       if (!event.isUnclean || records.endBefore(id, event) !== undefined) return plain("start", `${member} started.`);
       return { ...plain("start", `${member} started after a crash, a kill or a power loss.`), cause: "crash" };
     case "stop":

@@ -43,9 +43,19 @@ export class Records {
 
   /** How the run before a start has ended; undefined if it has recorded no end. */
   endBefore(id: string, start: MemberEvent): MemberEvent<"stop" | "exit"> | undefined {
-    const { events } = this.of(id)!;
-    const last = events.slice(0, events.indexOf(start)).findLast(isStartOrEnd);
+    const last = this.#before(id, start);
     return last?.kind === "start" ? undefined : last;
+  }
+
+  /** Whether the run before a start has ended before it served, when a stop and a kill look the same. */
+  followsWaitingRun(id: string, start: MemberEvent): boolean {
+    const last = this.#before(id, start);
+    return last?.kind === "start" && last.isWaiting === true;
+  }
+
+  #before(id: string, start: MemberEvent): MemberEvent<"start" | "stop" | "exit"> | undefined {
+    const { events } = this.of(id)!;
+    return events.slice(0, Math.max(0, events.indexOf(start))).findLast(isStartOrEnd);
   }
 
   /** Those that the member recorded in that period, except while it was stalled itself. */

@@ -117,7 +117,9 @@ function pilotSentences({ autopilot, time }: ClusterFacts): string[] {
       .map((row) => ({ ...waitSentence(pilotName(pilot), row), name: row.name })),
   );
   return [
-    ...actions.slice(-1).map(({ lead }) => `Autopilot's last action: ${lead}.`),
+    ...actions
+      .slice(-1)
+      .map(({ lead, at }) => `Autopilot's last action, at ${new Date(at).toISOString().slice(11, 19)} UTC: ${lead}.`),
     ...groupsOf(waits, ({ name }) => name).map(([first]) => `Autopilot waits: ${first!.lead}${first!.rest}`),
   ];
 }

@@ -66,6 +66,8 @@ export interface MemberDependencies {
 
 /** Election timeouts between two calls of `onWaiting`. A start in a healthy cluster takes two at most. */
 export const WAITING_ELECTIONS = 5;
+/** How long a failure may wait for its record. */
+const FAILURE_RECORD_MS_MAX = 5_000;
 
 /** For a caller that limits or extends the wait for the cluster. */
 export interface StartControl {
@@ -464,7 +466,7 @@ export class Member implements MemberServices, FailureHandler {
     if (recorder === undefined) return this.#context.hooks.onFailure(error);
     // The process exits on that call, and would be taken to have crashed.
     recorder.onEnd(error);
-    void recorder.close().then(() => this.#context.hooks.onFailure(error));
+    void recorder.close(FAILURE_RECORD_MS_MAX).then(() => this.#context.hooks.onFailure(error));
   }
 
   /** Stops gracefully; a second call waits for the first. */

@@ -38,6 +38,8 @@ export const limited = (text: string): string =>
   text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
 
 export class EventLog {
+  /** Whether a write has outlasted `close`, and still runs. */
+  isHung = false;
   readonly #d: EventLogDependencies;
   /** In the order in which they were added, which a step of the clock does not change. */
   #events: MemberEvent[] = [];
@@ -112,17 +114,20 @@ export class EventLog {
     });
   }
 
-  async close(): Promise<void> {
+  async close(limitMs = WRITE_PAUSE_MS): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#pause?.cancel();
     this.#pause = undefined;
     let isLate = false;
     await new Promise<void>((resolve) => {
-      const limit = this.#d.clock.after(WRITE_PAUSE_MS, () => resolve(void (isLate = true)), "process");
+      const limit = this.#d.clock.after(limitMs, () => resolve(void (this.isHung = isLate = true)), "process");
       void Promise.resolve(this.#writing)
         .then(() => (!isLate ? this.#write(() => !isLate) : undefined))
-        .then(() => resolve(limit.cancel()));
+        .then(() => {
+          this.isHung = false;
+          resolve(limit.cancel());
+        });
     });
   }
 

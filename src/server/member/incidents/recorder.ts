@@ -111,9 +111,9 @@ export class Recorder {
     this.#recording.events.add(isOrdered ? { kind: "stop", ...this.#now() } : { kind: "exit", ...this.#now(), code });
   }
 
-  /** Writes the events, unless that takes over a second. It never rejects. */
-  close(): Promise<void> {
-    return (this.#closed ??= this.#recording.events.close());
+  /** Writes the events, unless that takes too long. It never rejects. */
+  close(limitMs?: number): Promise<void> {
+    return (this.#closed ??= this.#recording.events.close(limitMs));
   }
 
   onTick(): void {

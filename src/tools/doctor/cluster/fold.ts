@@ -28,7 +28,7 @@ export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]):
   const causes = findings.filter((each) => !findings.some((cause) => explains(cause, each)));
   // Warnings about the past, and about a lag that another finding may explain, follow the other warnings.
   const rankOf = ({ check, code, severity }: Finding): number =>
-    severity === "note" ? 2 : Number(severity === "warning" && (check === "incidents" || code === "backup-lags"));
+    severity === "note" ? 3 : severity === "critical" ? 0 : check === "incidents" ? 2 : Number(code === "backup-lags");
   causes.sort((a, b) => rankOf(a) - rankOf(b));
   return causes.flatMap((finding) => {
     const alike = SHARED.includes(finding.code) ? causes.filter(({ code }) => code === finding.code) : [finding];

@@ -158,7 +158,7 @@ function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): 
       summary: `The backup of ${nameOf(member)} lacks the writes of the last ${timeText(lagSeconds)}.`,
       steps: [
         step(
-          "End the backup's other problems. Without one, the store is too slow, or a first snapshot is being uploaded",
+          "Fix the backup's other problems first. If it has none, the store is too slow, or a first snapshot is being uploaded",
         ),
         step(
           "Until then, keep a snapshot on another machine",

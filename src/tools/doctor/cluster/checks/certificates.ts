@@ -120,12 +120,15 @@ function problemOf(
     steps: [cluster.checkAgain(`${remedy}. Then check again`)],
   });
   const renewal = (cluster.hasClusterDir === true ? RENEWALS_IN_FOLDER[use] : undefined) ?? RENEWALS[use];
+  const isValidForMembers = cluster.answering.some(
+    ({ state: { events } }) => events !== null && isKnown(events) && now + (events.aheadMs ?? 0) <= until,
+  );
   if (now > until)
     return problem(
       "certificate-expired",
       use === "seen" ? "warning" : "critical",
       `expired at ${notAfter}`,
-      cluster.wrongClock === "this machine" ? "Correct the clock of this machine" : renewal,
+      cluster.wrongClock === "this machine" && isValidForMembers ? "Correct the clock of this machine" : renewal,
     );
   if (now < from) {
     const { wrongClock = "this machine, or of the one that issued the certificate" } = cluster;

@@ -53,15 +53,14 @@ function slownessOf({ state: { disk } }: Answering): string[] {
   ];
 }
 
-/** Walnut sees the end of a sync only when its thread runs again. Its stalls tell what it has waited for; without any, the lag of its event loop does. */
+/** Walnut sees the end of a sync only when its thread runs again. Only a lasting shortage explains many slow syncs. */
 function lacksCpu(cluster: ClusterView, member: Answering): boolean {
   const stalls = recentStalls(cluster, member);
-  const cpuMs = totalMs(
-    stalls.filter(({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy")),
-  );
+  const ofCpu = stalls.filter(({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy"));
   const diskMs = totalMs(stalls.filter(({ cause }) => cause === "disk"));
   const { load } = member.state;
-  return cpuMs + diskMs > 0 ? cpuMs > diskMs : isKnown(load) && (load.recent?.laggingMinutes ?? 0) > 0;
+  const isLasting = ofCpu.length > 2 || (isKnown(load) && (load.recent?.laggingMinutes ?? 0) > 1);
+  return isLasting && totalMs(ofCpu) >= diskMs;
 }
 
 function problemOf(cluster: ClusterView, member: Answering): Problem | undefined {

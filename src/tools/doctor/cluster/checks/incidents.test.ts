@@ -83,6 +83,8 @@ test("slow syncs are not blamed on the disk of a member that has lacked CPU time
   const load = { failedWrites: 0, recent: { failingMinutes: 0, laggingMinutes: 2 }, files: null };
   const stall = { kind: "stall", at: NOW - MINUTE, term: 1, ms: 900 } as const;
   assert.deepEqual(codes({ disk, load }), ["too-little-cpu"]);
-  assert.deepEqual(codes({ disk, ...recording([{ ...stall, cause: "cpu-limit" }]) }), ["too-little-cpu"]);
+  const throttled = { ...stall, cause: "cpu-limit" } as const;
+  assert.deepEqual(codes({ disk, ...recording([throttled, throttled, throttled]) }), ["too-little-cpu"]);
+  assert.deepEqual(codes({ disk, ...recording([throttled]) }), ["disk-slow"]);
   assert.deepEqual(codes({ disk, load, ...recording([{ ...stall, cause: "disk" }]) }), ["disk-slow"]);
 });

@@ -79,7 +79,7 @@ function maybeStalls(cluster: ClusterView, member: Answering, recent: readonly I
     code: "stalls",
     severity: "warning",
     members: [member.id],
-    summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes.`,
+    summary: `${name} was stalled for ${secondsText(totalMs(stalls))} in the last 15 minutes. It responds now.`,
     steps: [step(`The longest stall: ${longest.text.replace(/\.$/, "")}`)],
   };
 }

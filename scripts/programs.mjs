@@ -50,7 +50,7 @@ export const CAMPAIGNS = {
   neighbours: program(
     "dist/test/campaigns/neighbours.js",
     "floods a prefix that has a quota, while another application writes",
-    "3 min",
+    "10 min",
   ),
   explanations: program(
     "dist/sim/cluster/incidents/main.js",

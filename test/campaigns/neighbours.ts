@@ -86,7 +86,7 @@ async function round(
     const resumed = pause(trouble === "a paused member" ? random.between(200, 1500) : 0).then(() =>
       process.kill(troubled.server.pid, "SIGCONT"),
     );
-    return flood(cluster.members, random.pick([3, 48, 96]), next).finally(() => resumed);
+    return (await Promise.all([flood(cluster.members, random.pick([3, 48, 96]), next), resumed]))[0];
   };
   let [keys, isDone] = [0, false];
   const shop = async (): Promise<void> => {

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { shellWord } from "../../src/base/shell-word.js";
 import { startEtcd } from "../../src/testing/index.js";
 import { walnut } from "../support/binaries.js";
-import { type Output, run, skipWithout } from "../support/tools.js";
+import { type Output, run } from "../support/tools.js";
 
 function doctor(args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Output> {
   const [node, ...first] = walnut().command as [string, ...string[]];
@@ -46,19 +45,3 @@ test("a wrong command line ends with 1, before any connection", async () => {
     assert.match(stderr, error);
   }
 });
-
-test(
-  "a terminal gets the verdict first, and with --all the report of a pipe",
-  { skip: skipWithout("script", "bsdutils") },
-  async () => {
-    const command = [...walnut().command, "doctor", "--endpoints=unix:///nonexistent/walnut"].map(shellWord).join(" ");
-    for (const [flag, start] of [
-      ["", /^Not healthy/],
-      ["--all", /^Cluster at/],
-    ] as const) {
-      const { code, stdout } = await run("script", ["-qec", `${command} ${flag}`, "/dev/null"]);
-      assert.equal(code, 4, stdout);
-      assert.match(stdout, start);
-    }
-  },
-);

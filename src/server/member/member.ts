@@ -453,7 +453,7 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   fail(error: unknown): void {
-    const { lifecycle, current, loop, recorder } = this.#parts;
+    const { lifecycle, current, loop } = this.#parts;
     if (!lifecycle.fail(error)) return;
     this.#context.platform.log.error("the member has failed and stops; no further request is acknowledged", {
       error: describeError(error),
@@ -463,10 +463,15 @@ export class Member implements MemberServices, FailureHandler {
     current.tables.backend.abandon(); // an entry may be half applied: the next start applies uncommitted entries again
     void loop.stop();
     this.#onStarted?.();
-    if (recorder === undefined) return this.#context.hooks.onFailure(error);
-    // The process exits on that call, and would be taken to have crashed.
-    recorder.onEnd(error);
-    void recorder.close(FAILURE_RECORD_MS_MAX).then(() => this.#context.hooks.onFailure(error));
+    void this.#reportFailure(error);
+  }
+
+  /** Records the failure first: the process exits on the report, and would be taken to have crashed. */
+  async #reportFailure(error: unknown): Promise<void> {
+    const { recorder } = this.#parts;
+    recorder?.onEnd(error);
+    if (recorder !== undefined) await recorder.close(FAILURE_RECORD_MS_MAX);
+    this.#context.hooks.onFailure(error);
   }
 
   /** Stops gracefully; a second call waits for the first. */

@@ -26,7 +26,9 @@ export async function askDoctor({ hosts }: Site, name: string): Promise<Report> 
 export function contradictionsIn({ members, findings }: Report): string[] {
   const answering = members.filter(({ answers }) => answers);
   const refuted = [
-    ...(answering.some(({ isLeader }) => isLeader) ? ["the cluster has no leader", "there is no leader", "the quorum is lost:", "autopilot continue"] : []),
+    ...(answering.some(({ isLeader }) => isLeader)
+      ? ["the cluster has no leader", "there is no leader", "the quorum is lost:", "autopilot continue"]
+      : []),
     ...answering.flatMap(({ name }) => [`${name} does not run`, `${name} does not answer:`]),
   ];
   const told = JSON.stringify(findings).toLowerCase();

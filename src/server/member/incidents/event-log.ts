@@ -102,7 +102,10 @@ export class EventLog {
   /** Call it when an event has changed. @param isUrgent ends the pause between two writes */
   save(isUrgent = false): void {
     this.#isChanged = true;
-    if (isUrgent) this.#pause = void this.#pause?.cancel();
+    if (isUrgent) {
+      this.#pause?.cancel();
+      this.#pause = undefined;
+    }
     if (!this.#isOpen || this.#writing !== undefined || this.#pause !== undefined) return;
     this.#writing = this.#write().then(() => {
       this.#writing = undefined;

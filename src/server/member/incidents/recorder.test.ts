@@ -36,6 +36,7 @@ test("a stall keeps its beginning if the member is throttled while it measures i
     term: 1,
     ms: 1_000,
     cause: "cpu-limit",
-    client: undefined, lackedCpu: undefined,
+    client: undefined,
+    lackedCpu: undefined,
   });
 });

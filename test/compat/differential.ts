@@ -51,9 +51,13 @@ async function compareServers(
   const errors = new Map<string, number>();
   let view = { revision: 1, compacted: 0 };
   let rejected = 0;
+  let hasCompactedAtZero = false;
   let previous: Request | undefined;
   for (let number = 1; number <= options.requests; number++) {
-    const request = nextRequest(random, view);
+    let request = nextRequest(random, view);
+    // etcd then returns the hash of that compaction in place of the current one (docs/reference/versions.md).
+    if (hasCompactedAtZero && request.method === "HashKV" && request.message["revision"] === 0)
+      request = { ...request, message: { revision: view.revision } };
     const { path, request: name, response } = METHODS[request.method];
     const bytes = encode(name, request.message);
     // A compaction keeps the hash of what it scanned only if the one before it had finished.
@@ -90,6 +94,7 @@ async function compareServers(
       const answer = decode(response, first.bytes);
       view = { ...view, revision: Math.max(view.revision, revisionOf(answer)) };
       if (request.method === "Compact") view = { ...view, compacted: Number(request.message["revision"]) };
+      hasCompactedAtZero ||= request.method === "Compact" && view.compacted === 0;
     }
   }
   return { seed: options.seed, requests: options.requests, rejected, errors, revision: view.revision };

@@ -62,7 +62,14 @@ test(
 
     for (let i = 0; i < 20; i++) await piloted.client.put("busy", Buffer.alloc(500_000));
     await until(() => go.some((line) => line.startsWith("progress notify")), "autopilot compacts");
-    await cluster.sameHash("after the compaction");
+    const hashOnce = async (): Promise<boolean> => {
+      const all = await Promise.all(cluster.members.map(({ client }) => client.hashKV()));
+      // Autopilot may be compacting again.
+      if (new Set(all.map(({ revision, compactRevision }) => `${revision} ${compactRevision}`)).size > 1) return false;
+      assert.equal(new Set(all.map(({ hash }) => hash)).size, 1);
+      return true;
+    };
+    await until(hashOnce, "all members have the same revisions");
     await killed.kill();
     const proxy = await TcpProxy.listen(other, { ...other, port: etcd.server.memberConfig.clientPort });
     t.after(() => proxy.close());

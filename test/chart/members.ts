@@ -3,20 +3,17 @@
  * paths are replaced by folders, the name of pod N by 127.0.0.(11 + N), and the ports by free ones.
  */
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
 import { walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
+import { Running, whileRunning } from "../support/running.js";
+import { TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 import { mustFind, type Manifest, type PodSpec } from "./helm.js";
 
-const WAIT_MS_MAX = 90_000;
-const POLL_MS = 200;
+const PROBING = { withinMs: 90_000, everyMs: 200 };
 
 /** Contents of files, by the name of the Secret and the key. */
 export type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
@@ -24,21 +21,19 @@ export type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>
 export const hostOf = (ordinal: number): string => `127.0.0.${11 + ordinal}`;
 
 export class Members {
-  readonly #folder = mkdtempSync(join(tmpdir(), "walnut-chart-"));
-  readonly #children = new Map<number, ChildProcess>();
+  readonly #servers: TestServers;
   /** Free ports, by those of the container. */
   readonly #ports = new Map<number, number>();
   readonly #pod: PodSpec;
-  #log = "";
 
-  private constructor(pod: PodSpec) {
+  private constructor(servers: TestServers, pod: PodSpec) {
+    this.#servers = servers;
     this.#pod = pod;
   }
 
   /** Starts three members, and waits until their probes succeed. */
   static async start(t: TestContext, manifests: readonly Manifest[], secrets: Secrets): Promise<Members> {
-    const members = new Members(mustFind(manifests, "StatefulSet").spec.template.spec);
-    t.after(() => members.#clear());
+    const members = new Members(TestServers.for(t), mustFind(manifests, "StatefulSet").spec.template.spec);
     for (const { containerPort } of members.#container.ports) members.#ports.set(containerPort, await freePort());
     members.#writeVolumes(manifests, secrets);
     await members.#add(0, 1, 2);
@@ -54,26 +49,22 @@ export class Members {
           ? secrets[secret.secretName]
           : {};
       assert.ok(files !== undefined, `there is no Secret for the volume ${name}`);
-      mkdirSync(join(this.#folder, name), { recursive: true });
+      mkdirSync(join(this.#servers.folder, name), { recursive: true });
       for (const [key, content] of Object.entries(files)) {
-        writeFileSync(join(this.#folder, name, key), this.#onLoopback(content));
+        writeFileSync(join(this.#servers.folder, name, key), this.#onLoopback(content));
       }
     }
   }
 
   /** Starts members, and waits until their probes succeed. */
   async #add(...ordinals: readonly number[]): Promise<void> {
-    for (const ordinal of ordinals) this.#launch(ordinal);
+    const processes = ordinals.map((ordinal) => this.#launch(ordinal));
     const { startupProbe, livenessProbe, readinessProbe } = this.#container;
     for (const ordinal of ordinals) {
       for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
         const url = `http://${this.address(ordinal, httpGet.port)}${httpGet.path}`;
-        await this.#until(`${url} succeeds`, () =>
-          fetch(url).then(
-            ({ ok }) => ok,
-            () => false,
-          ),
-        );
+        const succeeds = async (): Promise<boolean> => (await fetch(url).catch(() => undefined))?.ok === true;
+        await whileRunning(processes, `${url} succeeds`, succeeds, PROBING);
       }
     }
   }
@@ -90,14 +81,6 @@ export class Members {
     return run("env", [...variables, ...walnut().command, ...args]);
   }
 
-  /** Waits for a condition. @throws with the end of the log if a member exits or that takes too long */
-  async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
-    for (const end = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(POLL_MS)) {
-      const hasHope = performance.now() < end && [...this.#children.values()].every(isRunning);
-      assert.ok(hasHope, `waited in vain until ${what}:\n${this.#log.slice(-4_000)}`);
-    }
-  }
-
   get #container(): PodSpec["containers"][number] {
     return this.#pod.containers[0]!;
   }
@@ -111,16 +94,15 @@ export class Members {
       text.replace("file://", "").includes(`=${mountPath}`),
     );
     if (mount === undefined) return text;
-    return text.replace(mount.mountPath, join(this.#folder, mount.name === "data" ? `data-${ordinal}` : mount.name));
+    return text.replace(
+      mount.mountPath,
+      join(this.#servers.folder, mount.name === "data" ? `data-${ordinal}` : mount.name),
+    );
   }
 
-  #launch(ordinal: number): void {
+  #launch(ordinal: number): Running {
     const local = this.#container.args.map((arg) => this.#localize(ordinal, arg));
-    const [command, ...first] = walnut().command;
-    const env = { ...process.env, AWS_EC2_METADATA_DISABLED: "true" };
-    const child = spawn(command!, [...first, ...local], { env, stdio: ["ignore", "ignore", "pipe"] });
-    child.stderr.setEncoding("utf8").on("data", (text: string) => (this.#log += text));
-    this.#children.set(ordinal, child);
+    return this.#servers.own(new Running([...walnut().command, ...local], { AWS_EC2_METADATA_DISABLED: "true" }));
   }
 
   #onLoopback(text: string): string {
@@ -130,15 +112,4 @@ export class Members {
       )
       .replaceAll(/:(23\d\d)\b/g, (_, port: string) => `:${this.#ports.get(Number(port))}`);
   }
-
-  async #clear(): Promise<void> {
-    const children = [...this.#children.values()].filter(isRunning);
-    for (const child of children) child.kill("SIGKILL");
-    await Promise.all(children.map((child) => once(child, "exit")));
-    rmSync(this.#folder, { recursive: true });
-  }
-}
-
-function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
-  return exitCode === null && signalCode === null;
 }

@@ -1,17 +1,15 @@
 /** `examples/compose.yaml` without containers: its commands and variables, with a port of loopback for each address and a folder for each volume. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { parse } from "yaml";
 import { IMAGE_NAME } from "../../packaging/release.js";
-import { until } from "../../src/base/testing/until.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { PROJECT, walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
+import { Running } from "../support/running.js";
+import { TestServers } from "../support/servers.js";
 
 type Service = Readonly<Record<"command" | "ports" | "volumes", readonly string[]>> & {
   readonly image: string;
@@ -35,9 +33,8 @@ test("each service has the image of this version, its own named volume, and a po
 });
 
 test("the services form a cluster of three, keep their data in their volumes, and pass their health checks", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-compose-"));
-  const kills: (() => Promise<unknown>)[] = [];
-  t.after(async () => Promise.all(kills.map((kill) => kill())).finally(() => rmSync(folder, { recursive: true })));
+  const servers = TestServers.for(t);
+  const { folder } = servers;
   const ports = new Map<string, number>();
   for (const name of names) for (const port of [2379, 2380]) ports.set(`${name}:${port}`, await freePort());
   const outside = (name: string, text: string): string =>
@@ -48,19 +45,13 @@ test("the services form a cluster of three, keep their data in their volumes, an
       })
       .replace(services[name]!.volumes[0]!.split(":")[1]!, join(folder, name));
 
-  let log = "";
-  for (const [name, { command, environment }] of Object.entries(services)) {
+  const members = Object.entries(services).map(([name, { command, environment }]) => {
     assert.equal(command[0], "walnut");
     const env = Object.fromEntries(Object.entries(environment).map(([key, value]) => [key, outside(name, value)]));
     assert.ok(env["ETCD_DATA_DIR"]?.startsWith(folder), "the data directory is outside the volume");
-    const [program, ...args] = [...walnut().command, ...command.slice(1).map((word) => outside(name, word))];
-    const child = spawn(program!, args, { env, stdio: ["ignore", "ignore", "pipe"] });
-    child.stderr.on("data", (text: Buffer) => (log += text.toString()));
-    const closed = once(child, "close");
-    kills.push(() => (child.kill("SIGKILL"), closed));
-  }
-  const isReady = (): boolean => log.split("ready to serve client requests").length > names.length;
-  await until(isReady, "all members serve", { everyMs: 50, withinMs: 60_000 }).catch(() => assert.fail(log));
+    return servers.own(new Running([...walnut().command, ...command.slice(1).map((word) => outside(name, word))], env));
+  });
+  for (const member of members) await member.mustStart();
 
   for (const [name, { healthcheck }] of Object.entries(services)) {
     const [form, program, ...args] = healthcheck.test.map((word) => outside(name, word));
@@ -71,5 +62,5 @@ test("the services form a cluster of three, keep their data in their volumes, an
   }
   const { stdout } = await runInProcess({ args: ["member", "list", outside("m1", "--endpoints=m1:2379")] });
   assert.deepEqual(stdout.match(/(?<=started, )\w+/g)?.sort(), names);
-  assert.doesNotMatch(log, /unrecognized environment variable/);
+  assert.doesNotMatch(members.flatMap(({ log }) => log).join("\n"), /unrecognized environment variable/);
 });

@@ -5,7 +5,8 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { walnut } from "../support/binaries.js";
-import { launchCommand, refusalIn, runToEnd, TestServers } from "../support/servers.js";
+import { SecureSite } from "../support/secure-site.js";
+import { refusalIn, runToEnd, TestServers } from "../support/servers.js";
 import { run, skipWithout } from "../support/tools.js";
 import { WITHOUT_NETLINK } from "../support/seccomp.js";
 
@@ -91,15 +92,8 @@ test(
   "a member with a cluster directory serves without AF_NETLINK",
   { skip: skipWithout("python3", "python3") },
   async (t) => {
-    const servers = TestServers.for(t);
-    const { clientPort, peerPort } = await servers.memberConfig();
-    const [node, ...args] = walnut().command;
-    await run(node!, [...args, "init", "cluster", `m1=127.0.0.1:${clientPort}:${peerPort}`], { cwd: servers.folder });
-    const command = [...WITHOUT_NETLINK, ...walnut().command, "--cluster-dir=cluster", "--name=m1"];
-    const { child, ready, exited, log } = launchCommand(command, {}, servers.folder);
-    const outcome = await Promise.race([ready, exited]);
-    child.kill("SIGKILL");
-    await exited;
-    assert.equal(outcome, "ready", log.join("\n"));
+    const site = new SecureSite(t);
+    await site.init("", ["m1"]);
+    await site.launch("m1", [...WITHOUT_NETLINK, ...walnut().command, "--cluster-dir=prod", "--name=m1"]);
   },
 );

@@ -14,7 +14,7 @@ test("a removed leader exits with 0, and its log has the removal as committed; s
   const leader = await cluster.leader();
   const { index: before } = await leader.status();
   await leader.client.call("MemberRemove", { ID: leader.id });
-  assert.deepEqual(await leader.server.exited(), { code: 0, signal: null });
+  assert.deepEqual(await leader.server.exited, { code: 0, signal: null });
   const folder = join(leader.memberConfig.dataDir, "member", "wal");
   const { hardState } = await readHistory({ disk: new NodeDisk(), clock: new NodeClock() }, folder);
   assert.ok(hardState.commit > before, `the commit index is ${hardState.commit}, and was ${before} before the removal`);

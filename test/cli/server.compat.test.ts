@@ -68,7 +68,7 @@ test("a start reports its URLs, its data directory and a command to try; SIGTERM
     assert.ok(typed !== undefined, said);
     assert.equal((await command(typed.trim().split(" "))).stdout, "OK\n");
     process.kill(server.pid, signal);
-    assert.deepEqual(await server.exited(), { code: null, signal });
+    assert.deepEqual(await server.exited, { code: null, signal });
     assert.ok(
       server.log.some((line) => line.includes("closed etcd server")),
       "the server was stopped cleanly",

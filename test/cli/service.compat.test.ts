@@ -83,14 +83,14 @@ for (const [name, binary] of SERVERS) {
 
     const ended = await testServers.start(binary(), memberConfig);
     process.kill(ended.pid, "SIGHUP");
-    assert.deepEqual(await ended.exited(), { code: null, signal: "SIGHUP" });
+    assert.deepEqual(await ended.exited, { code: null, signal: "SIGHUP" });
   });
 
   test(`${name} stops on SIGINT, which a shell ignores for its background jobs`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const ignoring = ["sh", "-c", `trap "" INT; exec "$@"`, "sh"];
     const server = await testServers.start(binary(), await testServers.memberConfig(), { wrap: ignoring });
-    const exited = server.exited();
+    const exited = server.exited;
     // etcd is ready shortly before it listens for signals, and a signal that it still ignores is lost.
     const interrupt = (): boolean => server.running && process.kill(server.pid, "SIGINT");
     interrupt();

@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import { walnut } from "../support/binaries.js";
-import { launch, launchCommand, type Running, TestServers } from "../support/servers.js";
+import { Running } from "../support/running.js";
+import { Server, TestServers } from "../support/servers.js";
 
 const NAME_SERVER = "127.0.53.54";
 const canMount =
@@ -57,20 +58,12 @@ async function startSite(t: TestContext): Promise<Site> {
   return { servers, asked, wrap: ["unshare", "-m", "sh", "-ec", `${mounts.join("; ")}; exec "$@"`, "sh"] };
 }
 
-function endedWith(t: TestContext, running: Running): Running {
-  t.after(() => running.child.kill("SIGKILL"));
-  return running;
-}
-
 test("dead names delay neither a command's other endpoints nor its end", OPTIONS, async (t) => {
   const { servers, wrap } = await startSite(t);
   const { memberConfig } = await servers.start(walnut(), await servers.memberConfig());
   const run = async (hosts: readonly string[], ...args: readonly string[]): Promise<[number | null, string]> => {
     const endpoints = hosts.map((host) => `http://${host}:${memberConfig.clientPort}`).join();
-    const { exited, log } = endedWith(
-      t,
-      launchCommand([...wrap, ...walnut().command, ...args, "--endpoints", endpoints], {}),
-    );
+    const { exited, log } = servers.own(new Running([...wrap, ...walnut().command, ...args, "--endpoints", endpoints]));
     return [(await exited).code, log.join("\n")];
   };
   const patient = ["--dial-timeout=60s", "--command-timeout=60s"];
@@ -90,7 +83,7 @@ test("a member dials a peer whose name comes after many dead ones", OPTIONS, asy
   t.after(() => peer.close());
   const others = [...DEAD, "live"].map((host) => `${host}=http://${host}:${other.peerPort}`);
   const flags = ["--initial-cluster", [`${config.name}=http://127.0.0.1:${config.peerPort}`, ...others].join()];
-  const { exited, log } = endedWith(t, launch(walnut(), config, { wrap, flags }));
+  const { exited, log } = servers.own(new Server(walnut(), config, { wrap, flags }));
   const outcome = await Promise.race([once(peer, "connection").then(() => "dialed"), exited]);
   assert.equal(outcome, "dialed", log.join("\n"));
 });
@@ -107,11 +100,10 @@ test("process 1 of a container stops while its backup looks up a dead name", OPT
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const asFirst = [...wrap, "unshare", "--pid", "--kill-child"];
-  const running = endedWith(
-    t,
-    launch(walnut(), config, { wrap: asFirst, env, flags: ["--backup-url", "s3://bucket/a"] }),
+  const running = servers.own(
+    new Server(walnut(), config, { wrap: asFirst, env, flags: ["--backup-url", "s3://bucket/a"] }),
   );
-  await running.ready;
+  await running.mustStart();
   await until(() => asked.has("dead-store.test"));
   const { pid } = running.child;
   process.kill(Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")), "SIGTERM");

@@ -58,13 +58,13 @@ for (const [version, binary] of [
       await client.call("Compact", { revision: await client.revision(), physical: true });
       await client.put("c", "before");
       const archiver = await startArchiver(server, url, "--copy-interval=200ms", "--backup-rehearsal-interval=500ms");
-      t.after(() => archiver.kill());
+      t.after(() => archiver.end());
       await archiver.reach("timeline", 1, PREFIX);
       for (let i = 0; i < 20; i++) await client.put(`key${i % 7}`, `value ${i}`);
       await archiver.reach('rehearsal_outcome{outcome="restored"}', 1, PREFIX);
       await client.put("last", "just before the stop");
       await archiver.stop();
-      assert.doesNotMatch(archiver.log, /BACKUP_DIFFERS/);
+      assert.doesNotMatch(archiver.log.join("\n"), /BACKUP_DIFFERS/);
       assert.equal(await restoredHash(url, join(servers.folder, "restored.db")), (await client.hashKV()).hash);
     },
   );
@@ -78,7 +78,7 @@ test(
     const url = storeIn(servers);
     const [first, second] = await servers.startPair(reference(), reference(), QUICK);
     const owner = await startArchiver(first, url);
-    t.after(() => owner.kill());
+    t.after(() => owner.end());
     await owner.reach("timeline", 1, PREFIX);
     await owner.stop();
 
@@ -91,7 +91,7 @@ test(
     const advice = /^walnut: BACKUP_OTHER_CLUSTER: .*`walnut archive (hand-over [^`]+)`/m.exec(rejected!.stderr)?.[1];
     assert.match((await archive(...advice!.split(" "))).stdout, /^Timeline 1 .* has ended/);
     const heir = await startArchiver(second, url);
-    t.after(() => heir.kill());
+    t.after(() => heir.end());
     await heir.reach("timeline", 2, PREFIX);
     await heir.stop();
   },

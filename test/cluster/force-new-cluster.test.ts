@@ -62,7 +62,7 @@ test("etcd joins and opens the cluster that was forced from a learner", { skip: 
   await t.test("that was removed from a cluster that still runs", async () => {
     const running = await servers.start(real, removed, { flags: FLAGS });
     await etcdctl(voter, "member", "remove", memberId.toString(16));
-    await running.exited();
+    await running.exited;
     await rescue(removed);
   });
   await voter.stop();

@@ -18,7 +18,8 @@ import { idOf } from "../support/client.js";
 import { all, Cluster, eventually, versionDecided, type ClusterMember } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
 import { freePort } from "../support/ports.js";
-import { describeExit, TestServers } from "../support/servers.js";
+import { describeExit } from "../support/running.js";
+import { TestServers } from "../support/servers.js";
 import { describeReply, shoot, type Reply } from "./hostile-requests.js";
 import {
   COMPARED,
@@ -273,7 +274,7 @@ export async function runStricter(row: StricterRow, hostile: HostileCluster): Pr
   const target = await hostile.target();
   const reply = await shoot(target.port, row.shot(target));
   if (row.member === "stops") {
-    const exit = await victim.server.exited();
+    const exit = await victim.server.exited;
     const sentence = victim.server.log.findLast((line) => /\b[A-Z][A-Z0-9]*(_[A-Z0-9]+)+: /.test(line));
     if (exit.signal !== null || exit.code === 0 || sentence === undefined)
       throw new Error(`${row.title}: ${describeExit(exit)} without an error code; ${row.why}`);
@@ -311,7 +312,7 @@ async function effectOnEtcd(row: StricterRow, binary: ServerBinary): Promise<str
     const reply = await shoot(target.port, row.shot(target));
     const outcome = await Promise.all(
       hostile.cluster.members.map(async (member) => {
-        const ended = await Promise.race([member.server.exited(), timeout(ETCD_CRASHES_WITHIN_MS)]);
+        const ended = await Promise.race([member.server.exited, timeout(ETCD_CRASHES_WITHIN_MS)]);
         if (ended !== "timeout") {
           const panic =
             member.server.log.findLast((line) => /^panic: |^fatal error: /.test(line)) ?? describeExit(ended);

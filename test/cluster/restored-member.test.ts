@@ -5,12 +5,11 @@ import { join } from "node:path";
 import test from "node:test";
 import { walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
-import { initialCluster, peerUrl, runToEnd, TestServers } from "../support/servers.js";
-import { run } from "../support/tools.js";
+import { runWalnut } from "../support/recovered.js";
+import { restoreFlags, runToEnd, TestServers } from "../support/servers.js";
 
 const must = async (...args: string[]): Promise<void> => {
-  const [program, ...words] = walnut().command;
-  const { code, stderr } = await run(program!, [...words, ...args]);
+  const { code, stderr } = await runWalnut(...args);
   assert.equal(code, 0, stderr);
 };
 
@@ -34,9 +33,7 @@ for (const [size, title] of [
       await cluster.caughtUp(member);
       await member.stop();
       rmSync(memberConfig.dataDir, { recursive: true });
-      const place = [`--name=${member.name}`, `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`];
-      const list = `--initial-cluster=${initialCluster(memberConfigs)}`;
-      await must("snapshot", "restore", file, `--data-dir=${memberConfig.dataDir}`, list, ...place);
+      await must("snapshot", "restore", file, ...restoreFlags(memberConfig, memberConfigs));
       const { exit, log } = await runToEnd(walnut(), memberConfig, {
         founding: { memberConfigs, state: "new" },
         flags: ["--election-timeout=30000"], // the leader must reach the member before it campaigns

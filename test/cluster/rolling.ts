@@ -8,14 +8,14 @@
  * After each step, the hashes of all members and all acknowledged puts are checked.
  */
 import { parseArgs } from "node:util";
-import { asReference, serverNamed, walnut, type ServerBinary } from "../support/binaries.js";
+import { asReference, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { PutLedger } from "../support/ledger.js";
 import { PutLoad } from "../support/load.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../support/random.js";
+import { runWalnut } from "../support/recovered.js";
 import { TestServers } from "../support/servers.js";
-import { run } from "../support/tools.js";
 
 export interface RollingOptions {
   readonly from: ServerBinary;
@@ -95,8 +95,7 @@ async function change(cluster: Cluster, member: ClusterMember, binary: ServerBin
 }
 
 async function attributeEntriesIn(dataDir: string): Promise<RollingReport["attributeEntries"]> {
-  const [command, ...flags] = walnut().command;
-  const { code, stdout, stderr } = await run(command!, [...flags, "wal", "dump", dataDir]);
+  const { code, stdout, stderr } = await runWalnut("wal", "dump", dataDir);
   if (code !== 0) throw new Error(`walnut wal dump ${dataDir}: ${stderr}`);
   const count = (text: string): number => stdout.split("\n").filter((line) => line.includes(text)).length;
   return { v2: count(" v2 PUT /0/members/"), v3: count(" clusterMemberAttrSet ") };

@@ -14,7 +14,8 @@ import { asReference, PROJECT, serverNamed, type ServerBinary } from "../support
 import { idOf } from "../support/client.js";
 import { Cluster, versionDecided } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
-import { describeExit, peerUrl, runToEnd, TestServers } from "../support/servers.js";
+import { describeExit } from "../support/running.js";
+import { peerUrl, runToEnd, TestServers } from "../support/servers.js";
 
 export interface VersionScenario {
   readonly title: string;

@@ -102,7 +102,7 @@ export async function archiveUnderLoad(
     for (let step = 1; step < steps; step++) {
       await load.reach(Math.round((options.puts * step) / steps));
       if (step % 2 === 1) {
-        await archiver.kill();
+        await archiver.end();
         archiver = await start();
       } else {
         await server.kill();
@@ -121,7 +121,7 @@ export async function archiveUnderLoad(
     await archiver.stop();
   } finally {
     await load.stop();
-    await archiver.kill();
+    await archiver.end();
   }
   return { ...(await checkArchive(testServers, archive, ledger)), seconds };
 }

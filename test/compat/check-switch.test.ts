@@ -10,7 +10,8 @@ import { older, skipWithoutOlder } from "../cluster/versions.js";
 import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { etcd, reference, type ServerBinary, skipReason, walnut } from "../support/binaries.js";
 import { assertProblems, checkSwitch, inShell, underWrites } from "../support/check-switch.js";
-import { filesBelow, launchCommand, type Server, type StartOptions, TestServers } from "../support/servers.js";
+import { Running } from "../support/running.js";
+import { filesBelow, type Server, type StartOptions, TestServers } from "../support/servers.js";
 
 const options = { skip: skipReason() || skipWithoutOlder() };
 
@@ -71,17 +72,17 @@ test("the printed commands switch a process and go back", options, async (t) => 
   const [save, stop, ...forth] = report.switch.flatMap(({ commands }) => commands);
   await succeeds(`${save}; ${stop}`, folder);
   for (const commands of [forth, report.goBack.flatMap((step) => step.commands)]) {
-    const { child, ready, exited } = launchCommand(["setsid", "sh", "-c", commands[0]!], {});
+    const running = new Running(["setsid", "sh", "-c", commands[0]!]);
     try {
-      assert.equal(await Promise.race([ready, exited]), "ready");
+      await running.mustStart();
       assert.equal((await succeeds(commands[1]!)).includes("(Walnut"), commands === forth);
       assert.equal(
         await succeeds(`walnut put a b --prev-kv --endpoints=${address}`),
         commands === forth ? "OK\n" : "OK\na\nb\n",
       );
     } finally {
-      process.kill(-child.pid!, "SIGINT");
-      await exited;
+      process.kill(-running.pid, "SIGINT");
+      await running.exited;
     }
   }
 });

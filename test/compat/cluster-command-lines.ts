@@ -1,7 +1,7 @@
 /** Command lines for a cluster of three, and how they are run: changes of members, leadership transfer, `--cluster`, endpoints that are down. */
 import assert from "node:assert/strict";
 import type { ServerBinary } from "../support/binaries.js";
-import { Cluster } from "../support/cluster.js";
+import { Cluster, leaderOf } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
 import { peerUrl, type MemberConfig, type Server, type TestServers } from "../support/servers.js";
 import { versionsSettled } from "../support/versions.js";
@@ -112,7 +112,7 @@ export async function runOnCluster(
   const outputs: string[] = [];
   for (const each of LINES) outputs.push(await runOne(servers, each, command));
   await servers.at(-1)!.kill();
-  await leaderOf(servers.slice(0, -1));
+  await leaderIdOf(servers.slice(0, -1));
   for (const each of WITH_ONE_DOWN) outputs.push(await runOne(servers, each, command));
   for (const server of servers.slice(0, -1)) await server.stop();
   return outputs;
@@ -144,20 +144,14 @@ async function idsOf(servers: readonly Server[]): Promise<Ids> {
   for (const member of (members ?? []) as readonly Message[]) {
     ids[(member["name"] as string | undefined) || "added"] = BigInt(member["ID"] as bigint | number);
   }
-  ids["leader"] = await leaderOf(servers);
+  ids["leader"] = await leaderIdOf(servers);
   ids["follower"] = [ids["a"]!, ids["b"]!].find((id) => id !== ids["leader"])!;
   return { added: 1n, ...ids };
 }
 
 /** Waits until all servers report the same running leader. */
-async function leaderOf(servers: readonly Server[]): Promise<bigint> {
-  for (;;) {
-    const answers = await Promise.all(servers.map(({ client }) => client.call("Status", {})));
-    const leaders = new Set(answers.map(({ leader }) => BigInt((leader as bigint | number | undefined) ?? 0)));
-    const alive = new Set(answers.map(({ header }) => BigInt((header as Message)["member_id"] as bigint | number)));
-    const [leader] = leaders;
-    if (leaders.size === 1 && alive.has(leader!)) return leader!;
-  }
+async function leaderIdOf(servers: readonly Server[]): Promise<bigint> {
+  return (await (await leaderOf(() => servers)).client.status()).memberId;
 }
 
 async function followerEndpoint(servers: readonly Server[], { leader }: Ids): Promise<string> {

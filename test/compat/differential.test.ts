@@ -36,7 +36,7 @@ test(
     const answer = await server.client.send(METHODS.Range.path, request);
     if (server.binary.family === "etcd") {
       assert.equal(answer.kind === "error" && answer.code, 14, "etcd's process exits");
-      await server.exited();
+      await server.exited;
       return;
     }
     assert.deepEqual(answer, { kind: "error", code: 3, text: "etcdserver: invalid sort option" });
@@ -53,7 +53,7 @@ test(
     const answer = await server.client.send(METHODS.Alarm.path, encode("AlarmRequest", { action: 1, alarm: 7 }));
     if (server.binary.family === "etcd") {
       assert.equal(answer.kind === "error" && answer.code, 14, "etcd's process exits");
-      await server.exited();
+      await server.exited;
       return;
     }
     assert.deepEqual(answer, { kind: "error", code: 3, text: "etcdserver: unknown alarm" });
@@ -77,7 +77,7 @@ test(
     const answer = await server.client.send(METHODS.Txn.path, request);
     if (server.binary.family === "etcd") {
       assert.equal(answer.kind === "error" && answer.code, 14, "etcd's process exits");
-      await server.exited();
+      await server.exited;
       return;
     }
     assert.deepEqual(answer, { kind: "error", code: 3, text: "etcdserver: key not found" });
@@ -110,7 +110,7 @@ test(
       if (server.binary.family === "walnut") assert.equal(await pairs(server), expected);
       else {
         await assert.rejects(pairs(server), { code: 14 }, "etcd's process exits");
-        await server.exited();
+        await server.exited;
       }
     }
   },

@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { connect } from "node:tls";
 import { walnut } from "../support/binaries.js";
 import { AUTHORITY, Openssl } from "../support/openssl.js";
-import { launchCommand, TestServers } from "../support/servers.js";
+import { Running } from "../support/running.js";
+import { TestServers } from "../support/servers.js";
 import { skipWithout } from "../support/tools.js";
 
 const CONSTRAINTS = "nameConstraints = critical, permitted;DNS:example.test, permitted;IP:10.0.0.0/255.0.0.0";
@@ -31,23 +32,16 @@ for (const place of ["authority", "root"]) {
         `--trusted-ca-file=${openssl.bundle(authority, root).path}`,
         `--ca-key-file=${authority.key.path}`,
       ];
-      const { child, ready, exited, log } = launchCommand([...walnut().command, ...flags], {});
-      try {
-        assert.equal(await Promise.race([ready, exited]), "ready", log.join("\n"));
-        const [ca, cert, key] = [root.certificate, client.certificate, client.key].map(({ path }) =>
-          readFileSync(path),
-        );
-        const socket = connect({ host: "127.0.0.1", port, servername: "etcd.example.test", ca, cert, key });
-        await once(socket, "secureConnect");
-        assert.equal(socket.getPeerX509Certificate()!.subjectAltName, "DNS:etcd.example.test");
-        socket.destroy();
-        const warnings = log.filter((line) => line.includes("will reject"));
-        assert.equal(warnings.length, 1, warnings.join("\n"));
-        assert.match(warnings[0]!, /connect to etcd\.other\.test .* name constraints/);
-      } finally {
-        child.kill("SIGKILL");
-        await exited;
-      }
+      const server = servers.own(new Running([...walnut().command, ...flags]));
+      await server.mustStart();
+      const [ca, cert, key] = [root.certificate, client.certificate, client.key].map(({ path }) => readFileSync(path));
+      const socket = connect({ host: "127.0.0.1", port, servername: "etcd.example.test", ca, cert, key });
+      await once(socket, "secureConnect");
+      assert.equal(socket.getPeerX509Certificate()!.subjectAltName, "DNS:etcd.example.test");
+      socket.destroy();
+      const warnings = server.log.filter((line) => line.includes("will reject"));
+      assert.equal(warnings.length, 1, warnings.join("\n"));
+      assert.match(warnings[0]!, /connect to etcd\.other\.test .* name constraints/);
     },
   );
 }

@@ -7,7 +7,8 @@ import { Client, WatchCreateRequest } from "../../src/client/index.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
 import { freePort } from "../support/ports.js";
-import { launchCommand, TestServers } from "../support/servers.js";
+import { Running } from "../support/running.js";
+import { TestServers } from "../support/servers.js";
 import { TcpProxy } from "../support/tcp-proxy.js";
 import { PYTHON, run, skipWithoutPython } from "../support/tools.js";
 
@@ -34,7 +35,7 @@ test(
     });
     const [killed, piloted, etcd] = [cluster.members[0]!, cluster.members[1]!, cluster.members[2]!];
     const start = (...command: string[]): string[] => {
-      const { child, log } = launchCommand(command, {});
+      const { child, log } = new Running(command);
       t.after(() => child.kill("SIGKILL"));
       return log;
     };

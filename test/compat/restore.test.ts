@@ -9,7 +9,7 @@ import test, { after } from "node:test";
 import { etcd, reference, skipReason, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
 import { asBytes, CallError, type EtcdClient, type KeyValue } from "../support/client.js";
-import { initialCluster, filesBelow, peerUrl, TestServers } from "../support/servers.js";
+import { filesBelow, restoreFlags, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { fingerprint } from "../support/tree.js";
 import { inAllFormats, line, normalized, runInProcess } from "./command-lines.js";
@@ -105,10 +105,8 @@ test("etcd and Walnut serve a restored directory with the keys of the snapshot",
   const { file, ...source } = await snapshot();
   for (const binary of [etcd("3.5.16"), etcd("newest"), walnut()]) {
     const memberConfig = await testServers.memberConfig("restored");
-    const peer = `http://127.0.0.1:${memberConfig.peerPort}`;
     const walDir = `${memberConfig.dataDir}.wal`;
-    const flags = [`--initial-cluster=restored=${peer}`, `--initial-advertise-peer-urls=${peer}`, "--name=restored"];
-    await restore([file, `--data-dir=${memberConfig.dataDir}`, `--wal-dir=${walDir}`, ...flags]);
+    await restore([file, ...restoreFlags(memberConfig), `--wal-dir=${walDir}`]);
     const server = await testServers.start(binary, memberConfig, { flags: [`--wal-dir=${walDir}`] });
     assert.deepEqual(await contentsOf(server.client), source, binary.name);
     assert.equal(await server.client.put("after", binary.name), source.revision + 1);
@@ -125,9 +123,7 @@ test(
     const hashes = new Set<number>();
     for (const binary of [etcd("3.5.16"), etcd("newest"), walnut()]) {
       const memberConfig = await testServers.memberConfig("default");
-      const peer = `http://127.0.0.1:${memberConfig.peerPort}`;
-      const flags = [`--initial-cluster=default=${peer}`, `--initial-advertise-peer-urls=${peer}`];
-      await restore([file, `--data-dir=${memberConfig.dataDir}`, ...flags, "--bump-revision=1000", "--mark-compacted"]);
+      await restore([file, ...restoreFlags(memberConfig), "--bump-revision=1000", "--mark-compacted"]);
       let server = await testServers.start(binary, memberConfig);
       const raised = await contentsOf(server.client);
       assert.equal(raised.revision, revision + 1000, binary.name);
@@ -151,17 +147,7 @@ test("three members restored from one snapshot form a cluster", { skip: skipReas
   const testServers = TestServers.for(t);
   const { file, ...source } = await snapshot();
   const memberConfigs = await testServers.threeMemberConfigs();
-  for (const memberConfig of memberConfigs) {
-    const { name, dataDir } = memberConfig;
-    const own = `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`;
-    await restore([
-      file,
-      `--data-dir=${dataDir}`,
-      `--name=${name}`,
-      `--initial-cluster=${initialCluster(memberConfigs)}`,
-      own,
-    ]);
-  }
+  for (const memberConfig of memberConfigs) await restore([file, ...restoreFlags(memberConfig, memberConfigs)]);
   const binaries = [etcd("3.5.16"), etcd("newest"), etcd("3.5.16")];
   const { members: servers } = await Cluster.start(testServers, binaries, { memberConfigs });
   for (const { client } of servers) assert.deepEqual(await contentsOf(client), source);

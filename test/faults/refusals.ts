@@ -12,14 +12,8 @@ import { openBolt } from "../../src/storage/bolt/index.js";
 import { silentLog } from "../../src/base/platform/log.js";
 import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
 import { etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
-import {
-  filesBelow,
-  runToEnd,
-  type Exit,
-  type MemberConfig,
-  type TestServers,
-  type StartOptions,
-} from "../support/servers.js";
+import type { Exit } from "../support/running.js";
+import { filesBelow, runToEnd, type MemberConfig, type TestServers, type StartOptions } from "../support/servers.js";
 import { TestServers as ServerStage } from "../support/servers.js";
 import { lastError } from "./strace.js";
 

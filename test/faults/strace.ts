@@ -14,7 +14,8 @@ import { parseArgs } from "node:util";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
 import { METHODS } from "../support/client.js";
 import { encode } from "../support/messages.js";
-import { describeExit, Server, TestServers, StartError, type Exit, type MemberConfig } from "../support/servers.js";
+import { describeExit, type Exit } from "../support/running.js";
+import { Server, TestServers, StartError, type MemberConfig } from "../support/servers.js";
 
 /** Which calls fail, and with which error. */
 interface FaultKind {
@@ -230,7 +231,7 @@ async function faultedRun(
     return { pid: error.pid, exit: error.exit, acknowledged: new Map(), errors: [], log: error.log };
   }
   const { acknowledged, errors } = await sendRequests(server);
-  const exit = server.running ? await endOf(server) : await server.exited();
+  const exit = server.running ? await endOf(server) : await server.exited;
   return { pid: server.pid, exit, acknowledged, errors, log: server.log };
 }
 
@@ -240,7 +241,7 @@ async function endOf(server: Server): Promise<Exit> {
     return await server.stop();
   } catch (error) {
     if (server.running) throw error;
-    return server.exited();
+    return server.exited;
   }
 }
 

@@ -1,16 +1,14 @@
 /** The page with authentication, in a real browser: root's list of users, and what an application sees of Walnut and of real etcd. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { join } from "node:path";
 import { after, test } from "node:test";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { HTML } from "../../src/tools/explorer/testing/sample-keys.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
-import { reference, walnut } from "../support/binaries.js";
+import { reference } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
-import { launchCommand, TestServers } from "../support/servers.js";
-import { run } from "../support/tools.js";
+import { SecureSite } from "../support/secure-site.js";
+import { TestServers } from "../support/servers.js";
 import { Chromium } from "./chromium.js";
 import { checkHarmless, checkWidths, has } from "./expressions.js";
 import { startOpen } from "./open-command.js";
@@ -29,20 +27,12 @@ async function commands(flags: readonly string[], ...lines: readonly (readonly s
 }
 
 test("root sees users, permissions and certificates, and an application begins at its prefix", async (t) => {
-  const { folder } = TestServers.for(t);
-  const [node, ...program] = walnut().command;
-  const own = async (...args: readonly string[]): Promise<void> => {
-    const { code, stderr } = await run(node!, [...program, ...args], { cwd: folder });
-    assert.equal(code, 0, stderr);
-  };
-  const [port, dir] = [await freePort(), `--cluster-dir=${join(folder, "cluster")}`];
-  await own("init", "cluster", `m1=127.0.0.1:${port}:${await freePort()}`);
-  const server = launchCommand([node!, ...program, dir, "--name=m1", "--data-dir=data"], {}, folder);
-  t.after(() => (server.child.kill("SIGKILL"), server.exited));
-  assert.equal(await Promise.race([server.ready, once(server.child, "close")]), "ready", server.log.join("\n"));
-  await own("certificate", "shop", "--readwrite=/shop/", "--output=old", dir);
-  await own("certificate", "shop", dir);
-  await own("authority", "revoke", "old/cert.pem", dir);
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1", ["--cluster-dir=../prod"]);
+  const dir = `--cluster-dir=${site.path("prod")}`;
+  await site.must(`walnut certificate shop --readwrite=/shop/ --output=old ${dir}; walnut certificate shop ${dir}`);
+  await site.must(`walnut authority revoke old/cert.pem ${dir}`);
   await commands(
     [dir],
     ["put", "/shop/cart", "1"],
@@ -68,8 +58,8 @@ test("root sees users, permissions and certificates, and an application begins a
   await checkHarmless(page, root.url);
 
   const files = { cacert: "ca", cert: "cert", key: "key" };
-  const flags = Object.entries(files).map(([flag, name]) => `--${flag}=${join(folder, "shop", name)}.pem`);
-  const shop = await startOpen(`--endpoints=https://127.0.0.1:${port}`, ...flags);
+  const flags = Object.entries(files).map(([flag, name]) => `--${flag}=${site.path("shop", name)}.pem`);
+  const shop = await startOpen(`--endpoints=${site.urls[0]}`, ...flags);
   t.after(() => shop.stop());
   const its = await browser.open(shop.url);
   await its.until(`${has("h1", "/shop/")} && ${has(".listing a", "cart")} && ${has("#as-of", "Live")}`);

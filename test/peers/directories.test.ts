@@ -10,10 +10,10 @@ import { ETCD_VERSIONS, SERVERS, type EtcdVersion } from "../../src/base/version
 import { asBytes } from "../support/client.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { decode } from "../support/messages.js";
-import { peerUrl, TestServers, type MemberConfig, type Server } from "../support/servers.js";
+import { type MemberConfig, peerUrl, restoreFlags, type Server, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { versionReached, versionsOf } from "../support/versions.js";
-import { restoreFlags, withShortLog } from "./members.js";
+import { withShortLog } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 const walnut = walnutAs(undefined);

@@ -9,8 +9,8 @@ import { CallError, idOf, type EtcdClient, type MemberStatus } from "./client.js
 import { contents, differences, type Contents } from "./contents.js";
 import type { Message } from "./messages.js";
 import type { PeerTls } from "./peer-tls.js";
+import { describeExit } from "./running.js";
 import {
-  describeExit,
   getFromPeerPort,
   peerUrl,
   type Founding,
@@ -42,17 +42,13 @@ const POLL_MS = 20;
 export class ClusterMember {
   readonly memberConfig: MemberConfig;
   readonly id: bigint;
-  #server: Server;
+  /** The current process, or the last one. The cluster replaces it. */
+  server: Server;
 
   constructor(id: bigint, server: Server) {
     this.id = id;
     this.memberConfig = server.memberConfig;
-    this.#server = server;
-  }
-
-  /** The current process, or the last one. */
-  get server(): Server {
-    return this.#server;
+    this.server = server;
   }
 
   get name(): string {
@@ -60,20 +56,20 @@ export class ClusterMember {
   }
 
   get binary(): ServerBinary {
-    return this.#server.binary;
+    return this.server.binary;
   }
 
   get running(): boolean {
-    return this.#server.running;
+    return this.server.running;
   }
 
   get client(): EtcdClient {
-    return this.#server.client;
+    return this.server.client;
   }
 
   /** Host and port for clients. */
   get address(): string {
-    return this.#server.address;
+    return this.server.address;
   }
 
   get describe(): string {
@@ -86,17 +82,12 @@ export class ClusterMember {
 
   /** SIGKILL. */
   async kill(): Promise<void> {
-    await this.#server.kill();
+    await this.server.kill();
   }
 
   /** SIGTERM. @throws when the process ends with an error */
   async stop(): Promise<void> {
-    await this.#server.stop();
-  }
-
-  /** Used by the cluster: sets the member's current process. */
-  runsAs(server: Server): void {
-    this.#server = server;
+    await this.server.stop();
   }
 }
 
@@ -158,16 +149,7 @@ export class Cluster {
 
   /** Waits until all running members report the same leader, which is one of them. */
   async leader(): Promise<ClusterMember> {
-    return eventually("the members to agree on a leader", LEADER_WITHIN_MS, async () => {
-      const answers = await Promise.all(this.running.map(async (member) => member.status()));
-      const [first] = answers;
-      const found = this.running.find(({ id }) => id === first?.leader);
-      if (found !== undefined && answers.every(({ leader, term }) => leader === found.id && term === first!.term))
-        return found;
-      return answers
-        .map(({ memberId, leader, term }) => `${hex(memberId)} follows ${hex(leader)} in term ${term}`)
-        .join(", ");
-    });
+    return leaderOf(() => this.running);
   }
 
   /** Makes a member the leader. Repeats the request if an election interferes, which happens on a busy machine. */
@@ -189,7 +171,7 @@ export class Cluster {
   async restart(member: ClusterMember, binary: ServerBinary = member.binary): Promise<void> {
     if (member.running) throw new Error(`${member.describe} is running: stop or kill it first`);
     const options = await this.#startOptions(member.memberConfig, this.#founding());
-    member.runsAs(await this.#testServers.start(binary, member.memberConfig, options));
+    member.server = await this.#testServers.start(binary, member.memberConfig, options);
   }
 
   /** Stops all running members, one after the other. */
@@ -231,8 +213,7 @@ export class Cluster {
   async remove(member: ClusterMember): Promise<void> {
     this.#members = this.#members.filter((each) => each !== member);
     await this.#change("MemberRemove", { ID: member.id });
-    const timeout = new Promise<"timeout">((resolve) => setTimeout(() => resolve("timeout"), LEADER_WITHIN_MS).unref());
-    const exit = await Promise.race([member.server.exited(), timeout]);
+    const exit = await member.server.exitWithin(LEADER_WITHIN_MS);
     if (exit === "timeout")
       throw new Error(`${member.describe} was removed, but is still running after ${LEADER_WITHIN_MS} ms`);
     if (exit.code !== 0) throw new Error(`${member.describe} was removed and exited with ${describeExit(exit)}`);
@@ -316,6 +297,27 @@ export class Cluster {
 }
 
 const hex = (id: bigint): string => id.toString(16);
+
+type WithClient = { readonly client: EtcdClient };
+
+/** Asks each member once. Returns the one of them that all follow in the same term, or else says whom each follows. */
+export async function askForLeader<Member extends WithClient>(
+  members: readonly Member[],
+  withinMs = STATUS_WITHIN_MS,
+): Promise<{ leader: Member; statuses: MemberStatus[] } | string> {
+  const statuses = await Promise.all(members.map(async ({ client }) => client.status(withinMs)));
+  const at = statuses.findIndex(({ memberId, term }) =>
+    statuses.every((each) => each.leader === memberId && each.term === term),
+  );
+  if (at >= 0) return { leader: members[at]!, statuses };
+  return statuses.map((each) => `${hex(each.memberId)} follows ${hex(each.leader)} in term ${each.term}`).join(", ");
+}
+
+/** Waits until the members agree on a leader, which is one of them. */
+export async function leaderOf<Member extends WithClient>(members: () => readonly Member[]): Promise<Member> {
+  return (await eventually<{ leader: Member }>("an agreed leader", LEADER_WITHIN_MS, () => askForLeader(members())))
+    .leader;
+}
 
 /** Like `Promise.all`, but waits for all promises even if one fails, so that nothing continues in the background. */
 export async function all<T extends readonly unknown[]>(

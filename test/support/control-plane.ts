@@ -1,13 +1,11 @@
 /** A real API server and controller manager of Kubernetes on loopback, with a given etcd. Secrets are encrypted. */
-import { spawn, type ChildProcess } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { makeCertificate } from "../../src/net/tls/certificates.js";
 import type { PeerTls } from "./peer-tls.js";
 import { freePort } from "./ports.js";
+import { Running, whileRunning } from "./running.js";
 import { run } from "./tools.js";
 
 const PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kubectl"];
@@ -38,7 +36,7 @@ export const WIDGETS = {
 export interface ControlPlaneOptions {
   /** The folder of the programs. */
   readonly programs: string;
-  /** A new folder for certificates and logs. */
+  /** A new folder for certificates and settings. */
   readonly folder: string;
   readonly etcdUrl: string;
   /** The API server's `--etcd-compaction-interval`, such as `5m`. */
@@ -64,7 +62,7 @@ export function missingPrograms(folder: string): string[] {
 
 export class ControlPlane {
   readonly #options: ControlPlaneOptions;
-  readonly #children = new Map<string, ChildProcess>();
+  readonly #processes: Running[] = [];
   /** Set by `start`. */
   access!: ApiAccess;
 
@@ -138,29 +136,17 @@ export class ControlPlane {
 
   /** Waits for a condition. @throws if that takes minutes, or a program has exited */
   async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    for (const end = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(POLL_MS)) {
-      for (const [name, child] of this.#children) {
-        if (isRunning(child)) continue;
-        const log = readFileSync(join(this.#options.folder, `${name}.log`), "utf8");
-        throw new Error(`${name} has exited; its last lines:\n${log.split("\n").slice(-10).join("\n")}`);
-      }
-      if (performance.now() > end) throw new Error(`waited in vain until ${what}`);
-    }
+    await whileRunning(this.#processes, what, holds, { withinMs: WAIT_MS_MAX, everyMs: POLL_MS });
   }
 
   async stop(): Promise<void> {
-    for (const child of [...this.#children.values()].filter(isRunning)) {
-      child.kill("SIGKILL");
-      await once(child, "exit");
-    }
+    await Promise.all(this.#processes.map((each) => each.end()));
   }
 
   #launch(name: string, flags: Readonly<Record<string, string | number | boolean>>): void {
     const { programs, folder } = this.#options;
-    const log = openSync(join(folder, `${name}.log`), "w");
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    this.#children.set(name, spawn(join(programs, name), args, { cwd: folder, stdio: ["ignore", log, log] }));
-    closeSync(log);
+    this.#processes.push(new Running([join(programs, name), ...args], {}, folder));
   }
 
   #writeConfiguration(server: string): void {
@@ -195,8 +181,4 @@ export class ControlPlane {
       writeFileSync(join(this.#options.folder, name), content, { mode: 0o600 });
     }
   }
-}
-
-function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
-  return exitCode === null && signalCode === null;
 }

@@ -51,7 +51,7 @@ export async function failLeader(cluster: Cluster, signal: "SIGKILL" | "SIGSTOP"
   await Promise.all(Array.from({ length: CLIENTS }, (_, client) => runClient(client)));
   // A stopped leader now finds the old proposals in its sockets.
   if (signal === "SIGSTOP") process.kill(leader.server.pid, "SIGCONT");
-  else await leader.server.exited();
+  else await leader.server.exited;
   await cluster.settled();
   for (const { client, describe } of cluster.running) await ledger.checkAll(client, describe);
   return seen;

@@ -6,7 +6,7 @@ import { CHEAP_PASSWORDS } from "./auth.js";
 import { etcd, walnut } from "./binaries.js";
 import { hashAt, noteHashes, type NotedHash } from "./noted-hashes.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
-import type { TestServers } from "./servers.js";
+import { restoreFlags, type TestServers } from "./servers.js";
 import { run, type Output } from "./tools.js";
 
 /** A data directory of a stopped etcd, and the hashes that it had. */
@@ -72,15 +72,7 @@ export async function compareRestored(
   const snapshot = `${memberConfig.dataDir}.db`;
   const recovered = await runWalnut("recover", dataDir, "--to", `rev:${note.revision}`, "-o", snapshot);
   if (recovered.code !== 0) return recovered.stderr;
-  const peer = `http://127.0.0.1:${memberConfig.peerPort}`;
-  const restored = await run(etcd("newest").etcdutl, [
-    "snapshot",
-    "restore",
-    snapshot,
-    `--data-dir=${memberConfig.dataDir}`,
-    `--initial-cluster=default=${peer}`,
-    `--initial-advertise-peer-urls=${peer}`,
-  ]);
+  const restored = await run(etcd("newest").etcdutl, ["snapshot", "restore", snapshot, ...restoreFlags(memberConfig)]);
   if (restored.code !== 0) return restored.stderr;
   const server = await testServers.start(etcd("newest"), memberConfig, { flags: CHEAP_PASSWORDS });
   const found = await hashAt(server.client, note.revision);

@@ -1,7 +1,6 @@
 /** A workstation with the cluster directory `prod`, and three machines that each have a copy of it. */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,14 +10,16 @@ import { Etcd } from "../../src/client/index.js";
 import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";
 import { walnut } from "./binaries.js";
 import { freePort } from "./ports.js";
-import { launchCommand, type Running } from "./servers.js";
+import { Running } from "./running.js";
+import { type Teardown, TestServers } from "./servers.js";
 import { type Output, run } from "./tools.js";
 
 export const NAMES = ["m1", "m2", "m3"] as const;
 export const PATIENTLY = { withinMs: 120_000, everyMs: 200 };
 
 export class SecureSite {
-  readonly folder = mkdtempSync(join(tmpdir(), "walnut-secure-"));
+  readonly #servers = new TestServers();
+  readonly folder = this.#servers.folder;
   readonly #command: readonly string[];
   readonly #running = new Map<string, Running>();
   readonly #clients: Etcd[] = [];
@@ -28,24 +29,17 @@ export class SecureSite {
   /** For all processes. */
   env: Record<string, string> = {};
 
-  constructor(t: { after(cleanUp: () => Promise<void>): void }, command = walnut().command) {
+  constructor(t: Teardown, command = walnut().command) {
     this.#command = command;
     t.after(async () => {
       for (const client of this.#clients) await client.close();
-      for (const name of this.#running.keys()) await this.stop(name, "SIGKILL");
-      rmSync(this.folder, { recursive: true, force: true });
+      await this.#servers.clear();
     });
   }
 
   /** A site outside a test. It is removed when `work` ends. */
   static async with<Result>(command: readonly string[], work: (site: SecureSite) => Promise<Result>): Promise<Result> {
-    let cleanUp!: () => Promise<void>;
-    const site = new SecureSite({ after: (given) => (cleanUp = given) }, command);
-    try {
-      return await work(site);
-    } finally {
-      await cleanUp();
-    }
+    return TestServers.with((servers) => work(new SecureSite(servers, command)));
   }
 
   get urls(): string[] {
@@ -114,20 +108,12 @@ export class SecureSite {
   /** The same for any command. */
   async launch(name: string, command: readonly string[]): Promise<void> {
     mkdirSync(this.path(name), { recursive: true });
-    const running = launchCommand(command, this.env, this.path(name));
-    this.#running.set(name, running);
-    const outcome = await Promise.race([
-      running.ready,
-      running.exited,
-      sleep(PATIENTLY.withinMs, "late", { ref: false }),
-    ]);
-    assert.equal(outcome, "ready", `${name} does not serve\n${this.describe()}`);
+    this.#running.set(name, this.#servers.own(new Running(command, this.env, this.path(name))));
+    await this.process(name).mustStart(PATIENTLY.withinMs, () => `${name} does not serve\n${this.describe()}`);
   }
 
   async stop(name: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    const { child, exited } = this.#running.get(name)!;
-    child.kill(signal);
-    await exited;
+    await this.process(name).end(signal);
   }
 
   /** Runs `action` while a member is suspended: its connections stay open, and it answers nothing. */
@@ -153,10 +139,7 @@ export class SecureSite {
   }
 
   describe(): string {
-    const telling = (line: string): boolean => !line.includes('"level":"info"') || line.includes("autopilot");
-    return [...this.#running]
-      .map(([name, { log }]) => [`${name}:`, ...log.filter(telling).slice(-8)].join("\n"))
-      .join("\n");
+    return [...this.#running].map(([name, running]) => running.summary(name)).join("\n");
   }
 
   /** The files that `walnut certificate` wrote to a folder. */

@@ -2,33 +2,16 @@
  * Runs servers as processes: starts them on their own ports and folders, waits until they are ready, stops or kills them, and checks the
  * files that they left. Only processes that were started here are ever stopped, by their PID.
  */
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join, relative, sep } from "node:path";
-import { createInterface } from "node:readline";
-import { setTimeout as pause } from "node:timers/promises";
-import { HANG_MS } from "../../src/base/testing/until.js";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import type { ServerBinary } from "./binaries.js";
 import { EtcdClient } from "./client.js";
 import { getAsPeer, makePeerTls, peerTlsFlags, type PeerTls } from "./peer-tls.js";
 import { freePort } from "./ports.js";
-
-/** Log message of etcd and Walnut when a server is ready for clients. */
-const READY = "ready to serve client requests";
-const POLL_MS = 20;
-const LOG_LINES_KEPT = 5_000;
-
-/** How a process ended. */
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
-export const describeExit = ({ code, signal }: Exit): string =>
-  signal === null ? `exit code ${code}` : `killed by ${signal}`;
+import { describeExit, endOfLog, type Exit, Running } from "./running.js";
 
 /** The name, folder and ports of a member. They stay the same across restarts, and when another server takes over. */
 export interface MemberConfig {
@@ -112,137 +95,66 @@ export function seatFlags(
   return [...Object.entries(flags).flat(), ...(memberConfig.peerTls ? peerTlsFlags(memberConfig.peerTls) : [])];
 }
 
-/** The end of a log, preceded by the reason if a Go process panicked. */
-function endOfLog(log: readonly string[]): string {
-  const why = log.find((line) => line.includes('"level":"panic"') || line.startsWith("panic: "));
-  return [...(why === undefined ? [] : [why]), ...log.slice(-15)].join("\n");
+/** The flags of `snapshot restore` for one member of a cluster. */
+export function restoreFlags(member: MemberConfig, cluster: readonly MemberConfig[] = [member]): string[] {
+  const peers = [`--initial-cluster=${initialCluster(cluster)}`, `--initial-advertise-peer-urls=${peerUrl(member)}`];
+  return [`--data-dir=${member.dataDir}`, `--name=${member.name}`, ...peers];
 }
 
-/** A running server. */
-export class Server {
+/** The process of a member with a `MemberConfig`. */
+export class Server extends Running {
   readonly binary: ServerBinary;
   readonly memberConfig: MemberConfig;
-  /** Time from the start of the process until the server was ready, in milliseconds. */
-  readonly startedInMs: number;
+  readonly address: string;
   readonly client: EtcdClient;
-  readonly #child: ChildProcess;
-  readonly #exited: Promise<Exit>;
-  readonly #log: string[];
-  #ended: Exit | undefined;
+  /** Time from the start of the process until the server was ready; set by `start`. */
+  startedInMs = NaN;
 
-  private constructor(binary: ServerBinary, memberConfig: MemberConfig, running: Running, startedInMs: number) {
+  /** Starts the process, and does not wait for it. */
+  constructor(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions) {
+    const snapshotCount =
+      options.snapshotCount === undefined ? [] : ["--snapshot-count", String(options.snapshotCount)];
+    const flags = [...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])];
+    super([...(options.wrap ?? []), ...binary.command, ...flags], { ...binary.env, ...options.env });
     this.binary = binary;
     this.memberConfig = memberConfig;
-    this.startedInMs = startedInMs;
-    this.client = new EtcdClient(`127.0.0.1:${memberConfig.clientPort}`);
-    this.#child = running.child;
-    this.#exited = running.exited.then((exit) => (this.#ended = exit));
-    this.#log = running.log;
+    this.address = `127.0.0.1:${memberConfig.clientPort}`;
+    this.client = new EtcdClient(this.address);
   }
 
   /** Starts a server and waits until it is ready. @throws StartError when it exits before */
   static async start(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions = {}): Promise<Server> {
     const begin = performance.now();
-    const running = launch(binary, memberConfig, options);
+    const server = new Server(binary, memberConfig, options);
     const within = options.readyWithinMs ?? HANG_MS;
-    const outcome = await Promise.race([running.ready, running.exited, deadline(within)]);
-    if (outcome === "ready") return new Server(binary, memberConfig, running, performance.now() - begin);
-    if (outcome !== "timeout") throw new StartError(binary, running.child.pid!, outcome, running.log);
-    running.child.kill("SIGKILL");
-    await running.exited;
-    throw new Error(`${binary.name} was not ready within ${within} ms; its last lines:\n${endOfLog(running.log)}`);
-  }
-
-  get pid(): number {
-    return this.#child.pid!;
-  }
-
-  get address(): string {
-    return `127.0.0.1:${this.memberConfig.clientPort}`;
-  }
-
-  /** The server's output so far: the JSON lines of its log. */
-  get log(): readonly string[] {
-    return this.#log;
-  }
-
-  get running(): boolean {
-    return this.#ended === undefined;
-  }
-
-  /** Resolves when the process has exited. */
-  async exited(): Promise<Exit> {
-    return this.#exited;
+    const outcome = await server.started(within);
+    server.startedInMs = performance.now() - begin;
+    if (outcome === "ready") return server;
+    await server.kill();
+    if (outcome !== "timeout") throw new StartError(binary, server.pid, outcome, server.log);
+    throw new Error(`${binary.name} was not ready within ${within} ms; its last lines:\n${endOfLog(server.log)}`);
   }
 
   /** Stops the server with SIGTERM. @throws when it does not stop in time or exits with an error */
   async stop(): Promise<Exit> {
     this.client.close();
-    this.#child.kill("SIGTERM");
-    const exit = await Promise.race([this.#exited, deadline(HANG_MS)]);
+    this.child.kill("SIGTERM");
+    const exit = await this.exitWithin(HANG_MS);
     if (exit === "timeout") {
       await this.kill();
       throw new Error(`${this.binary.name} did not stop within ${HANG_MS} ms of SIGTERM`);
     }
     // etcd raises the signal again after its own clean-up, so a clean exit has either code 0 or this signal.
     if (exit.code !== 0 && exit.signal !== "SIGTERM") {
-      throw new Error(`${this.binary.name} exited with ${describeExit(exit)}:\n${endOfLog(this.#log)}`);
+      throw new Error(`${this.binary.name} exited with ${describeExit(exit)}:\n${endOfLog(this.log)}`);
     }
     return exit;
   }
 
   /** Kills the server with SIGKILL. */
   async kill(): Promise<Exit> {
-    this.#child.kill("SIGKILL");
-    const exit = await this.#exited;
-    this.client.close();
-    return exit;
+    return this.end().finally(() => this.client.close());
   }
-}
-
-/** The process of a server, which may never become ready. */
-export interface Running {
-  readonly child: ChildProcess;
-  readonly ready: Promise<"ready">;
-  readonly exited: Promise<Exit>;
-  readonly log: string[];
-}
-
-/** Without the variables that control the tests, such as `WALNUT_SEED`, of which a server would warn. */
-function inheritedVariables(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^WALNUT_(?!EMULATE$)/.test(name)));
-}
-
-/** Starts the process of a server, and collects its log. The caller must end it. */
-export function launch(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions): Running {
-  const snapshotCount = options.snapshotCount === undefined ? [] : ["--snapshot-count", String(options.snapshotCount)];
-  const flags = [...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])];
-  return launchCommand([...(options.wrap ?? []), ...binary.command, ...flags], { ...binary.env, ...options.env });
-}
-
-/** The same with a complete command line. */
-export function launchCommand([command, ...args]: readonly string[], env: NodeJS.ProcessEnv, cwd?: string): Running {
-  const child = spawn(command!, args, {
-    cwd,
-    stdio: ["ignore", "pipe", "pipe"],
-    env: { ...inheritedVariables(), ...env },
-  });
-  const log: string[] = [];
-  let becameReady: (value: "ready") => void;
-  const ready = new Promise<"ready">((resolve) => (becameReady = resolve));
-  for (const stream of [child.stdout, child.stderr]) {
-    createInterface({ input: stream }).on("line", (line) => {
-      log.push(line);
-      if (log.length > LOG_LINES_KEPT) log.splice(0, LOG_LINES_KEPT / 2);
-      if (line.includes(READY)) becameReady("ready");
-    });
-  }
-  const exited = (async (): Promise<Exit> => {
-    const [code, signal] = (await once(child, "close")) as [number | null, NodeJS.Signals | null];
-    return { code, signal };
-  })();
-  exited.catch(() => {}); // callers that wait for it receive the error of a failed spawn
-  return { child, ready, exited, log };
 }
 
 /** The error with which a server exited, as `CODE: sentence`; the end of its log if there is none. */
@@ -260,32 +172,23 @@ export async function runToEnd(
   memberConfig: MemberConfig,
   options: StartOptions = {},
 ): Promise<{ exit: Exit | "still running"; log: readonly string[] }> {
-  const running = launch(binary, memberConfig, options);
-  const timeout = deadline(options.readyWithinMs ?? HANG_MS);
-  const outcome = await Promise.race([running.exited, running.ready, timeout]);
-  if (outcome !== "timeout" && outcome !== "ready") return { exit: outcome, log: running.log };
-  running.child.kill("SIGKILL");
-  await running.exited;
-  return { exit: "still running", log: running.log };
-}
-
-async function deadline(afterMs: number): Promise<"timeout"> {
-  return new Promise((resolve) => setTimeout(() => resolve("timeout"), afterMs).unref());
+  const server = new Server(binary, memberConfig, options);
+  const outcome = await server.started(options.readyWithinMs);
+  await server.kill();
+  return { exit: typeof outcome === "string" ? "still running" : outcome, log: server.log };
 }
 
 /** A new member serves clients shortly before its cluster version is set; until then `/version` and downgrades get other answers. */
 async function clusterVersionSet({ address, binary }: Server): Promise<void> {
-  for (const end = performance.now() + HANG_MS; performance.now() < end; await pause(POLL_MS)) {
-    const response = await fetch(`http://${address}/version`);
-    const { etcdcluster } = (await response.json()) as { readonly etcdcluster: string };
-    if (etcdcluster !== "not_decided") return;
-  }
-  throw new Error(`${binary.name} has not set its cluster version within ${HANG_MS} ms`);
+  const isSet = async (): Promise<boolean> =>
+    ((await (await fetch(`http://${address}/version`)).json()) as { etcdcluster: string }).etcdcluster !==
+    "not_decided";
+  await until(isSet, `the cluster version of ${binary.name}`, { everyMs: 20 });
 }
 
 /** The part of `node:test`'s context that is used here. */
-interface Teardown {
-  after(fn: () => unknown): void;
+export interface Teardown {
+  after(fn: () => Promise<void>): void;
 }
 
 /**
@@ -295,6 +198,7 @@ interface Teardown {
 export class TestServers {
   readonly folder = mkdtempSync(join(tmpdir(), "walnut-test-"));
   readonly #servers: Server[] = [];
+  readonly #owned = new Set<Running>();
   readonly #cleanUps: (() => unknown)[] = [];
   #memberConfigs = 0;
 
@@ -321,9 +225,21 @@ export class TestServers {
     return found;
   }
 
+  /** Runs `cleanUp` at the end, when all processes have exited. */
+  after(cleanUp: () => unknown): void {
+    this.#cleanUps.push(cleanUp);
+  }
+
+  /** Kills a process at the end, if it still runs. Its files and ports are not checked. */
+  own(running: Running): Running {
+    this.#owned.add(running);
+    running.child.once("close", () => this.#owned.delete(running));
+    return running;
+  }
+
   /** Creates the certificates for the members of one cluster. @param hosts their addresses besides 127.0.0.1 */
   peerTls(hosts: readonly string[] = []): PeerTls {
-    return makePeerTls({ after: (cleanUp) => this.#cleanUps.push(cleanUp) }, hosts);
+    return makePeerTls(this, hosts);
   }
 
   /** Returns a name, a new folder and free ports for a member. */
@@ -363,6 +279,7 @@ export class TestServers {
   /** Stops running servers, checks their files and ports, and removes the folders. */
   async clear(): Promise<void> {
     const errors: string[] = [];
+    await Promise.all([...this.#owned].map((running) => running.end()));
     for (const server of this.#servers.filter(({ running }) => running)) {
       await server.stop().catch((error: unknown) => errors.push(String(error)));
       if (server.binary.family !== "walnut") continue;
@@ -375,7 +292,7 @@ export class TestServers {
     for (const port of ports) {
       if (await listens(port)) errors.push(`all servers have exited, but port ${port} still accepts connections`);
     }
-    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
+    for (const cleanUp of this.#cleanUps.splice(0)) await cleanUp();
     if (process.env["WALNUT_KEEP"] === "1") console.error(`folder kept: ${this.folder}`);
     else rmSync(this.folder, { recursive: true, force: true });
     if (errors.length > 0) throw new Error(errors.join("\n"));

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { HANG_MS, until } from "../../../src/base/testing/until.js";
 import type { Etcd } from "../../../src/client/index.js";
 import { PROJECT } from "../../support/binaries.js";
+import { Running } from "../../support/running.js";
 import type { SecureSite } from "../../support/secure-site.js";
-import { launchCommand } from "../../support/servers.js";
 
 /** `scripts/install-applications.sh` fills this folder. */
 export const PROGRAMS = join(PROJECT, ".cache", "applications");
@@ -63,10 +63,10 @@ export class Stage {
 
   /** Starts a process in the application's folder, and returns its output. */
   launch(command: readonly string[], env: Record<string, string> = {}): readonly string[] {
-    const { child, exited, log } = launchCommand(command, { ...env, HOME: this.path("") }, this.path(""));
-    this.logs.push(log);
-    this.cleanups.push(() => child.kill("SIGKILL") && exited);
-    return log;
+    const running = new Running(command, { ...env, HOME: this.path("") }, this.path(""));
+    this.logs.push(running.log);
+    this.cleanups.push(() => running.end());
+    return running.log;
   }
 
   /** Waits for a condition. A check that throws counts as not yet true, and the last error is reported. */

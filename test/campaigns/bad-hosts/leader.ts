@@ -1,15 +1,14 @@
 /** Asks the members of a cluster who leads. */
-import { metricsOf } from "../../support/metrics-page.js";
+import { HANG_MS } from "../../../src/base/testing/until.js";
+import { EtcdClient } from "../../support/client.js";
+import { askForLeader } from "../../support/cluster.js";
 import { clientPort, Failure, type Member } from "./trial.js";
-
-async function metricOf({ number }: Member, name: string): Promise<number> {
-  return (await metricsOf(`127.0.0.1:${clientPort(number)}`)).series.get(name)!;
-}
 
 /** The members of a healthy cluster of three, the leader first. @throws Failure */
 export async function leaderAndFollowers(members: readonly Member[]): Promise<[Member, Member, Member]> {
-  const leads = await Promise.all(members.map(async (member) => metricOf(member, "etcd_server_is_leader")));
-  const [leader, ...others] = members.filter((_, i) => leads[i] === 1);
-  if (leader === undefined || others.length > 0) throw new Failure("the new cluster has no single leader");
+  const asked = members.map((member) => ({ member, client: new EtcdClient(`127.0.0.1:${clientPort(member.number)}`) }));
+  const agreed = await askForLeader(asked, HANG_MS).finally(() => asked.forEach(({ client }) => client.close()));
+  if (typeof agreed === "string") throw new Failure(`the new cluster has no single leader: ${agreed}`);
+  const leader = agreed.leader.member;
   return [leader, ...members.filter((member) => member !== leader)] as [Member, Member, Member];
 }

@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { reference } from "../../support/binaries.js";
-import { describeExit, type Exit, launchCommand, type Running } from "../../support/servers.js";
+import { describeExit, Running } from "../../support/running.js";
 import { run } from "../../support/tools.js";
 
 /** Far more than either server needs, also on a busy machine. */
@@ -61,18 +61,12 @@ export const clientUrl = (n: number): string => `http://127.0.0.1:${clientPort(n
 export const peerUrl = (n: number): string => `http://127.0.0.1:${peerPort(n)}`;
 
 /** The process of a member. */
-export class Member {
+export class Member extends Running {
   readonly number: number;
-  readonly log: readonly string[];
-  readonly pid: number;
-  /** Undefined while it runs. */
-  exit: Exit | undefined;
 
-  constructor(number: number, { child, exited, log }: Running) {
+  constructor(number: number, command: readonly string[], env: Conditions["env"], cwd: string) {
+    super(["prlimit", "--core=0", ...command], env, cwd);
     this.number = number;
-    this.log = log;
-    this.pid = child.pid!;
-    void exited.then((exit) => (this.exit = exit));
   }
 
   /** Runs etcdctl, and returns its output. @throws Failure */
@@ -180,7 +174,7 @@ export class Trial {
 
   /** Starts member `n` with exactly this command line. Other programs have the number 0. */
   launch(n: number, command: readonly string[], env: Conditions["env"] = {}): Member {
-    const member = new Member(n, launchCommand(["prlimit", "--core=0", ...command], env, this.folder));
+    const member = new Member(n, command, env, this.folder);
     this.#members.push(member);
     return member;
   }
@@ -217,8 +211,7 @@ export class Trial {
 
   /** Kills what was started here, and waits until it has exited. */
   async killAll(): Promise<void> {
-    for (const { pid, exit } of this.#members) if (exit === undefined) process.kill(pid, "SIGKILL");
-    while (this.#members.some(({ exit }) => exit === undefined)) await pause(POLL_MS);
+    await Promise.all(this.#members.map((member) => member.end()));
   }
 
   saveLogs(): void {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { mebibytes } from "../../../src/base/units.js";
 import { asBytes, EtcdClient } from "../../support/client.js";
-import { launchCommand } from "../../support/servers.js";
+import { Running } from "../../support/running.js";
 import { HIGH_WEIGHT } from "./groups.js";
 import { sh } from "./shell.js";
 import { type Host, ignoreRejection, type Site } from "./site.js";
@@ -35,7 +35,7 @@ export async function writeListedKeys({ client }: Host): Promise<void> {
 
 const restartAfter = (signal: NodeJS.Signals): Fault => ({
   async apply(victim) {
-    await victim.end(signal);
+    await victim.process.end(signal);
     return async () => victim.start();
   },
 });
@@ -55,7 +55,7 @@ const faults = {
     },
   },
   "cpu-busy": {
-    async apply({ machine, group, pid, child: member }) {
+    async apply({ machine, group, process: { pid, child: member } }) {
       const allowed = await sh("awk '/^Cpus_allowed_list/ { print $2 }' /proc/$1/status", String(pid));
       const processor = /\d+$/.exec(allowed)![0];
       const pin = async (list: string): Promise<void> => void (await sh("taskset -acp $1 $2", list, String(pid)));
@@ -65,10 +65,9 @@ const faults = {
       group.weigh(0.01);
       machine.weigh(1); // outside their machine, the hogs count as one ordinary process
       const command = ["taskset", "-c", processor, ...neighbours.wrap, "sh", "-c", "while :; do :; done"];
-      const hogs = [launchCommand(command, {}), launchCommand(command, {})];
+      const hogs = [new Running(command), new Running(command)];
       return async () => {
-        for (const { child } of hogs) child.kill("SIGKILL");
-        await Promise.all(hogs.map(async ({ exited }) => exited));
+        await Promise.all(hogs.map((hog) => hog.end()));
         machine.weigh(HIGH_WEIGHT);
         group.weigh(1);
         await pin(allowed).catch((error: unknown) => assert.ok(member.killed, error as Error));
@@ -90,7 +89,7 @@ const faults = {
     },
   },
   pause: {
-    apply({ group, child }, _, random) {
+    apply({ group, process: { child } }, _, random) {
       if (random.oneIn(2)) {
         group.freeze(true);
         return () => group.freeze(false);

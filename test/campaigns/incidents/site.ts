@@ -6,11 +6,10 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { basename } from "node:path";
-import { until } from "../../../src/base/testing/until.js";
 import { walnut } from "../../support/binaries.js";
 import { asBytes, CallError, EtcdClient } from "../../support/client.js";
-import { eventually } from "../../support/cluster.js";
-import { launchCommand, type Running } from "../../support/servers.js";
+import { askForLeader, eventually } from "../../support/cluster.js";
+import { Running } from "../../support/running.js";
 import { Group, IN_CGROUP_NAMESPACE } from "./groups.js";
 import { sh } from "./shell.js";
 
@@ -35,9 +34,10 @@ export class Host {
   disk = "";
   /** Whether the name server denies this member's name, and all names to this member. */
   isUnknownToDns = false;
+  /** The current process, or the last one. */
+  process!: Running;
   /** When the puts that are still in flight began. */
   readonly #puts = new Set<{ readonly began: number }>();
-  #running: Running | undefined;
   #putCount = 0;
   #acknowledged: string[] = [];
 
@@ -51,14 +51,6 @@ export class Host {
 
   get url(): string {
     return `http://${this.address}:2379`;
-  }
-
-  get child(): Running["child"] {
-    return this.#running!.child;
-  }
-
-  get pid(): number {
-    return this.#running!.child.pid!;
   }
 
   /** For how long the oldest put of the load has been waiting. */
@@ -99,21 +91,9 @@ export class Host {
     const wrap = [...this.group.wrap, "nsenter", `--net=/run/netns/${this.name}`];
     if (this.name === "m3") wrap.push(...IN_CGROUP_NAMESPACE);
     const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    const { child, log } = (this.#running = launchCommand([...wrap, ...walnut().command, ...words], {}));
-    child.stderr!.pipe(createWriteStream(`${this.name}.log`, { flags: "a" }));
-    let isReady = false;
-    void this.#running.ready.then(() => (isReady = true));
-    await until(
-      () => isReady,
-      () => `${this.name} to serve:\n${log.slice(-5).join("\n")}`,
-      { withinMs: HEALTHY_WITHIN_MS },
-    );
-  }
-
-  /** Resolves when the member has exited. */
-  async end(signal: NodeJS.Signals): Promise<void> {
-    this.#running!.child.kill(signal);
-    await this.#running!.exited;
+    this.process = new Running([...wrap, ...walnut().command, ...words]);
+    this.process.child.stderr!.pipe(createWriteStream(`${this.name}.log`, { flags: "a" }));
+    await this.process.mustStart(HEALTHY_WITHIN_MS);
   }
 
   /** One put of the load. It may fail during a fault. */
@@ -168,12 +148,12 @@ export class Site {
       for (const { client } of this.hosts) await client.call("Put", { key: asBytes("probe") }, PROMPT_MS);
       const late = this.hosts.find(({ delayMs }) => delayMs > PROMPT_MS);
       if (late !== undefined) return `a put waits at ${late.name}`;
-      const all = await Promise.all(this.hosts.map(async ({ client }) => client.status(PROMPT_MS)));
-      const { term, leader: id } = all[0]!;
-      const leader = this.hosts[all.findIndex(({ memberId }) => memberId === id)];
-      const isAgreed =
-        leader !== undefined && all.every((each) => each.leader === id && each.term === term && !each.isLearner);
-      return isAgreed ? { leader, term } : "the members name different leaders";
+      const agreed = await askForLeader(this.hosts, PROMPT_MS);
+      if (typeof agreed === "string") return agreed;
+      const { leader, statuses } = agreed;
+      return statuses.some(({ isLearner }) => isLearner)
+        ? "a member is a learner"
+        : { leader, term: statuses[0]!.term };
     });
   }
 

@@ -36,7 +36,7 @@ async function follow(sequel: (typeof SEQUELS)[number], first: Cause, target: Ho
     const cause = random.pick(SECOND_FAULTS.filter((each) => each !== first));
     return { cause, remove: await FAULTS[cause].apply(target, site, random) };
   }
-  const ended = target.end(sequel === "stop" ? "SIGTERM" : "SIGKILL"); // a frozen process ends only when it is thawed
+  const ended = target.process.end(sequel === "stop" ? "SIGTERM" : "SIGKILL"); // a frozen process ends only when it is thawed
   const remove = async (): Promise<void> => {
     await ended;
     if (sequel === "wipe") rmSync(`disks/${target.name}/data`, { recursive: true });

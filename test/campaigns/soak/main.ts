@@ -21,8 +21,8 @@ import { callOnce, contextOf, dial, inParallel, seriesOf } from "../../support/l
 import { decode, encode, type Message } from "../../support/messages.js";
 import { cpuSeconds, memoryOf } from "../../support/process-stats.js";
 import { startRecommended } from "../../support/recommended.js";
+import { describeExit } from "../../support/running.js";
 import { NAMES, SecureSite } from "../../support/secure-site.js";
-import { describeExit } from "../../support/servers.js";
 import { counts, keyOf, putOf, type User, visit } from "./visits.js";
 
 /** The first is part of the set-up. */

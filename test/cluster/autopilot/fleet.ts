@@ -6,15 +6,10 @@ import { AuthDefinition, Client, type Member, type StatusResponse } from "../../
 import { CHEAP_PASSWORDS } from "../../support/auth.js";
 import { walnut, type ServerBinary } from "../../support/binaries.js";
 import type { PeerTls } from "../../support/peer-tls.js";
-import {
-  initialCluster,
-  launch,
-  type Exit,
-  type MemberConfig,
-  type Running,
-  type TestServers,
-} from "../../support/servers.js";
-import { run, type Output } from "../../support/tools.js";
+import { runWalnut } from "../../support/recovered.js";
+import type { Exit, Running } from "../../support/running.js";
+import { initialCluster, type MemberConfig, Server, type TestServers } from "../../support/servers.js";
+import { type Output } from "../../support/tools.js";
 
 export const ROOT = { name: "root", password: "secret" };
 
@@ -32,12 +27,13 @@ export class Machine {
   run = 0;
   /** Counts the losses of its data; after each it is another member. */
   wipes = 0;
-  /** Of the current process. */
-  log: string[] = [];
-  #process: Running | undefined;
+  /** The current process, or the last one. */
+  process: Running | undefined;
+  readonly #testServers: TestServers;
 
-  constructor(config: MemberConfig) {
+  constructor(config: MemberConfig, testServers: TestServers) {
     this.config = config;
+    this.#testServers = testServers;
   }
 
   get name(): string {
@@ -49,27 +45,25 @@ export class Machine {
   }
 
   get pid(): number {
-    return this.#process!.child.pid!;
+    return this.process!.pid;
+  }
+
+  get log(): readonly string[] {
+    return this.process?.log ?? [];
   }
 
   get isRunning(): boolean {
-    return this.#process?.child.exitCode === null && this.#process.child.signalCode === null;
+    return this.process?.running === true;
   }
 
   start(...extra: readonly string[]): void {
     const flags = [...CHEAP_PASSWORDS, ...this.flags, ...extra];
-    this.#process = launch(this.binary, this.config, { founding: "in-flags", flags });
-    this.log = this.#process.log;
+    this.process = this.#testServers.own(new Server(this.binary, this.config, { founding: "in-flags", flags }));
     this.run++;
   }
 
-  exited(): Promise<Exit> {
-    return this.#process!.exited;
-  }
-
   async end(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<Exit | undefined> {
-    this.#process?.child.kill(signal);
-    return this.#process?.exited;
+    return this.process?.end(signal);
   }
 
   /** Kills it, and deletes its data. */
@@ -91,13 +85,11 @@ export class Machine {
 
   /** Runs `walnut autopilot` on its data directory. */
   order(kind: "continue" | "set-aside" | "restore", ...flags: readonly string[]): Promise<Output> {
-    const [command, ...first] = walnut().command;
-    return run(command!, [...first, "autopilot", kind, this.config.dataDir, ...flags]);
+    return runWalnut("autopilot", kind, this.config.dataDir, ...flags);
   }
 
   describe(): string {
-    const telling = this.log.filter((line) => /autopilot|backup|"level":"(error|fatal|panic)"|^[^{]/.test(line));
-    return [`${this.name}${this.isRunning ? "" : ", not running"}:`, ...telling.slice(-12)].join("\n");
+    return this.process?.summary(this.name) ?? `${this.name}, not started`;
   }
 }
 
@@ -113,12 +105,13 @@ export class Fleet {
     this.#testServers = testServers;
     this.#peerTls = hasPeerTls ? testServers.peerTls() : undefined;
     this.membersFile = join(testServers.folder, "members");
+    testServers.after(() => this.#clients.forEach((client) => client.close()));
   }
 
   /** Machines that are not started yet. */
   async add(...names: readonly string[]): Promise<Machine[]> {
     for (const name of names)
-      this.machines.push(new Machine(await this.#testServers.memberConfig(name, this.#peerTls)));
+      this.machines.push(new Machine(await this.#testServers.memberConfig(name, this.#peerTls), this.#testServers));
     return this.machines.slice(-names.length);
   }
 
@@ -193,10 +186,9 @@ export class Fleet {
   }
 
   doctor(machines: readonly Machine[], ...flags: readonly string[]): Promise<Output> {
-    const [command, ...first] = walnut().command;
     const user = this.#user === undefined ? [] : [`--user=${ROOT.name}:${ROOT.password}`];
     const endpoints = `--endpoints=${machines.map(({ url }) => url).join(",")}`;
-    return run(command!, [...first, "doctor", endpoints, "--skip=disks,peer-certificates", ...user, ...flags]);
+    return runWalnut("doctor", endpoints, "--skip=disks,peer-certificates", ...user, ...flags);
   }
 
   /** The steps of a member's return since a time, each with its second, to see where the time went. */
@@ -212,11 +204,6 @@ export class Fleet {
 
   describe(): string {
     return this.machines.map((machine) => machine.describe()).join("\n");
-  }
-
-  async close(): Promise<void> {
-    for (const client of this.#clients.values()) client.close();
-    await Promise.all(this.machines.map((machine) => machine.end()));
   }
 }
 

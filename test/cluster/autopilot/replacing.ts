@@ -108,7 +108,7 @@ export const resize: Scenario = (options) =>
           () => !machine.isRunning,
           () => `an exit\n${machine.describe()}`,
         );
-        assert.equal((await machine.exited()).code, 0, machine.describe());
+        assert.equal((await machine.process!.exited).code, 0, machine.describe());
       }
       return machines.slice(2);
     });

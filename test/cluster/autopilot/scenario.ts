@@ -22,14 +22,7 @@ export interface ScenarioOptions {
 export type Scenario = (options: ScenarioOptions) => Promise<void>;
 
 export function withFleet(hasPeerTls: boolean, body: (fleet: Fleet) => Promise<void>): Promise<void> {
-  return TestServers.with(async (testServers) => {
-    const fleet = new Fleet(testServers, { hasPeerTls });
-    try {
-      await body(fleet);
-    } finally {
-      await fleet.close();
-    }
-  });
+  return TestServers.with((testServers) => body(new Fleet(testServers, { hasPeerTls })));
 }
 
 /** Flags for Walnut and etcd. A small log makes new members get a snapshot, as they do in a cluster that has run for long. */

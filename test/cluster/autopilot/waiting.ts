@@ -74,7 +74,7 @@ export const wrongLists: Scenario = (options) =>
     startAll([m3], pilotFlags(options, machines));
     const founders = await fleet.untilVoters(machines);
     startAll([twin], pilotFlags(options, machines));
-    assert.equal((await twin.exited()).code, 1);
+    assert.equal((await twin.process!.exited).code, 1);
     options.print(twin.describe());
     startAll([twin], [...pilotFlags(options, machines), `--initial-advertise-peer-urls=${peerUrl(m3.config)}`]);
     options.print(await twin.waits("duplicate"));

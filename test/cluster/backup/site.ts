@@ -2,12 +2,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
-import { walnut } from "../../support/binaries.js";
+import { runWalnut } from "../../support/recovered.js";
 import { useS3Environment } from "../../support/s3-environment.js";
 import { S3Proxy } from "../../support/s3-proxy.js";
 import { Seaweedfs } from "../../support/seaweedfs.js";
 import { TestServers } from "../../support/servers.js";
-import { run, type Output } from "../../support/tools.js";
+import { type Output } from "../../support/tools.js";
 import { Fleet } from "../autopilot/fleet.js";
 
 export class Site {
@@ -16,7 +16,6 @@ export class Site {
   /** All processes reach the store through it, unless `isDirect`. */
   readonly proxy: S3Proxy;
   readonly #keyFlags: readonly [recipient: string, identity: string];
-  readonly #fleets: Fleet[] = [];
 
   private constructor(testServers: TestServers, store: Seaweedfs, proxy: S3Proxy, keyFlags: [string, string]) {
     this.testServers = testServers;
@@ -32,26 +31,20 @@ export class Site {
       writeFileSync(path, `${identity}\n`, { mode: 0o600 });
       const store = await Seaweedfs.start();
       const proxy = await S3Proxy.start(store);
+      testServers.after(() => proxy.close().then(() => store.stop()));
       useS3Environment(isDirect ? store.env : proxy.env);
       const recipient = await identityToRecipient(identity);
       const site = new Site(testServers, store, proxy, [
         `--backup-recipient=${recipient}`,
         `--backup-identity-file=${path}`,
       ]);
-      try {
-        return await body(site);
-      } finally {
-        await Promise.all(site.#fleets.map((fleet) => fleet.close()));
-        await proxy.close();
-        await store.stop();
-      }
+      return body(site);
     });
   }
 
   /** For one cluster. */
   fleet(hasPeerTls = false): Fleet {
-    this.#fleets.push(new Fleet(this.testServers, { hasPeerTls }));
-    return this.#fleets.at(-1)!;
+    return new Fleet(this.testServers, { hasPeerTls });
   }
 
   /** The flags of an encrypted backup. */
@@ -61,7 +54,6 @@ export class Site {
 
   /** Runs a command that reads a backup. */
   command(words: readonly string[], prefix: string, ...flags: readonly string[]): Promise<Output> {
-    const [command, ...first] = walnut().command;
-    return run(command!, [...first, ...words, this.store.url(prefix), this.#keyFlags[1], ...flags]);
+    return runWalnut(...words, this.store.url(prefix), this.#keyFlags[1], ...flags);
   }
 }

@@ -25,6 +25,7 @@ import { assertAlertsFire } from "./alerts.js";
 import { testUpgradesOfParents } from "./dependency.js";
 import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
 import { hostOf, Members, type Secrets } from "./members.js";
+import { revokeAsInManual } from "./revocation.js";
 
 const PASSWORD = "sesame";
 const identity = await generateX25519Identity();
@@ -357,6 +358,14 @@ test("a real API server", async (t) => {
         await plane.kubectl(["delete", "secret", secret]);
         await assert.rejects(install("mutual", MUTUAL), /is missing.*Restore the Secret/);
       });
+
+      await t.test(
+        "gets a revocation from the manual's commands, which ends that certificate in each pod",
+        async (sub) => {
+          await install("walnut", MUTUAL);
+          await revokeAsInManual(sub, access[1]!);
+        },
+      );
 
       await t.test("gets a NetworkPolicy only on request, and the notes say which ports are open", async () => {
         const after = async (values: object): Promise<string> => {

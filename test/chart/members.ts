@@ -15,7 +15,7 @@ import { mustFind, type Manifest, type PodSpec } from "./helm.js";
 
 const PROBING = { withinMs: 90_000, everyMs: 200 };
 
-/** Contents of files, by the name of the Secret and the key. */
+/** Contents of files as latin1 text, by the name of the Secret and the key. */
 export type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 export const hostOf = (ordinal: number): string => `127.0.0.${11 + ordinal}`;
@@ -35,13 +35,13 @@ export class Members {
   static async start(t: TestContext, manifests: readonly Manifest[], secrets: Secrets): Promise<Members> {
     const members = new Members(TestServers.for(t), mustFind(manifests, "StatefulSet").spec.template.spec);
     for (const { containerPort } of members.#container.ports) members.#ports.set(containerPort, await freePort());
-    members.#writeVolumes(manifests, secrets);
+    for (const ordinal of [0, 1, 2]) members.writeVolumes(ordinal, manifests, secrets);
     await members.#add(0, 1, 2);
     return members;
   }
 
-  /** Writes the files of ConfigMaps and Secrets. All members share every volume but `data`. */
-  #writeVolumes(manifests: readonly Manifest[], secrets: Secrets): void {
+  /** Writes the files of ConfigMaps and Secrets for one pod. */
+  writeVolumes(ordinal: number, manifests: readonly Manifest[], secrets: Secrets): void {
     for (const { name, configMap, secret } of this.#pod.volumes) {
       const files = configMap
         ? mustFind(manifests, "ConfigMap", configMap.name).data
@@ -49,9 +49,12 @@ export class Members {
           ? secrets[secret.secretName]
           : {};
       assert.ok(files !== undefined, `there is no Secret for the volume ${name}`);
-      mkdirSync(join(this.#servers.folder, name), { recursive: true });
+      mkdirSync(this.#folderOf(ordinal, name), { recursive: true });
       for (const [key, content] of Object.entries(files)) {
-        writeFileSync(join(this.#servers.folder, name, key), this.#onLoopback(content));
+        writeFileSync(
+          join(this.#folderOf(ordinal, name), key),
+          configMap ? this.#onLoopback(content) : Buffer.from(content, "latin1"),
+        );
       }
     }
   }
@@ -94,10 +97,12 @@ export class Members {
       text.replace("file://", "").includes(`=${mountPath}`),
     );
     if (mount === undefined) return text;
-    return text.replace(
-      mount.mountPath,
-      join(this.#servers.folder, mount.name === "data" ? `data-${ordinal}` : mount.name),
-    );
+    return text.replace(mount.mountPath, this.#folderOf(ordinal, mount.name));
+  }
+
+  /** The pods share only the volume `backup`. */
+  #folderOf(ordinal: number, volume: string): string {
+    return join(this.#servers.folder, volume === "backup" ? volume : `${volume}-${ordinal}`);
   }
 
   #launch(ordinal: number): Running {

@@ -9,6 +9,7 @@ import { walnut } from "../support/binaries.js";
 import { asBytes } from "../support/client.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { runWalnut } from "../support/recovered.js";
+import { SecureSite } from "../support/secure-site.js";
 import { type Server, TestServers } from "../support/servers.js";
 
 const FULL = /walnut: prefix quota exceeded: \\?"\/apps\/shop\/\\?" may hold 1\.0 kB; delete keys/;
@@ -96,6 +97,14 @@ test("a member without the quota lets writes pass, and all members keep the same
   await other.client.call("DeleteRange", { key: asBytes("/apps/"), range_end: asBytes("/apps0") });
   await limited.client.put(KEY, VALUE);
   await cluster.sameHash("with different quotas");
+});
+
+test("the file `quotas` of a cluster directory applies", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  writeFileSync(site.path("m1/prod/quotas"), "/apps/*/=1kB\n");
+  await site.start("m1");
+  await site.fails(`walnut put ${KEY} ${VALUE}x --cluster-dir prod`, FULL);
 });
 
 test("an embedded member has quotas too", async (t) => {

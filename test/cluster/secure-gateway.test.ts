@@ -39,6 +39,15 @@ class Gateway {
     });
   }
 
+  /** The first leader that an observer of this election gets; empty if the stream ends without one. */
+  async observe(name: string): Promise<string> {
+    const options = { ...this.#site.tls(this.#folder), method: "POST", headers: this.#headers, agent: false };
+    const call = request(`${this.#site.urls[0]}/v3/election/observe`, options).end(`{"name":"${btoa(name)}"}`);
+    const [response] = (await once(call, "response")) as [AsyncIterable<Buffer>];
+    for await (const chunk of response) return String(chunk);
+    return "";
+  }
+
   get(member = 0): Promise<string> {
     return this.post(member, "kv/range", KEY);
   }
@@ -89,6 +98,10 @@ test("a certificate identifies its user at the gateway, but not for a web page o
   assert.match(await new Gateway(site, "shop", { authorization: "x" }).get(), INVALID);
   const web = await addWeb(site);
   assert.match(await web.post(0, "cluster/member/list", {}), /user name is empty/);
+  const election = "/shop/election/campaign";
+  assert.match(await shop.observe(election), /"kv":/);
+  for (const stranger of [web, new Gateway(site, "other")]) assert.equal(await stranger.observe(election), "");
+  assert.match(await new Gateway(site, "shop", { origin: "https://page.example" }).observe(election), /^a web page/);
 
   const [url] = site.urls as [string];
   const overSocket = async (origin?: string): Promise<string> => {
@@ -117,6 +130,7 @@ test("a certificate identifies its user at the gateway, but not for a web page o
   await site.stop("m1");
   await site.start("m1", ["--cluster-dir=prod", "--gateway-cert-auth=false"]);
   assert.match(await shop.get(), /^400 CommonName of client/);
+  assert.match(await shop.observe(election), /^CommonName of client/);
 });
 
 test("a token in use stays valid on members that restart, also without its own member, until the password changes", async (t) => {

@@ -123,6 +123,16 @@ test("the folder's list applies with certificates from elsewhere, as does one be
   await site.fails(version(site, "b"), REJECTED);
 });
 
+test("a list that lies only beside the authority's key applies", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.must(`mkdir m1/keys; cp prod/client-ca-key.pem m1/keys; walnut certificate m1 --etcd-member ${DIR} -o a`);
+  await site.start("m1", ["--cluster-dir=prod", "--ca-key-file=keys/client-ca-key.pem"]);
+  await site.must(`${version(site, "a")}; walnut authority revoke a/cert.pem ${DIR}; cp prod/*.crl m1/keys`);
+  await site.fails(version(site, "a"), REJECTED);
+  await site.must(`walnut get a ${DIR}`);
+});
+
 test("of simultaneous commands, each that succeeds has taken effect", async (t) => {
   const site = new SecureSite(t);
   const successes = async (line: string): Promise<number> => {

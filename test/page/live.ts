@@ -1,6 +1,8 @@
 /** The live views in a real browser, against three members of Walnut and of real etcd. `npm run bench -- page` measures the times. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { shellWord } from "../../src/base/shell-word.js";
@@ -86,6 +88,30 @@ for (const binary of [walnut(), reference()]) {
     await checkHarmless(page, open.url);
   });
 }
+
+test("the quota card shows use against limit, the fullest prefix first, and follows the writes", async (t) => {
+  const servers = TestServers.for(t);
+  const file = join(servers.folder, "quotas");
+  writeFileSync(file, "/apps/*/=1kB\n/shop/=1MiB\n");
+  const flags = [`--prefix-quota-file=${file}`];
+  const { client, address } = await servers.start(walnut(), await servers.memberConfig(), { flags });
+  const fill = (key: string, bytes: number): Promise<number> => client.put(key, "x".repeat(bytes - key.length - 64));
+  await fill("/apps/<img src=x>/a", 100);
+  await fill("/shop/a", 2 ** 19);
+  const open = await startOpen(`--endpoints=http://${address}`);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/cluster`);
+  await page.until(has(".quotas th", "/shop/"));
+  const rows = `[...document.querySelectorAll(".quotas tr[data-id]")].map((row) =>
+    [...[...row.cells].map((cell) => cell.textContent), row.querySelector(".meter").className].join("|"))`;
+  const shop = "/shop/|512 KiB of 1.0 MiB|50 %|meter good";
+  assert.deepEqual(await page.evaluate(rows), [shop, "/apps/<img src=x>/|100 B of 1.0 kB|10 %|meter good"]);
+  await fill("/apps/<img src=x>/b", 900);
+  await page.until(has(".quotas td", "100 %"));
+  assert.deepEqual(await page.evaluate(rows), ["/apps/<img src=x>/|1.0 kB of 1.0 kB|100 %|meter critical", shop]);
+  await checkWidths(page, "cluster with quotas");
+  await checkHarmless(page, open.url);
+});
 
 test("with TLS and client certificates, the page has all members of a mixed cluster, and their keys", async (t) => {
   const servers = TestServers.for(t);

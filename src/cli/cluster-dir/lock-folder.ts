@@ -10,14 +10,14 @@ const RETRY_MS = 50;
 const WAIT_MS_MAX = 120_000;
 
 /** The lock ends with the process, and leaves no file that could be copied. @throws ClusterDirError */
-export async function lockFolder(path: string): Promise<void> {
+export async function lockFolder(path: string, pause: (ms: number) => Promise<void> = sleep): Promise<void> {
   if (process.platform === "win32" || !existsSync(path)) return;
   try {
     const fd = openSync(path, "r");
     for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs += RETRY_MS) {
       if (lockDescriptor(fd, path, "database")) return;
       if (waitedMs === 3000) note(`waiting for another process, which has locked ${path}`);
-      await sleep(RETRY_MS);
+      await pause(RETRY_MS);
     }
   } catch (error) {
     // A system without locks must still be able to revoke.

@@ -57,7 +57,7 @@ for (const former of ["etcd", "Walnut with autopilot"]) {
       const printed = await site.must("walnut certificate m3 --etcd-member --cluster-dir prod -o 'for etcd'");
       const command = /\((set -a.*)\)/.exec(printed)![1]!.replace("exec etcd", `exec ${reference().command.join(" ")}`);
       await site.stop("m3");
-      await site.launch("m3", ["bash", "-c", command.replace("/var/lib/etcd", "data")]);
+      await site.launch("m3", ["bash", "-c", command.replace("/var/lib/etcd/cluster", "data")]);
       await site.stop("m1"); // now no write succeeds without etcd
       await writes.goOn();
       await site.start("m1");

@@ -7,7 +7,7 @@ import { textOfFile } from "../../base/text-file.js";
 import { type CertificateRequest, issue, MEMBER_NAME, memberHosts } from "../../net/tls/index.js";
 import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
 import type { ClusterDir } from "./cluster-dir.js";
-import { FILES, type Port, refuse } from "./layout.js";
+import { FILES, type Port, refuse, SUGGESTED_DATA_DIR } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
 import { readConfiguration } from "./configuration.js";
 import type { Files } from "./write-files.js";
@@ -63,7 +63,7 @@ export function etcdSteps(name: string, output: string): string[] {
   return [
     `Wrote ${output}. It must have this path on the machine of ${name}, and etcd's user must own it.`,
     `Stop ${name}, and start etcd with the same data directory:`,
-    `  (set -a; . ${shellWord(join(output, VARIABLES_FILE))}; exec etcd --data-dir /var/lib/etcd)`,
+    `  (set -a; . ${shellWord(join(output, VARIABLES_FILE))}; exec etcd --data-dir ${SUGGESTED_DATA_DIR})`,
     `With systemd, ${VARIABLES_FILE} is an EnvironmentFile.`,
     "",
     "etcd must not be older than the cluster's version, which `walnut endpoint status` shows.",

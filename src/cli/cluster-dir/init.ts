@@ -10,7 +10,7 @@ import { shellPath } from "../../base/shell-word.js";
 import { createAuthority } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { print } from "../print/print.js";
-import { FILES, refuse } from "./layout.js";
+import { FILES, refuse, SUGGESTED_DATA_DIR } from "./layout.js";
 import { lockFolder } from "./lock-folder.js";
 import { newPasswordFile } from "./secrets.js";
 import { makeFolder, namesIn, writeFiles } from "./write-files.js";
@@ -104,7 +104,7 @@ function nextSteps(dir: string, members: readonly ListedMember[], backupUrl: str
   const shareMachine = hosts.some(isLoopback) || new Set(hosts).size < hosts.length;
   const starts = members.map(
     ({ name }, i) =>
-      `     walnut --cluster-dir ${dir} --name ${name} --data-dir ${shareMachine ? `${name}.etcd` : "/var/lib/etcd"}   # on ${hosts[i]}`,
+      `     walnut --cluster-dir ${dir} --name ${name} --data-dir ${shareMachine ? `${name}.etcd` : SUGGESTED_DATA_DIR}   # on ${hosts[i]}`,
   );
   const remarks = [
     ...(members.length % 2 === 0
@@ -130,7 +130,7 @@ ${starts.join("\n")}
 
    With systemd and the Debian package, run this as root instead, with the name of that machine's member:
      cp -rT ${dir} /etc/walnut && chown -R etcd: /etc/walnut
-     printf '%s\\n' ETCD_NAME=${members[0]!.name} ETCD_DATA_DIR=/var/lib/etcd/cluster WALNUT_CLUSTER_DIR=/etc/walnut >> /etc/default/walnut
+     printf '%s\\n' ETCD_NAME=${members[0]!.name} ETCD_DATA_DIR=${SUGGESTED_DATA_DIR} WALNUT_CLUSTER_DIR=/etc/walnut >> /etc/default/walnut
      systemctl restart --no-block etcd
 
 3. When all members run, check the cluster, and give each application a certificate:

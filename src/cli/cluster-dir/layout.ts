@@ -62,3 +62,6 @@ export const IDENTITY_VARIABLE = "WALNUT_BACKUP_IDENTITY_FILE";
 
 /** etcd's default for a restored member, which a cluster directory replaces. */
 export const PEER_URL_DEFAULT = "http://localhost:2380";
+
+/** The data directory in printed commands, as in the manual. Debian's unit has its default, `/var/lib/etcd/default`, beside it. */
+export const SUGGESTED_DATA_DIR = "/var/lib/etcd/cluster";

@@ -6,6 +6,7 @@ import { ETCD_VERSIONS } from "../base/versions/index.js";
 import { CHECK_NAMES } from "../tools/doctor/cluster/facts.js";
 import { IDENTITY_VARIABLE, PEER_URL_DEFAULT, PORTS, SECRETS } from "./cluster-dir/layout.js";
 import { asFlags, type Entry, type Flag, type Flags } from "./command-line/command.js";
+import type { WithMatchingFlags } from "./command-line/flag-types.js";
 import { POINT_HELP, RECOVERY_POINT_HELP } from "./command-line/flag-values.js";
 import { CONNECTION_FLAGS, GLOBAL_FLAGS } from "./connection/global-flag-table.js";
 import * as values from "./command-line/flag-values.js";
@@ -27,95 +28,100 @@ const CHECK_EXIT_CODES = `  1  the command failed
   3  a warning
   4  a critical problem`;
 /** For a revision or a count. */
-const integer = (help: string, usual = 0): Flag => ({ help, parse: values.parseInteger, default: usual });
+const integer = (help: string, usual = 0) => ({ help, parse: values.parseInteger, default: usual }) satisfies Flag;
 const SERVER_HEADING = "Flags for a running server:";
 
-const CLUSTER_DIR: Flags = { "--cluster-dir <dir>": GLOBAL_FLAGS.find(({ name }) => name === "cluster-dir")!.help };
+const CLUSTER_DIR = {
+  "--cluster-dir <dir>": GLOBAL_FLAGS.find(({ name }) => name === "cluster-dir")!.help,
+} satisfies Flags;
 /** Lets one of Walnut's own commands connect, with the names and the variables of etcdctl's flags. */
-const CONNECTION: Flags = { ...asFlags(CONNECTION_FLAGS, SERVER_HEADING), ...CLUSTER_DIR };
-const NO_DESCRIPTIONS: Flags = { "--no-descriptions": "omit the descriptions of the candidates" };
-const OWN_ENDPOINTS: Flags = {
+const CONNECTION = { ...asFlags(CONNECTION_FLAGS, SERVER_HEADING), ...CLUSTER_DIR } satisfies Flags;
+const NO_DESCRIPTIONS = { "--no-descriptions": "omit the descriptions of the candidates" } satisfies Flags;
+const OWN_ENDPOINTS = {
   "--endpoints <urls>": "comma-separated URLs of the cluster; by default those of --cluster-dir",
-};
-const LOAD_CLEAN_UP: Flags = {
+} satisfies Flags;
+const LOAD_CLEAN_UP = {
   "--auto-compact": "compact the history after the keys are deleted",
   "--auto-defrag": "defragment the endpoints at the end",
-};
-const LOAD: Flags = {
+} satisfies Flags;
+const LOAD = {
   "--load <load>": {
     help: "size of the load: s (small), m (medium), l (large) or xl (xLarge)",
     default: "s",
     suggestions: ["s", "m", "l", "xl"],
   },
-};
-const SHOW_LOG_SECRETS: Flags = {
+} satisfies Flags;
+const SHOW_LOG_SECRETS = {
   "--show-secrets": "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
-};
-const SHOW_SECRETS: Flags = { "--show-secrets": "print the values of Kubernetes Secrets and other credentials" };
-const FURTHER_SOURCES: Flags = {
+} satisfies Flags;
+const SHOW_SECRETS = {
+  "--show-secrets": "print the values of Kubernetes Secrets and other credentials",
+} satisfies Flags;
+const FURTHER_SOURCES = {
   "--from <source>": {
     help: "a backup, an archive or the directory of another member, from which lost data is filled in; may be repeated",
     parse: values.collect,
   },
-};
-const HASH_REVISION: Flags = {
+} satisfies Flags;
+const HASH_REVISION = {
   "--rev <revision>": integer("hash the history up to this revision; 0 selects the current one"),
-};
-const NO_LOCK_WAIT: Flags = {
+} satisfies Flags;
+const NO_LOCK_WAIT = {
   "--timeout <duration>": {
     help: "accepted and ignored: this command does not wait for a file",
     parse: values.parseTimeout,
   },
-};
-const LOCK_WAIT: Flags = { "--timeout <duration>": { help: LOCK_WAIT_HELP, parse: values.parseTimeout } };
-const ORDER: Flags = {
+} satisfies Flags;
+const LOCK_WAIT = { "--timeout <duration>": { help: LOCK_WAIT_HELP, parse: values.parseTimeout } } satisfies Flags;
+const ORDER = {
   "--wal-dir <dir>": "the member's --wal-dir, if it has one and is stopped",
   "-y, --yes": "do not ask for confirmation",
-};
-const KEY_SPAN: Flags = {
+} satisfies Flags;
+const KEY_SPAN = {
   "--prefix": "apply to all keys with this prefix",
   "--from-key": "apply to all keys from this key on, in byte order",
-};
-const ASKS_PASSWORD: Flags = {
+} satisfies Flags;
+const ASKS_PASSWORD = {
   "--interactive": {
     help: "prompt for the password (default true); --interactive=false reads it from stdin",
     isOnByDefault: true,
   },
-};
-const CONSISTENCY: Flags = {
+} satisfies Flags;
+const CONSISTENCY = {
   "--consistency <value>": {
     help: "l (linearizable) or s (serializable, answered by one member alone)",
     default: "l",
     suggestions: ["l", "s"],
   },
-};
-const ALL_MEMBERS: Flags = { "--cluster": "use the client URLs of all members as endpoints" };
-const WAL_DIR: Flags = { "--wal-dir <dir>": "the directory of the log, if it is not in the data directory" };
-const BACKUP_KEY: Flags = {
+} satisfies Flags;
+const ALL_MEMBERS = { "--cluster": "use the client URLs of all members as endpoints" } satisfies Flags;
+const WAL_DIR = { "--wal-dir <dir>": "the directory of the log, if it is not in the data directory" } satisfies Flags;
+const BACKUP_KEY = {
   "--backup-identity-file <file>": `the private keys of an encrypted backup; by default $${IDENTITY_VARIABLE}`,
-};
-const BACKUP: Flags = {
+} satisfies Flags;
+const BACKUP = {
   ...BACKUP_KEY,
   "--timeline <number>": {
     help: "which timeline of the backup to read (a restore begins a new one); by default the newest, or the one that contains the given time",
     parse: values.parseTimeline,
   },
-};
-const REPLAY_SOURCE: Flags = {
+} satisfies Flags;
+const REPLAY_SOURCE = {
   "--base <file>": "a snapshot from which the log continues, if the log does not begin at entry 1",
   ...WAL_DIR,
   ...BACKUP,
-};
-const RESTORE_SOURCE: Flags = {
+} satisfies Flags;
+const RESTORE_SOURCE = {
   "--skip-hash-check": "do not verify the hash; needed for a file that was copied from a data directory",
   "--to <point>": { help: `for a backup, an earlier state: ${POINT_HELP}`, parse: values.parsePointOrEnd },
   ...BACKUP,
-};
+} satisfies Flags;
 
 // ---- the commands ---------------------------------------------------------------------------------------------------
 
-/** The commands and groups by the task under which the help lists them, in the order of the help. */
-export const COMMANDS_BY_TASK: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
+type Table = Readonly<Record<string, Readonly<Record<string, Entry>>>>;
+
+const TABLE = {
   "Use keys": {
     get: {
       summary: "Read a key or a range of keys",
@@ -1297,4 +1303,7 @@ ${CHECK_EXIT_CODES}`,
     },
     help: { summary: "Show the help of a command" },
   },
-};
+} as const satisfies Table;
+
+/** The commands and groups by the task under which the help lists them, in the order of the help. */
+export const COMMANDS_BY_TASK: Table = TABLE satisfies WithMatchingFlags<typeof TABLE>;

@@ -6,7 +6,7 @@ import { openBackupDependencies } from "../../backup/continuous/node/index.js";
 import { fetchArchive } from "../../backup/archive/index.js";
 import { shellPath } from "../../base/shell-word.js";
 import { NodeDisk } from "../../base/platform/node/index.js";
-import type { ArchiveFlags } from "./flags.js";
+import { type GivenArchiveFlags } from "./flags.js";
 import type { OwnContext } from "../command-line/command.js";
 import { print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
@@ -19,7 +19,7 @@ const OF_FOLDER = ["--archive-command", "--archive-timeout"];
 export async function archiveRun(
   { givenFlags, reject, rejectUrl }: OwnContext,
   [dataDir]: [string],
-  given: ArchiveFlags,
+  given: GivenArchiveFlags,
 ): Promise<void> {
   const isUrl = isBackupUrl(given.to);
   const wayOut =

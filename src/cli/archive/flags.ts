@@ -4,9 +4,9 @@ import { parseTime } from "../../base/typed-values.js";
 export { parseInterval, parseTime } from "../../base/typed-values.js";
 
 /** The values of the flags of `archive run`, as they were given; the functions here read them. */
-export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
+export interface GivenArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly to: string;
-  readonly snapshotInterval: string;
+  readonly snapshotInterval?: string;
   readonly copyInterval: string;
   readonly keep: string;
   readonly maxReadRate: string;
@@ -19,6 +19,9 @@ export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly backupRehearsalInterval: string;
   readonly scratch?: string;
 }
+
+/** The same with the default that depends on the destination. */
+export type ArchiveFlags = GivenArchiveFlags & { readonly snapshotInterval: string };
 
 /** The values of the flags of `archive verify`. */
 export interface VerifyFlags {

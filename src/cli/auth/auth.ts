@@ -62,7 +62,6 @@ interface UserOptions {
   readonly notInteractive?: boolean;
   readonly newUserPassword?: string;
   readonly noPassword?: boolean;
-  readonly detail?: boolean;
 }
 
 export const userAdd: Run<UserOptions> = async ({ io, client, printer }, args, options) => {
@@ -90,7 +89,7 @@ export const userDelete: Run<object> = async ({ client, printer }, args) => {
   printer.show(plain(methods.userDelete, await client.auth(methods.userDelete, { name }), `User ${name} deleted\n`));
 };
 
-export const userGet: Run<UserOptions> = async (context, args, { detail }) => {
+export const userGet: Run<{ detail?: boolean }> = async (context, args, { detail }) => {
   const { io, client, printer } = context;
   const name = oneOf(args, "user get command requires user name as its argument");
   const response = await client.auth(methods.userGet, { name });
@@ -121,7 +120,11 @@ export const userList: Run<object> = async ({ client, printer }, args) => {
   });
 };
 
-export const userPasswd: Run<UserOptions> = async ({ io, client, printer }, args, { notInteractive }) => {
+export const userPasswd: Run<{ notInteractive?: boolean }> = async (
+  { io, client, printer },
+  args,
+  { notInteractive },
+) => {
   const name = oneOf(args, "user passwd command requires user name as its argument");
   const password = await passwordFor(name, notInteractive === true, io);
   const response = await client.auth(methods.userChangePassword, { name, password, hashedPassword: "" });

@@ -34,8 +34,8 @@ type Step = "add" | "switch" | "remove";
 export interface AuthorityFlags {
   readonly clusterDir?: string;
   readonly only?: Port | Secret;
-  readonly all?: true;
-  readonly force?: true;
+  readonly all?: boolean;
+  readonly force?: boolean;
 }
 
 /** What one step replaces. */
@@ -45,12 +45,12 @@ interface Parts {
 }
 
 const commandFor =
-  (step: Step) =>
-  (_context: OwnContext, _args: [], flags: AuthorityFlags): Promise<void> =>
+  <Name extends keyof AuthorityFlags>(step: Step) =>
+  (_context: OwnContext, _args: [], flags: Pick<AuthorityFlags, Name | "clusterDir">): Promise<void> =>
     runAuthority(step, flags);
-export const authorityAdd = commandFor("add");
-export const authoritySwitch = commandFor("switch");
-export const authorityRemove = commandFor("remove");
+export const authorityAdd = commandFor<"only" | "all">("add");
+export const authoritySwitch = commandFor<"force">("switch");
+export const authorityRemove = commandFor<"force">("remove");
 
 /** @throws ClusterDirError, TlsError, BackupError, or an error of the client; no file is changed then */
 async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {

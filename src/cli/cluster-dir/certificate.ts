@@ -23,11 +23,11 @@ export interface CertificateFlags extends Rights {
   readonly clusterDir?: string;
   readonly output?: string;
   readonly secret?: string;
-  readonly gateway?: true;
-  readonly etcdMember?: true;
+  readonly gateway?: boolean;
+  readonly etcdMember?: boolean;
   /** Milliseconds. */
   readonly validFor?: number;
-  readonly force?: true;
+  readonly force?: boolean;
 }
 
 /** X.509 limits a common name to 64 characters, and clients separate the password from the name with a colon. */

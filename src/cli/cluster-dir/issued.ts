@@ -103,7 +103,7 @@ export const userOf = (subject: string): string | undefined =>
   (/(?:^|, ?)CN=([^,]+)/.exec(subject) ?? /^O=([^,]+)$/.exec(subject))?.[1];
 
 /** @throws ClusterDirError, TlsError */
-export async function authorityList(_context: OwnContext, _args: [], flags: IssuedFlags): Promise<void> {
+export async function authorityList(_context: OwnContext, _args: [], flags: { clusterDir?: string }): Promise<void> {
   const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
   const [issued, revoked] = [issuedBy(folder), revokedIn(folder)];
   const unlisted = [...revoked].filter((serial) => !issued.some((each) => each.serial === serial));

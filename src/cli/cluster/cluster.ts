@@ -67,7 +67,11 @@ export const memberRemove: Run<object> = async ({ client, printer }, args) => {
 };
 
 /** `member update` */
-export const memberUpdate: Run<MemberUrlOptions> = async ({ client, printer }, args, { peerUrls }) => {
+export const memberUpdate: Run<Pick<MemberUrlOptions, "peerUrls">> = async (
+  { client, printer },
+  args,
+  { peerUrls },
+) => {
   const id = memberIdOf(args);
   printer.memberUpdate(id, await client.memberUpdate({ ID: id, peerURLs: urlsOf(peerUrls) }));
 };

@@ -9,7 +9,8 @@ import type { CommandIo } from "./command-io.js";
 
 /**
  * Flags by their form in the help: `--json`, `-y, --yes` or `--wal-dir <dir>`. A text is the help of a flag that needs nothing else. The code gets
- * each value under the flag's name in camel case (`walDir`); a switch that is not given is false.
+ * each value under the flag's name in camel case (`walDir`); a switch that is not given is false. The `flags: never` below admits any function,
+ * because `flag-types.ts` compares each one with its own entry.
  */
 export type Flags = Readonly<Record<string, string | Flag>>;
 

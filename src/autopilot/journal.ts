@@ -14,6 +14,8 @@ export interface Wait {
   readonly situation?: string | undefined;
   /** For a member that gets no answer: the names of the others, and what `reason` says after them. */
   readonly unreached?: { readonly names: string; readonly rest: string } | undefined;
+  /** The backup URLs of other members that `reason` names. Only root may see them. */
+  readonly backupUrls?: readonly string[] | undefined;
   /** Whether it lasts until a person acts, as far as can be known. */
   readonly needsPerson: boolean;
   /** The commands that end the wait, ordered so that the one that loses least comes first. */
@@ -43,7 +45,8 @@ export interface JournalContent {
   /** The newest last. */
   readonly actions: readonly JournalRow[];
   /** At most one for each part; `at` is when it began. */
-  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached">)[];
+  readonly waits: readonly (JournalRow &
+    Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached" | "backupUrls">)[];
 }
 
 export const AUTOPILOT_METRICS = {
@@ -109,11 +112,12 @@ export class Journal {
     const last = this.#waits.get(part);
     if (wait === undefined) this.#waits.delete(part);
     else if (last?.reason !== wait.reason) {
-      const { cause, reason, needsPerson, choices, situation, unreached } = wait;
+      const { cause, reason, needsPerson, choices, situation, unreached, backupUrls } = wait;
       const details = {
         ...(choices && { choices }),
         ...(situation !== undefined && { situation }),
         ...(unreached && { unreached }),
+        ...(backupUrls && { backupUrls }),
       };
       this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson: false, ...details });
       this.#total("walnut_autopilot_waits_total", { part, cause }).value++;

@@ -4,6 +4,7 @@
  * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
  * `/metrics` has, too, and the times. The backup's URL goes only to root.
  */
+import { shellWord } from "../base/shell-word.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
 import { isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
@@ -16,6 +17,7 @@ export interface JournalPageOptions {
   readonly settings: AutopilotSettings;
   /** Whether the common name of a client's certificate is a user. */
   readonly clientCertAuth: boolean;
+  readonly backupUrl: string | undefined;
 }
 
 export class JournalPage {
@@ -48,7 +50,7 @@ export class JournalPage {
               ? this.#isRootNow(request.security)
               : (await refusalUnlessRoot(member.access, request, isStranger)) === undefined;
           const body = JSON.stringify(this.#content(member !== undefined, mayRead), (_, value: unknown) =>
-            isRoot || typeof value !== "string" ? value : withoutBackupUrl(value),
+            isRoot || typeof value !== "string" ? value : this.#withoutBackupUrls(value),
           );
           return { status: 200, headers: { "content-type": "application/json" }, body };
         }),
@@ -62,7 +64,16 @@ export class JournalPage {
     const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
     if (wait === undefined) return "the member is starting or stopping";
     const reason = this.#mayReadNow(security, isStranger) ? wait.reason : "its log has the reason";
-    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : withoutBackupUrl(reason)}`;
+    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : this.#withoutBackupUrls(reason)}`;
+  }
+
+  /** Leaves only the scheme of each backup's URL, also where a command quotes it. The longest goes first, as it may begin with another. */
+  #withoutBackupUrls(text: string): string {
+    const urls = [this.#options.backupUrl ?? [], ...this.#journal.content().waits.map((wait) => wait.backupUrls ?? [])];
+    let shown = text;
+    for (const url of urls.flat().sort((a, b) => b.length - a.length))
+      for (const form of [shellWord(url), url]) shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
+    return shown;
   }
 
   #content(isServing: boolean, mayRead: boolean): object {
@@ -80,6 +91,7 @@ export class JournalPage {
       actions: actions.map(shown),
       waits: waits.map((wait) => ({
         ...shown(wait),
+        backupUrls: undefined,
         ...(!mayRead && { situation: undefined, unreached: undefined }),
         choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
       })),
@@ -103,6 +115,3 @@ export class JournalPage {
     return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
   }
 }
-
-/** Only root may learn where the backup is. */
-const withoutBackupUrl = (text: string): string => text.replace(/\b(s3|file):\/\/\S*[^\s.,']/g, "$1://…");

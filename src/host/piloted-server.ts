@@ -58,7 +58,7 @@ export class PilotedServer {
     this.#parts = settings.parts;
     this.#resources = resources;
     this.#journal = new Journal(platform, (action, reason) => resources.events?.onAction(action, reason));
-    this.#page = new JournalPage({ ...options, settings }, this.#journal);
+    this.#page = new JournalPage({ ...options, settings, backupUrl: dependencies.backup?.service.url }, this.#journal);
     this.#autopilot = new Autopilot(settings, options, {
       platform,
       journal: this.#journal,

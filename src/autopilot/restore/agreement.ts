@@ -31,7 +31,8 @@ export function backupsWait(answers: readonly Answer[]): Wait | undefined {
   };
   if (told.some(({ url }) => url !== told[0]!.url)) {
     const wayOut = "give all members the --backup-url that the cluster used last";
-    return differing("backup URLs", ({ url }) => url || "no backup", wayOut);
+    const backupUrls = told.flatMap(({ url }) => url || []);
+    return { ...differing("backup URLs", ({ url }) => url || "no backup", wayOut), backupUrls };
   }
   // While a key is replaced, some members have the old and the new one. One common key opens what any of them uploads.
   const ids = told.flatMap(({ keyIds }) => keyIds);

@@ -60,6 +60,8 @@ export class UnreachableError extends UnsentError {
   readonly isProxied: boolean;
   /** @internal `reason` with the flags of the commands; undefined without a fault of TLS. */
   readonly tlsAdvice: string | undefined;
+  /** @internal Whether the port of an endpoint was closed. A proxy that refuses says nothing about that. */
+  readonly isRefused: boolean;
 
   constructor(attempts: readonly Attempt[]) {
     const causes = attempts.map(describeAttempt).join("; ");
@@ -71,6 +73,7 @@ export class UnreachableError extends UnsentError {
     super(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause: new Error(reason, { cause }) });
     this.reason = reason;
     this.tlsAdvice = faults.length === 0 ? undefined : [causes, ...faults.map(withFlags)].join(". ");
+    this.isRefused = attempts.some(({ failure, proxy }) => proxy === undefined && codeOf(failure) === "ECONNREFUSED");
     this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
   }
 }
@@ -100,5 +103,7 @@ function describeAttempt({ endpoint, failure, proxy }: Attempt): string {
 
 function reasonOf(failure: Error | undefined): string {
   if (failure === undefined) return "no answer";
-  return ("code" in failure ? MEANINGS[String(failure.code)] : undefined) ?? failure.message;
+  return MEANINGS[codeOf(failure)] ?? failure.message;
 }
+
+const codeOf = (failure: NodeJS.ErrnoException | undefined): string => failure?.code ?? "";

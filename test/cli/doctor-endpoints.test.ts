@@ -27,6 +27,18 @@ test("the printed commands have the user, no password, and no flag that conflict
   assert.ok(sizes.stdout.includes(disarm.slice(disarm.indexOf("walnut"))), sizes.stdout + sizes.stderr);
 });
 
+test("a fault of TLS is told from a closed port", async (t) => {
+  const etcd = await startEtcd();
+  t.after(() => etcd.stop());
+  const endpoints = `--endpoints=${etcd.url.replace("http:", "https:")}`;
+  assert.match(
+    (await doctor([endpoints, "--dial-timeout=30s", "--command-timeout=30s"])).stdout,
+    /running, but TLS fails/,
+  );
+  await etcd.stop();
+  assert.match((await doctor([endpoints, "--dial-timeout=100ms"])).stdout, /Start the members that are down/);
+});
+
 test("a wrong command line ends with 1, before any connection", async () => {
   const endpoints = "--endpoints=http://127.0.0.1:1";
   const faults: readonly (readonly [args: readonly string[], error: RegExp])[] = [

@@ -30,16 +30,21 @@ export function incidentsOf(all: readonly EventRecord[], since: number, remark?:
   const elections = electionsOf(records);
   const changes = elections.map((election) => incidentOfElection(records, election));
   const told = new Set<MemberEvent | undefined>(elections.map((election) => reasonOfElection(records, election).stall));
+  for (const alarm of repeatedAlarms(all, since)) told.add(alarm);
   const others = all.flatMap(({ memberId, events }) =>
     events.flatMap((event) => (told.has(event) ? [] : (maybeIncident(records, memberId, event, elections) ?? []))),
   );
-  const sorted = [...changes, ...others].filter(({ time }) => time >= since).sort((a, b) => a.time - b.time);
-  const alarms = sorted.filter(({ kind }) => kind === "alarm");
-  const isRepeated = (alarm: Incident): boolean => {
-    const before = alarms[alarms.indexOf(alarm) - 1];
-    return before?.sentence === alarm.sentence && alarm.time - before.time < SAME_ALARM_MS;
-  };
-  return sorted.filter((incident) => !isRepeated(incident));
+  return [...changes, ...others].filter(({ time }) => time >= since).sort((a, b) => a.time - b.time);
+}
+
+/** Each member records each change of an alarm. These are the records after the first. */
+function repeatedAlarms(all: readonly EventRecord[], since: number): MemberEvent[] {
+  const alarms = all.flatMap(({ events }) => events.filter((event) => event.kind === "alarm"));
+  const sorted = alarms.filter(({ at }) => at >= since).sort((a, b) => a.at - b.at);
+  return sorted.filter(({ alarm, isRaised, at }, i) => {
+    const before = sorted[i - 1];
+    return before?.alarm === alarm && before.isRaised === isRaised && at - before.at < SAME_ALARM_MS;
+  });
 }
 
 /** What one event means, as far as the member knows by itself; undefined if it is not worth a sentence. */

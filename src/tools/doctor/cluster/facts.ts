@@ -11,6 +11,8 @@ import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
 export interface Unknown {
   /** Why, for example `etcdserver: permission denied`. */
   readonly unknown: string;
+  /** Why no connection was made, if that shows whether a process runs: the port is closed, or TLS fails. */
+  readonly connection?: "refused" | "tls" | undefined;
 }
 
 /** Whether the fact could be read. */

@@ -71,9 +71,10 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
   const hasQuorum = cluster.serving.length > 0;
   const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
   // Only a closed port shows that no process runs.
-  const start = why(member).includes("refused")
-    ? `Start ${name}`
-    : `The process of ${name} hangs or is paused, or its machine cannot be reached. Resume the process, or kill it and start it again`;
+  const start =
+    (member.state as Unknown).connection === "refused"
+      ? `Start ${name}`
+      : `The process of ${name} hangs or is paused, or its machine cannot be reached. Resume the process, or kill it and start it again`;
   const byHand = [
     cluster.checkAgain(`${start}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`),
     step(

@@ -9,9 +9,6 @@ import { suspects } from "./hashes.js";
 
 const IF_NO_START = "If one does not start, run `walnut doctor` on its data directory";
 
-/** The texts with which the client names a fault of TLS. Such a member is running. */
-const TLS_FAULT = /the server (requires|rejects|does not use TLS|accepts none)|x509: |after the TLS handshake/;
-
 /** The waits of autopilot that show another cause for a missing leader than lost members. */
 const OTHER_CAUSES = [
   "peer-tls",
@@ -47,16 +44,17 @@ export function checkQuorum(cluster: ClusterView): Outcome {
 function noAnswer(cluster: ClusterView): Outcome {
   const { strayEndpoints, members } = cluster.facts;
   const waiting = cluster.facts.autopilot.filter(({ isServing }) => !isServing);
-  const silent = [
+  const failures = [
     ...members.filter(({ id }) => !waiting.some(({ memberId }) => memberId === id)).map(({ state }) => state),
     ...strayEndpoints
       .filter((stray) => !waiting.some(({ endpoint }) => endpoint === stray.endpoint))
       .map(({ answer }) => answer),
-  ].flatMap((fact) => ("unknown" in fact ? [fact.unknown] : []));
+  ].flatMap((fact) => ("unknown" in fact ? [fact] : []));
+  const silent = failures.map(({ unknown }) => unknown);
   const steps =
     waiting.length > 0
       ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
-      : silent.length > 0 && silent.every((why) => TLS_FAULT.test(why))
+      : failures.length > 0 && failures.every(({ connection }) => connection === "tls")
         ? [step("The members are running, but TLS fails. Correct that as described, and check again")]
         : [
             step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),

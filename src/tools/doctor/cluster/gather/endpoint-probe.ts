@@ -86,7 +86,8 @@ export class EndpointProbe {
       return { list: { clusterId: (header?.clusterId ?? 0n).toString(16), members }, isUnreachable: false };
     } catch (error) {
       this.#needsLogin ||= isTokenProblem(error);
-      return { list: { unknown: reasonOf(error) }, isUnreachable: unreachableIn(error) !== undefined };
+      const list = { unknown: reasonOf(error), connection: connectionFaultOf(error) };
+      return { list, isUnreachable: unreachableIn(error) !== undefined };
     }
   }
 
@@ -98,9 +99,8 @@ export class EndpointProbe {
       this.#needsLogin ||= isTokenProblem(error);
       const metrics = await this.metrics();
       const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
-      return (
-        sample ?? { unknown: `${unreachableIn(error) === undefined ? `${this.endpoint}: ` : ""}${reasonOf(error)}` }
-      );
+      const place = unreachableIn(error) === undefined ? `${this.endpoint}: ` : "";
+      return sample ?? { unknown: place + reasonOf(error), connection: connectionFaultOf(error) };
     }
   }
 
@@ -217,6 +217,11 @@ export function singleClient(endpoint: string, options: ClientOptions): Client {
 /** A signal that aborts after a time in milliseconds, which may be any number. */
 export function timeout(ms: number): AbortSignal {
   return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), 2 ** 31 - 1));
+}
+
+function connectionFaultOf(error: unknown): Unknown["connection"] {
+  if (tlsAdviceOf(error) !== undefined) return "tls";
+  return unreachableIn(error)?.isRefused === true ? "refused" : undefined;
 }
 
 /** Why a request has failed, with the flag that helps. */

@@ -57,10 +57,13 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
   if (found !== undefined) return found;
   const reasons = [...visits]
     .filter(([endpoint]) => member.clientUrls.some((url) => isSameAddress(url, endpoint)))
-    .map(([endpoint, visit]) =>
-      isKnown(visit) ? `${endpoint}: another member answers, ${visit.sample.id}` : visit.unknown,
+    .map(([endpoint, visit]): Unknown =>
+      isKnown(visit) ? { unknown: `${endpoint}: another member answers, ${visit.sample.id}` } : visit,
     );
-  return { unknown: reasons.join("; ") || "it has no client URL" };
+  return {
+    unknown: reasons.map(({ unknown }) => unknown).join("; ") || "it has no client URL",
+    connection: (["tls", "refused"] as const).find((fault) => reasons.some((each) => each.connection === fault)),
+  };
 }
 
 /** Those of the endpoints that neither answer as a member nor are an address of a silent one. */

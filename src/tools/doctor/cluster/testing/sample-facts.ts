@@ -45,7 +45,8 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     clientUrls: [endpoint],
     isLearner: false,
   };
-  if (change === "down") return { ...listed, state: { unknown: `${endpoint}: connection refused` } };
+  if (change === "down")
+    return { ...listed, state: { unknown: `${endpoint}: connection refused`, connection: "refused" } };
   const { member, ...changed } = change;
   const state: MemberState = {
     endpoint,

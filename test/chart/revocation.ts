@@ -36,6 +36,8 @@ export async function revokeAsInManual(t: TestContext, kubeconfig: string): Prom
     `cd ${folder}; curl -sSf --noproxy '*' --cacert ca.crt --cert tls.crt --key tls.key ${urlOf(ordinal)}/version`;
 
   await site.must(manual("Replace the authorities") + new Section("Revoke a certificate").inline("step revoke"));
+  // The list is binary, and must survive the download for a later revocation.
+  await site.must(`mv authorities first\n${manual("Replace the authorities")}cmp {first,authorities}/*.crl`);
   const updated = await secrets();
   const order = [1, 0, 2]; // at first, the pod in which doctor runs lacks the list
   for (const [at, ordinal] of order.entries()) {

@@ -14,13 +14,14 @@ export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
   commands: ["--max-semi-space-size=8"],
 };
 
-/** By how much the heap grows between two full collections, at the start and under load (`server/memory/heap-growth.ts`). Buffers count towards it. */
-export const BUSY_GROWTH_PERCENT = 200;
-
-/** The flag is not on the command line, where one that a later Node lacks would prevent the start. */
-export function setHeapGrowth(percent: number): void {
-  setFlagsFromString(`--heap-growing-percent=${percent}`);
-}
+/** Buffers count towards the growth of the heap, so V8's own limit causes many full collections. */
+const HEAP_FLAGS = ["--heap-growing-percent=200"];
+/** At a few dozen writes a second, V8's quick compiler would begin late, and its expensive one before that pays. Nodes before 24 lack the first. */
+const COMPILER_FLAGS = [
+  "--invocation-count-for-maglev=50",
+  "--minimum-invocations-after-ic-update=50",
+  "--invocation-count-for-turbofan=15000",
+];
 
 /**
  * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,
@@ -53,6 +54,8 @@ export function setFlagsOf(role: Role): void {
   const load = createRequire(process.execPath);
   const hasTls = process.argv.some((argument) => argument.includes("https://"));
   for (const name of [...SERVER_BUILTINS, ...(hasTls ? TLS_BUILTINS : [])]) load(`node:${name}`);
-  setHeapGrowth(BUSY_GROWTH_PERCENT);
+  const hasMaglev = Number.parseInt(process.versions.node, 10) >= 24;
+  // On the command line, a flag that a later Node lacks would prevent the start.
+  for (const flag of [...HEAP_FLAGS, ...(hasMaglev ? COMPILER_FLAGS : [])]) setFlagsFromString(flag);
   process.env["UV_THREADPOOL_SIZE"] ??= String(POOL_THREADS);
 }

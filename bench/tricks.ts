@@ -64,9 +64,6 @@ const replacing =
     return commandIn(name);
   };
 
-const emptied = (name: string, file = "chunk-common.cjs"): Removal =>
-  replacing(file, `function ${name}() {`, `function ${name}() { return;`);
-
 /** With any flag, the command does not restart Node with its own. */
 const otherFlag: Removal = () => ["--no-deprecation", join(PROJECT, "dist/package/walnut.cjs")];
 
@@ -76,8 +73,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
     work: start,
     tricks: {
       "lazy-modules": bundlerStep,
-      minify: bundlerStep,
-      "early-builtins": replacing("walnut.cjs", "load(`node:${name}`);", ";"),
+      "early-builtins": replacing("chunk-role.cjs", "load(`node:${name}`);", ";"),
       "code-cache": replacing("walnut.cjs", "this.#compiled.get(file)", "void 0"),
     },
   },
@@ -103,20 +99,17 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
     title: "2,000 puts of 100 KB",
     work: puts(2_000, 100_000),
     tricks: {
-      "heap-growth": replacing(
-        "chunk-role.cjs",
-        "function setHeapGrowth(percent) {",
-        "function setHeapGrowth() { return;",
-      ),
+      "heap-growth": replacing("chunk-role.cjs", "...HEAP_FLAGS, ", ""),
     },
   },
   {
-    title: "30,000 puts of 2 KB, one at a time",
-    work: async (server, generator) => {
-      await pause(FIRST_RUN_MS);
-      return puts(30_000, 2048, 1)(server, generator);
+    title: "3,000 puts of 2 KB, one at a time",
+    work: puts(3_000, 2048, 1),
+    tricks: {
+      compilers: replacing("chunk-role.cjs", "hasMaglev ?", "false ?"),
+      "plain-members": bundlerStep,
+      "direct-calls": bundlerStep,
     },
-    tricks: { "calm-heap": emptied("adaptHeapGrowth", "chunk-run2.cjs") },
   },
   {
     title: "45 s after 10,000 puts of 2 KB",
@@ -125,7 +118,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
       await pause(45_000);
       return { "anonymous MB": memoryOf(server.pid).anonymousBytes / 1e6 };
     },
-    tricks: { trim: emptied("returnFreedMemory") },
+    tricks: { trim: replacing("chunk-common.cjs", "function returnFreedMemory() {", "$& return;") },
   },
 ];
 

@@ -7,12 +7,13 @@ import { builtinModules, SourceMap } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { parseArgs } from "node:util";
 import { rolldown } from "rolldown";
-import { minifySync } from "rolldown/utils";
 import { rejectMissingTraces } from "./code-edits.mjs";
+import { withDirectCalls } from "./direct-calls.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./module-patterns.mjs";
-import { threadCode, threadFiles, withoutSpaces } from "./thread-code.mjs";
+import { withPlainMembers } from "./plain-members.mjs";
+import { threadCode, threadFiles } from "./thread-code.mjs";
 
 const root = join(import.meta.dirname, "..");
 const compiled = join(root, "dist/src");
@@ -108,6 +109,18 @@ const sources = {
   },
 };
 
+/** For the modules that requests pass through. Keys, tokens and the objects that programs hold stay private, so that they are never printed. */
+const plainMembers = {
+  name: "plain-members",
+  transform: {
+    filter: {
+      id: /[/\\]dist[/\\]src[/\\](base|raft|storage|net[/\\](?!tls|channel)|server[/\\](?!auth|credentials|member.access))/,
+      code: "this.#",
+    },
+    handler: (code) => (without === "plain-members" ? null : { code: withPlainMembers(code), map: null }),
+  },
+};
+
 /** The modules of the packages that `awsSdk` has bundled. */
 const awsModules = [];
 
@@ -194,11 +207,7 @@ function declarationsOf(paths) {
     const name = `types/${relative(compiled, path).replaceAll(sep, "/")}`;
     if (found.has(name)) return;
     const text = readFileSync(path, "utf8").replace(/\n\/\/# sourceMappingURL=.*/, "");
-    // Tabs take a quarter of the space of the compiler's indentation.
-    found.set(
-      name,
-      text.replace(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4)),
-    );
+    found.set(name, text);
     for (const [, other] of text.matchAll(/(?:from|import\() ?"(\.[^"]+)\.js"/g))
       visit(join(dirname(path), `${other}.d.ts`));
   };
@@ -212,7 +221,7 @@ async function pageFiles() {
   const page = await rolldown({ input: join(compiled, "tools/explorer/page/main.js"), platform: "browser" });
   const { output } = await page.generate({ format: "iife", strict: true });
   return [
-    ["page/page.js", minifySync("page.js", output[0].code, { compress: false, mangle: false }).code],
+    ["page/page.js", output[0].code],
     ...["index.html", "style.css", "live.css", "timeline.css"].map((name) => [
       `page/${name}`,
       readFileSync(join(source, name), "utf8"),
@@ -228,7 +237,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [awsSdk, sources],
+  plugins: [awsSdk, sources, plainMembers],
 });
 const { output } = await bundle.generate({
   dir: folder,
@@ -254,26 +263,11 @@ const lazy = chunks.map(({ fileName, code }) => [
   fileName,
   withoutRequire(without === "lazy-modules" ? code : withLazyModules(code)),
 ]);
-// Other packages and the generated codecs are the largest part of this package, which has most of them twice. Nobody reads them here.
-const MINIFIED = ["aws-sdk", "age", "ws", "prom-client", "messages"];
-const chunkNames = chunks.map(({ fileName }) => fileName);
-if (without === undefined)
-  rejectUnmatched(
-    MINIFIED.map((name) => `chunk-${name}.cjs`),
-    chunkNames,
-  );
-const isMinified = ({ name, moduleIds }) =>
-  MINIFIED.includes(name) || (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
-const toMinify = new Set(chunks.filter(isMinified).map(({ fileName }) => fileName));
-// Walnut's own classes and functions keep their names, for stack traces and for programs that print them.
-const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !== "chunk-messages.cjs" } });
-const minified = (name, code) =>
-  toMinify.has(name) && without !== "minify" ? minifySync(name, code, minifyOptions(name)).code : code;
+const direct = without === "direct-calls" ? lazy : [...withDirectCalls(new Map(lazy))];
 // One character beyond Latin-1 would make V8 keep the whole text of a file with two bytes for each.
 const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 const inAscii = (code) => (without === "ascii" ? code : code.replace(/[\u0080-\uffff]/g, escaped));
-// The bundler's indentation is a twentieth of the text. The lines keep their numbers.
-const codes = lazy.map(([name, code]) => [name, inAscii(minified(name, code)).replace(/^\t+/gm, "")]);
+const codes = direct.map(([name, code]) => [name, inAscii(code)]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);
@@ -285,13 +279,7 @@ const inMemberThread = ([name, code]) => [
 const BACKUP_FILES = "backup-thread-files.cjs";
 const backupFiles = threadFiles(new Map(codes), "backup-thread.cjs");
 const memberFiles = Object.entries(threadFiles(new Map(codes.map(inMemberThread)), "member-thread.cjs"));
-const asText = (copies) =>
-  JSON.stringify(
-    Object.fromEntries(
-      copies.map(([name, code]) => [name, toMinify.has(name.slice("./".length)) ? code : withoutSpaces(code)]),
-    ),
-  );
-const otherFiles = asText(memberFiles.filter(([name]) => !(name in backupFiles)));
+const otherFiles = JSON.stringify(Object.fromEntries(memberFiles.filter(([name]) => !(name in backupFiles))));
 /** What the code of the bundle cannot contain while it is made. */
 const PLACEHOLDERS = {
   WALNUT_BUILD: JSON.stringify(build),
@@ -306,7 +294,7 @@ const PLACEHOLDERS = {
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
 const files = new Map([
   ...codes.filter(([name]) => name !== "member-thread.cjs").map(([name, code]) => [name, filledIn(code)]),
-  [BACKUP_FILES, `module.exports = ${asText(Object.entries(backupFiles))};\n`],
+  [BACKUP_FILES, `module.exports = ${JSON.stringify(backupFiles)};\n`],
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],
@@ -326,13 +314,14 @@ const TRACES = {
   "modules of Node without require": /process\.getBuiltinModule\?\.\("node:/,
   "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
   "own path": /createRequire\)\(typeof __filename/,
-  "backup's thread in a member's thread": /THREAD_CODE=codeOfThread\(/,
-  "threads without indentation": /\{\\nreturn /,
-  "declarations with tabs": /\{\n\treadonly \w+: /,
+  "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
+  "plain members": /this\.\$applyQueue\b/,
+  "constant imports": /invariant: common\$invariant/,
+  "inline invariants": /\) \|\| \S*invariant\(false, /,
   "positions of log lines": /"\d+":"[\w/-]+\.ts:\d+"/,
 };
 if (without === undefined) {
-  rejectMissingTraces(TRACES, [...new Map(lazy).values(), ...files.values()]); // minifying removes some
+  rejectMissingTraces(TRACES, [...files.values()]);
   const placeholders = Object.keys(PLACEHOLDERS).map((name) => [name, new RegExp(String.raw`\b${name}\b`)]);
   rejectMissingTraces(
     Object.fromEntries(placeholders),

@@ -1,7 +1,5 @@
 // Makes the code of a worker thread, a member's or a backup's: one script with all files of the bundle that the thread needs. It is a text in the package, which
 // the bundler of a program copies like any other; a file beside the package would be left behind (docs/decisions/worker-thread.md).
-import { parseAst } from "rolldown/parseAst";
-import { walk } from "./code-edits.mjs";
 
 /**
  * Runs in the thread. The files get the names that they have in the package, for stack traces and `positions.json`. They can call
@@ -43,21 +41,11 @@ export function threadFiles(codes, entry) {
   const files = {};
   const add = (name) => {
     if (name in files) return;
-    // The bundler's names of modules are in the package's own files. The lines keep their numbers.
-    files[name] = codes.get(name.slice("./".length)).replace(/^\/\/ \S+\.[cm]?js$/gm, "");
+    files[name] = codes.get(name.slice("./".length));
     for (const [, other] of files[name].matchAll(/\b(?:require|codeOfThread)\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
   };
   add(`./${entry}`);
   return files;
-}
-
-/** Removes the spaces around punctuation, except in strings and regular expressions. The lines keep their numbers. */
-export function withoutSpaces(code) {
-  const isLiteral = new Uint8Array(code.length);
-  walk(parseAst(code), ({ type, start, end }) => {
-    if (type === "Literal" || type === "TemplateElement") isLiteral.fill(1, start, end);
-  });
-  return code.replace(/ (?=[(){}=:])|(?<=[(){}=:,;]) /g, (space, at) => (isLiteral[at] === 1 ? space : ""));
 }
 
 /**

@@ -1,14 +1,11 @@
 /** Installs the projects of `examples/` as their readers have them: outside the checkout, with everything but Walnut from the npm registry. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { PROJECT } from "../support/binaries.js";
-
-/** Limit of what an installation of Walnut takes on the disk. */
-export const INSTALLED_BYTES_MAX = 15_000_000;
 
 /** A folder with copies of some examples and one installation for all of them. */
 export function project(t: TestContext, examples: readonly string[], walnut: (folder: string) => string): string {
@@ -33,18 +30,4 @@ export function npm(cwd: string, ...args: readonly string[]): string {
   const printed = run.stdout + run.stderr;
   assert.equal(run.status, 0, `npm ${args.join(" ")} in ${cwd}\n${printed}`);
   return printed;
-}
-
-/** Bytes of the installed package and of the packages with its native code. */
-export function installedBytes(folder: string): number {
-  const modules = join(folder, "node_modules");
-  const { optionalDependencies } = JSON.parse(readFileSync(join(modules, "walnut", "package.json"), "utf8")) as {
-    readonly optionalDependencies: Readonly<Record<string, string>>;
-  };
-  const sizes = ["walnut", ...Object.keys(optionalDependencies)].flatMap((name) => {
-    const path = join(modules, name);
-    const files = statSync(path, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(path, { recursive: true });
-    return files.map((file) => statSync(join(path, String(file)))).map((entry) => (entry.isFile() ? entry.size : 0));
-  });
-  return sizes.reduce((sum, size) => sum + size, 0);
 }

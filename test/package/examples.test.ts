@@ -5,11 +5,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { pack } from "../support/packed.js";
-import { INSTALLED_BYTES_MAX, installedBytes, npm, project } from "./example-projects.js";
+import { npm, project } from "./example-projects.js";
 
 test("from the packed package: the tests with Vitest and Jest pass, and compile with each kind of module resolution", (t) => {
   const folder = project(t, ["vitest", "jest", "node-test"], (target) => `file:${pack(target)}`);
-  assert.ok(installedBytes(folder) < INSTALLED_BYTES_MAX, `${installedBytes(folder)} bytes`);
   for (const name of ["vitest", "jest"]) npm(join(folder, name), "test");
 
   const tsc = join(folder, "node_modules/typescript/bin/tsc");

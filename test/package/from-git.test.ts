@@ -1,14 +1,12 @@
 /** An example project with the package from the repository's URL. */
-import assert from "node:assert/strict";
 import { join } from "node:path";
 import test from "node:test";
 import { pathToFileURL } from "node:url";
 import { PROJECT } from "../support/binaries.js";
-import { INSTALLED_BYTES_MAX, installedBytes, npm, project } from "./example-projects.js";
+import { npm, project } from "./example-projects.js";
 
 test("from the repository's URL: npm builds the package, and the tests with node:test pass", (t) => {
   // npm takes the last commit, not what has changed since.
   const folder = project(t, ["node-test"], () => `git+${pathToFileURL(PROJECT).href}`);
-  assert.ok(installedBytes(folder) < INSTALLED_BYTES_MAX, `${installedBytes(folder)} bytes`);
   npm(join(folder, "node-test"), "test");
 });

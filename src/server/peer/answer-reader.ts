@@ -40,6 +40,8 @@ export class Answer {
 export interface AnswerListener {
   /** The limit for the body of the next answer. */
   readonly answerBytesMax: number;
+  /** Called after the head of an answer. A returned function gets the body as it arrives, without a limit. */
+  maybeStream?(answer: Answer): ((part: Uint8Array) => void) | undefined;
   onAnswer(answer: Answer): void;
 }
 
@@ -65,8 +67,9 @@ export class AnswerReader {
         rest = this.#head.takeRest();
       }
       const { answer, body } = this.#current;
-      rest = rest.subarray(body.push(rest));
+      const used = body.push(rest);
       if (!body.isEnded) return;
+      rest = rest.subarray(used);
       this.#current = undefined;
       this.#listener.onAnswer(answer);
     }
@@ -78,6 +81,8 @@ export class AnswerReader {
   }
 
   #bodyOf(answer: Answer): BodyReader {
+    const stream = this.#listener.maybeStream?.(answer);
+    if (stream !== undefined) return new BodyReader(frameOf(answer), stream);
     const bytesMax = this.#listener.answerBytesMax;
     let size = 0;
     return new BodyReader(frameOf(answer), (part) => {

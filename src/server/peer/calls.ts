@@ -43,16 +43,15 @@ export class Calls {
 
   /** @throws PeerError for an invalid URL */
   constructor(url: string, d: CallsDependencies) {
-    const { host, port } = peerAddress(url);
     this.#url = url;
-    this.#host = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    this.#host = hostOf(url);
     this.#d = d;
   }
 
   /** @throws PeerError, or the error of the connection */
   async send(call: Call): Promise<Answer> {
     const { path, timeoutMs, once = false, answerBytesMax = PEER_RESPONSE_BYTES_MAX } = call;
-    const request = this.#encode(call);
+    const request = encodeRequest(this.#host, call);
     const connections = new Set<CallConnection>();
     let timer: Timer | undefined;
     try {
@@ -90,15 +89,22 @@ export class Calls {
       : size < PEER_CALL_CONNECTIONS_MAX && opening < OPENING_MAX;
     return mayOpen ? undefined : best;
   }
+}
 
-  #encode({ method, path, headers = {}, body }: Call): string {
-    let head = `${method} ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n`;
-    for (const [name, value] of Object.entries(headers)) {
-      validateHeaderValue(name, value); // a token comes from a client
-      head += `${name}: ${value}\r\n`;
-    }
-    if (body === undefined) return `${head}\r\n`;
-    const content = Buffer.from(body).toString("latin1");
-    return `${head}Content-Length: ${content.length}\r\n\r\n${content}`;
+/** The value of the header `Host`. @throws PeerError for an invalid URL */
+export function hostOf(url: string): string {
+  const { host, port } = peerAddress(url);
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
+/** Head and body, one character for each byte. */
+export function encodeRequest(host: string, { method, path, headers = {}, body }: Omit<Call, "timeoutMs">): string {
+  let head = `${method} ${path} HTTP/1.1\r\nHost: ${host}\r\n`;
+  for (const [name, value] of Object.entries(headers)) {
+    validateHeaderValue(name, value); // a token comes from a client
+    head += `${name}: ${value}\r\n`;
   }
+  if (body === undefined) return `${head}\r\n`;
+  const content = Buffer.from(body).toString("latin1");
+  return `${head}Content-Length: ${content.length}\r\n\r\n${content}`;
 }

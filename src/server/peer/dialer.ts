@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
-import { connect, isIP, type Socket } from "node:net";
+import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
 import type { Clock, Timer } from "../../base/platform/index.js";
@@ -15,6 +15,7 @@ import { PeerError } from "./errors.js";
 import { connectToHost } from "../../base/platform/node/host-connection.js";
 import { lookupRemark, resolveHost } from "../../base/platform/node/names.js";
 import type { ClientTls } from "../../net/tls/index.js";
+import { withOwnReads } from "./own-reads.js";
 import { RefusedHosts } from "./refused-hosts.js";
 import { afterSilence, type PeerTimeouts } from "./timeouts.js";
 import { isEncrypted, type PeerAddress, peerAddress } from "./urls.js";
@@ -25,8 +26,6 @@ export interface DialOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Reuses idle connections; without it, a new connection is opened. */
   readonly pool?: ConnectionPool | undefined;
-  /** Called when the request has an established connection. From then on, the caller must limit its time. */
-  readonly onConnected?: () => void;
 }
 
 export interface DialerDependencies {
@@ -111,11 +110,11 @@ export class Dialer {
    * Starts a request; the caller writes and ends its body, and must listen for `error` in the same turn. @throws
    * PeerError
    */
-  request(url: string, { method, path, headers, pool, onConnected }: DialOptions): http.ClientRequest {
+  request(url: string, { method, path, headers, pool }: DialOptions): http.ClientRequest {
     const { address, secure, where } = this.#targetOf(url);
     const { host, port } = address;
     const opening = new AbortController();
-    const openSocket = (): Promise<Socket> => this.#openSocket(address, opening.signal);
+    const openSocket = (): Promise<Socket> => this.#openSocket(address, opening.signal, connect);
     const onSecured = (socket: TLSSocket): void => this.#tls.verify(socket, host);
     const opener: ConnectionSetup = { openSocket, onSecured };
     const options: http.RequestOptions = { host, port, method, path, headers: { ...headers }, ...opener };
@@ -125,7 +124,7 @@ export class Dialer {
     this.#requests.add(request);
     request.once("close", () => this.#requests.delete(request));
     endWith(request, opening);
-    this.#limitDialing(request, host, where, onConnected);
+    this.#limitDialing(request, host, where);
     return request;
   }
 
@@ -133,6 +132,7 @@ export class Dialer {
   async connect(url: string, signal: AbortSignal): Promise<Socket> {
     const { address, secure, where } = this.#targetOf(url);
     const { host } = address;
+    const tls = secure ? this.#tls.options() : undefined;
     const opening = new AbortController();
     let socket: Socket | undefined;
     const attempt = {
@@ -144,13 +144,16 @@ export class Dialer {
     this.#requests.add(attempt);
     signal.addEventListener("abort", () => attempt.destroy(signal.reason as Error));
     let timer = this.#limit(attempt, `connection to ${where}`, host, this.#timeouts.dialMs);
+    // Node ignores `onread` if TLS is added to an existing socket.
+    const dial = (to: NetConnectOpts): Socket =>
+      secure ? connectTls({ ...to, ...tls, ...(isIP(host) === 0 && { servername: host }) }) : connect(to);
     try {
-      socket = await this.#openSocket(address, opening.signal);
+      socket = await this.#openSocket(address, opening.signal, (to) => withOwnReads((own) => dial({ ...to, ...own })));
       if (secure) {
         timer.cancel();
         timer = this.#limit(attempt, `TLS handshake with ${where}`, host, this.#timeouts.handshakeMs);
-        const secured = connectTls({ ...this.#tls.options(), socket, ...(isIP(host) === 0 && { servername: host }) });
-        socket = secured.on("error", () => undefined);
+        const secured = socket as TLSSocket;
+        if (secured.errored !== null) throw secured.errored;
         await once(secured, "secureConnect", { signal: opening.signal });
         this.#refused.watch(secured, where, (onAnswer) => secured.once("data", onAnswer));
         this.#tls.verify(secured, host);
@@ -176,8 +179,12 @@ export class Dialer {
     return { address, secure: isEncrypted(address, this.#hasCertificate), where };
   }
 
-  async #openSocket({ host, port, socketPath }: PeerAddress, signal: AbortSignal): Promise<Socket> {
-    if (socketPath !== undefined) return this.#keep(connect({ path: socketPath }));
+  async #openSocket(
+    { host, port, socketPath }: PeerAddress,
+    signal: AbortSignal,
+    dial: (to: NetConnectOpts) => Socket,
+  ): Promise<Socket> {
+    if (socketPath !== undefined) return this.#keep(dial({ path: socketPath }));
     // Members check the cluster ID, so an outdated address does no harm.
     const resolve = async (name: string): Promise<readonly string[]> => {
       if (!this.#hasAddress.has(name)) this.#hasAddress.set(name, false);
@@ -188,7 +195,9 @@ export class Dialer {
         this.#hasAddress.set(name, addresses !== undefined);
       }
     };
-    return connectToHost({ host, port }, signal, { clock: this.#clock, open: (...to) => this.#open(...to), resolve });
+    const open = (address: string): Socket => this.#keep(dial({ host: address, port, ...this.#source }));
+    const socket = await connectToHost({ host, port }, signal, { clock: this.#clock, open, resolve });
+    return socket.setNoDelay().setKeepAlive(true, TCP_KEEP_ALIVE_MS);
   }
 
   /** Whether the last lookup of the URL's host has failed, or the first one is still waiting. A later one that waits will use the last address. */
@@ -200,12 +209,6 @@ export class Dialer {
   maybeTlsFailure(url: string): string | undefined {
     const { host, port, socketPath } = peerAddress(url);
     return this.#refused.maybeReason(socketPath ?? `${host}:${port}`);
-  }
-
-  /** Starts a connection to one address of a host. */
-  #open(host: string, port: number): Socket {
-    const options = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS };
-    return this.#keep(connect({ ...options, ...this.#source }));
   }
 
   /** Tracks a socket until it is closed. */
@@ -220,20 +223,16 @@ export class Dialer {
   }
 
   /** Destroys a request whose connection or TLS handshake takes too long. Each has its own timeout. */
-  #limitDialing(request: http.ClientRequest, host: string, where: string, onConnected?: () => void): void {
+  #limitDialing(request: http.ClientRequest, host: string, where: string): void {
     let timer = this.#limit(request, `connection to ${where}`, host, this.#timeouts.dialMs);
     request.once("close", () => timer.cancel());
     request.once("socket", (socket) => {
       timer.cancel();
-      if (!isShakingHands(socket)) {
-        onConnected?.();
-        return;
-      }
+      if (!isShakingHands(socket)) return;
       timer = this.#limit(request, `TLS handshake with ${where}`, host, this.#timeouts.handshakeMs);
       socket.once("secureConnect", () => {
         timer.cancel();
         this.#refused.watch(socket as TLSSocket, where, (onAnswer) => request.once("response", onAnswer));
-        onConnected?.();
       });
     });
   }

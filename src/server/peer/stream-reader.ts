@@ -5,15 +5,15 @@
  * The receiver connects, so that a restarted member requests its streams again; a newer request replaces an older
  * one.
  */
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import { plainBytes } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
-import { ENTRIES_BYTES_MAX, PEER_DIAL_PAUSE_MS } from "../../base/limits.js";
+import { ENTRIES_BYTES_MAX, PEER_DIAL_PAUSE_MS, PEER_RESPONSE_BYTES_MAX } from "../../base/limits.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Message } from "../../base/proto/raft.js";
 import { AppendDecoder } from "./append-stream.js";
-import { readText } from "./read-body.js";
-import { ConnectionPool } from "./dialer.js";
+import { type Answer, AnswerReader } from "./answer-reader.js";
+import { encodeRequest, hostOf } from "./calls.js";
 import { PeerError } from "./errors.js";
 import {
   CLUSTER_ID_MISMATCH,
@@ -36,11 +36,13 @@ export class StreamReader {
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
   readonly #labels: Readonly<Record<string, string>>;
-  /** Keeps the connection after a refusal: a member that is starting should not spend its time on TLS handshakes. */
-  readonly #pool: ConnectionPool;
-  #request: ClientRequest | undefined;
-  #response: IncomingMessage | undefined;
-  /** When data was last received, or the connection was established. Before that, the dialer limits the time. */
+  /** Kept after a refusal: a member that is starting should not spend its time on TLS handshakes. */
+  #connection: { readonly url: string; readonly socket: Socket } | undefined;
+  #dialing: AbortController | undefined;
+  #isWorking = false;
+  /** The messages of the current read. */
+  #messages: Message[] = [];
+  /** When data was last received, or the stream was requested. Before that, the dialer limits the time. */
   #readAt = Infinity;
   #stopped = false;
   #wake: (() => void) | undefined;
@@ -53,11 +55,10 @@ export class StreamReader {
     this.#picker = picker;
     this.#status = status;
     this.#labels = { From: memberIdText(peerId) };
-    this.#pool = ConnectionPool.keeping(context.timeouts.connectionMs);
   }
 
   get working(): boolean {
-    return this.#response !== undefined;
+    return this.#isWorking;
   }
 
   start(): void {
@@ -67,8 +68,7 @@ export class StreamReader {
   /** Resolves when the stream delivers no more messages. */
   stop(): Promise<void> {
     this.#stopped = true;
-    this.#request?.destroy();
-    this.#pool.close();
+    this.#dialing?.abort(new PeerError("PEER_CLOSED", "the stream was stopped"));
     this.#wake?.();
     return this.#done;
   }
@@ -80,13 +80,11 @@ export class StreamReader {
     await this.#context.clock.yield();
     if (!this.#isSilent()) return;
     const detail = `nothing read from member ${this.#labels["From"]} for ${this.#context.timeouts.connectionMs} ms`;
-    this.#request?.destroy(new PeerError("PEER_TIMEOUT", detail));
+    this.#connection?.socket.destroy(new PeerError("PEER_TIMEOUT", detail));
   }
 
   #isSilent(): boolean {
-    return (
-      this.#request !== undefined && this.#context.clock.now() - this.#readAt > this.#context.timeouts.connectionMs
-    );
+    return this.#context.clock.now() - this.#readAt > this.#context.timeouts.connectionMs;
   }
 
   async #run(): Promise<void> {
@@ -94,22 +92,21 @@ export class StreamReader {
       const dialedAt = this.#context.clock.now();
       const url = this.#picker.pick();
       try {
-        const response = await this.#dial(url);
-        this.#status.activate();
-        this.#context.log.info("established TCP streaming connection with remote peer", this.#fields());
-        await this.#readToEnd(response);
+        const answer = await this.#read(url, await this.#connect(url));
+        if (answer.status !== 200) this.#refused(answer);
       } catch (error) {
+        if (!this.#isWorking) this.#picker.unreachable(url);
         this.#failed(error, url);
       }
-      this.#request = undefined;
-      this.#response = undefined;
+      this.#isWorking = false;
+      this.#readAt = Infinity;
       if (!this.#stopped) await this.#pause(dialedAt + PEER_DIAL_PAUSE_MS - this.#context.clock.now());
     }
   }
 
   #failed(error: unknown, url: string): void {
     if (this.#stopped) return;
-    const wasOpen = this.#response !== undefined;
+    const wasOpen = this.#isWorking;
     const reason = describeError(error);
     this.#status.deactivate({ action: wasOpen ? "read" : "dial", source: STREAM_NAMES[this.#kind] }, reason);
     const isUnresolved = !wasOpen && this.#context.dialer.isUnresolved(url);
@@ -134,75 +131,85 @@ export class StreamReader {
 
   // ---- dialing ----------------------------------------------------------------------------------------------------
 
-  async #dial(url: string): Promise<IncomingMessage> {
-    try {
-      const response = await this.#sendRequest(url);
-      if (response.statusCode === 200) return response;
-      await this.#refused(response);
-    } catch (error) {
-      this.#picker.unreachable(url);
-      throw error;
+  async #connect(url: string): Promise<Socket> {
+    if (this.#connection?.url !== url || !this.#connection.socket.writable) {
+      this.#connection?.socket.destroy();
+      this.#dialing = new AbortController();
+      this.#connection = { url, socket: await this.#context.dialer.connect(url, this.#dialing.signal) };
     }
-    throw new PeerError("PEER_REFUSED", `${url} did not accept the stream`);
+    return this.#connection.socket;
   }
 
-  #sendRequest(url: string): Promise<IncomingMessage> {
+  #request(url: string): string {
     const { local, versions, advertiseUrls } = this.#context;
-    const request = this.#context.dialer.request(url, {
+    return encodeRequest(hostOf(url), {
       method: "GET",
       path: `/raft/stream/${this.#kind === "append" ? "msgapp" : "message"}/${memberIdText(local.memberId)}`,
-      headers: {
-        ...identityHeaders(local, versions, advertiseUrls),
-        "X-Raft-To": memberIdText(this.#peerId),
-      },
-      pool: this.#pool,
-      onConnected: () => (this.#readAt = this.#context.clock.now()),
-    });
-    this.#request = request;
-    this.#readAt = Infinity;
-    return new Promise((resolve, reject) => {
-      request.on("error", reject);
-      request.once("close", () => reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`)));
-      request.once("response", resolve);
-      request.end();
+      headers: { ...identityHeaders(local, versions, advertiseUrls), "X-Raft-To": memberIdText(this.#peerId) },
     });
   }
 
-  /** Always throws an error with the other member's reason. */
-  async #refused(response: IncomingMessage): Promise<never> {
-    const version = response.headers[SERVER_VERSION_HEADER];
-    const text = (await readText(response)).trimEnd();
+  /** Throws an error with the other member's reason. */
+  #refused(answer: Answer): never {
+    const version = answer.header(SERVER_VERSION_HEADER);
+    const text = answer.text.trimEnd();
     const peer = memberIdText(this.#peerId);
-    if (response.statusCode === 410) {
+    if (answer.status === 410) {
       this.#context.notify.removed();
       throw new PeerError("PEER_REFUSED", `member ${peer} reports that this member was removed from the cluster`);
     }
-    if (response.statusCode === 412 && (text === INCOMPATIBLE_VERSION || text === CLUSTER_ID_MISMATCH)) {
+    if (answer.status === 412 && (text === INCOMPATIBLE_VERSION || text === CLUSTER_ID_MISMATCH)) {
       this.#context.warnings.warn(`request sent was ignored by remote peer due to ${text}`, this.#fields());
-    } else if (!supportsStreams(typeof version === "string" ? version : undefined)) {
+    } else if (!supportsStreams(version)) {
       throw new PeerError("PEER_REFUSED", `member ${peer} of version ${String(version)} does not support this stream`);
     }
-    throw new PeerError("PEER_REFUSED", `member ${peer} answers ${response.statusCode}: ${text}`);
+    throw new PeerError("PEER_REFUSED", `member ${peer} answers ${answer.status}: ${text}`);
   }
 
   // ---- reading ----------------------------------------------------------------------------------------------------
 
-  #readToEnd(response: IncomingMessage): Promise<void> {
-    this.#response = response;
-    const decoder = this.#decoder();
-    return new Promise((resolve, reject) => {
-      response.on("data", (chunk: Uint8Array) => {
-        if (this.#stopped) return;
-        this.#readAt = this.#context.clock.now();
-        this.#context.metrics.count("etcd_network_peer_received_bytes_total", chunk.length, this.#labels);
-        const malformed = this.#decode(decoder, plainBytes(chunk));
-        if (malformed !== undefined) this.#request?.destroy(malformed);
+  /** Requests the stream. Resolves with the answer when that has ended. */
+  async #read(url: string, socket: Socket): Promise<Answer> {
+    let stopListening = (): unknown => undefined;
+    const ended = new Promise<Answer>((resolve, reject) => {
+      const reader = new AnswerReader({
+        answerBytesMax: PEER_RESPONSE_BYTES_MAX,
+        maybeStream: ({ status }) => (status === 200 ? this.#onEstablished() : undefined),
+        onAnswer: resolve,
       });
-      response.once("end", resolve);
-      response.on("error", reject);
-      this.#request?.on("error", reject);
-      response.once("close", () => reject(new PeerError("PEER_CUT", "the connection ended")));
+      const onData = (chunk: Uint8Array): void => this.#onData(socket, reader, chunk);
+      const onClose = (): void => {
+        if (socket.errored === null) reader.end();
+        const detail = this.#isWorking ? "the connection ended" : `${url} closed the connection without an answer`;
+        reject(socket.errored ?? new PeerError("PEER_CUT", detail));
+      };
+      if (socket.destroyed) return onClose();
+      stopListening = () => socket.off("data", onData).off("close", onClose);
+      this.#readAt = this.#context.clock.now();
+      socket.on("data", onData).on("close", onClose).write(this.#request(url), "latin1");
     });
+    const answer = await ended.finally(stopListening);
+    if (answer.isLast) socket.destroy();
+    return answer;
+  }
+
+  /** Returns the function that decodes the parts of the stream. */
+  #onEstablished(): (part: Uint8Array) => void {
+    const { log, metrics, local } = this.#context;
+    this.#isWorking = true;
+    this.#status.activate();
+    log.info("established TCP streaming connection with remote peer", this.#fields());
+    const decoder = this.#decoder();
+    const onMessage = (message: Message): void => {
+      if (isLinkHeartbeat(message)) return;
+      assertValidMessage(message);
+      assertAllowedOnStream(message, local.memberId);
+      this.#messages.push(message);
+    };
+    return (part) => {
+      metrics.count("etcd_network_peer_received_bytes_total", part.length, this.#labels);
+      decoder.push(part, onMessage);
+    };
   }
 
   #decoder(): StreamDecoder {
@@ -211,22 +218,18 @@ export class StreamReader {
     return new AppendDecoder({ local: local.memberId, remote: this.#peerId }, ENTRIES_BYTES_MAX);
   }
 
-  /** Decodes a chunk and returns the error if it is invalid. Errors thrown by raft are not caught. */
-  #decode(decoder: StreamDecoder, chunk: Uint8Array): Error | undefined {
-    const messages: Message[] = [];
+  /** Invalid input ends the connection. Errors thrown by raft are not caught. */
+  #onData(socket: Socket, reader: AnswerReader, chunk: Uint8Array): void {
+    if (socket.destroyed) return;
+    this.#readAt = this.#context.clock.now();
     try {
-      decoder.push(chunk, (message) => {
-        if (isLinkHeartbeat(message)) return;
-        assertValidMessage(message);
-        assertAllowedOnStream(message, this.#context.local.memberId);
-        messages.push(message);
-      });
+      reader.push(plainBytes(chunk));
     } catch (error) {
-      return error instanceof Error ? error : new PeerError("PEER_MALFORMED", describeError(error));
-    } finally {
-      for (const message of messages) this.#context.receiver.receive(message);
+      socket.destroy(error as Error);
     }
-    return undefined;
+    const messages = this.#messages;
+    this.#messages = [];
+    for (const message of messages) this.#context.receiver.receive(message);
   }
 
   #fields(): Record<string, unknown> {

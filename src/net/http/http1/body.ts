@@ -14,6 +14,7 @@ export class BodyFault extends Error {
 
 /** Longest chunk header, and limit for all trailers together, as in Go's reader. */
 const LINE_BYTES_MAX = 4_096;
+const PLAIN_DIGITS_MAX = 7;
 
 type State = "size" | "data" | "dataEnd" | "trailers" | "ended";
 
@@ -46,7 +47,7 @@ export class BodyReader {
     let at = 0;
     while (at < bytes.length && this.#state !== "ended") {
       if (this.#state === "data") at = this.#readData(bytes, at);
-      else at = this.#readByte(bytes[at]!, at);
+      else at = this.#maybeReadPlainLine(bytes, at) ?? this.#readByte(bytes[at]!, at);
     }
     return at;
   }
@@ -57,6 +58,21 @@ export class BodyReader {
     if (this.#left === 0) this.#state = this.#isChunked ? "dataEnd" : "ended";
     this.#onContent(bytes.subarray(at, end));
     return end;
+  }
+
+  /** Reads the usual lines around a chunk in place: each raft message comes between two. Returns where the line ends. */
+  #maybeReadPlainLine(bytes: Uint8Array, from: number): number | undefined {
+    if (this.#line.length > 0 || this.#state === "trailers") return undefined;
+    const isSize = this.#state === "size";
+    const end = isSize ? Math.min(bytes.length, from + PLAIN_DIGITS_MAX) : from;
+    let at = from;
+    let size = 0;
+    for (; at < end && hexDigit(bytes[at]!) >= 0; at++) size = 16 * size + hexDigit(bytes[at]!);
+    if (at + 2 > bytes.length || bytes[at] !== 0x0d || bytes[at + 1] !== 0x0a || (isSize && size === 0))
+      return undefined;
+    this.#left = size;
+    this.#state = isSize ? "data" : "size";
+    return at + 2;
   }
 
   #readByte(byte: number, at: number): number {
@@ -94,6 +110,12 @@ export class BodyReader {
     if (parseFields(lines) === undefined) throw new BodyFault("malformed MIME header line");
     this.#state = "ended";
   }
+}
+
+/** The value of a digit in lower case; -1 for any other byte. */
+function hexDigit(byte: number): number {
+  if (byte >= 0x30 && byte <= 0x39) return byte - 0x30;
+  return byte >= 0x61 && byte <= 0x66 ? byte - 0x57 : -1;
 }
 
 /** @throws BodyFault */

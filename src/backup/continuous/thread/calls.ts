@@ -9,9 +9,6 @@ import type {
   SourceStatus,
 } from "../../service/index.js";
 
-/** Time between two reports of the state, which also show that the backup's thread is alive. */
-export const REPORT_MS = 250;
-
 export type SourcePaths = Pick<BackupSource, "walDir" | "memberDir">;
 
 /** The methods that pass between the threads unchanged. */

@@ -1,5 +1,6 @@
 /** The program of the backup's thread. It runs until the member's thread ends it. */
 import { parentPort } from "node:worker_threads";
+import type { Timer } from "../../../base/platform/clock.js";
 import { joinPath } from "../../../base/platform/disk.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
@@ -12,9 +13,13 @@ import { Backup } from "../backup.js";
 import { keyIdsOf } from "../codec.js";
 import { openBackupDependencies, scratchFolder } from "../node/index.js";
 import { DEFAULT_TIMING } from "../writing/options.js";
-import { REPORT_MS, type BackupCalls, type Forwarded, type MemberCalls, type SourcePaths } from "./calls.js";
+import { type BackupCalls, type Forwarded, type MemberCalls, type SourcePaths } from "./calls.js";
 import { Link } from "./link.js";
 import { QueuedDisk } from "./queued-disk.js";
+
+/** Time between two reports of the state, which also show that this thread is alive. A follower asks for the status about once a second. */
+const REPORT_MS_MIN = 240;
+const REPORT_MS_MAX = 1250;
 
 class Service implements BackupCalls {
   readonly #member = new Link<MemberCalls>(parentPort!, this);
@@ -24,13 +29,20 @@ class Service implements BackupCalls {
   #create: (() => Backup) | undefined;
   #created: Backup | undefined;
   #snapshots = 0;
+  #reportedAt = -Infinity;
+  #nextReport: Timer | undefined;
 
   start(): void {
-    this.#clock.every(REPORT_MS, () =>
-      this.#member.tell("report", this.#created?.state, this.#created?.keyIds, heapBytes()),
-    );
+    this.#report();
     // By default, warnings are plain text on standard error, where they would mix with the log.
     process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
+  }
+
+  #report(): void {
+    this.#reportedAt = this.#clock.now();
+    this.#member.tell("report", this.#created?.state, this.#created?.keyIds, heapBytes());
+    this.#nextReport?.cancel();
+    this.#nextReport = this.#clock.after(REPORT_MS_MAX, () => this.#report());
   }
 
   async open(setup: BackupSetup): ReturnType<BackupCalls["open"]> {
@@ -68,7 +80,11 @@ class Service implements BackupCalls {
   follow(source: number, paths: SourcePaths): void {
     this.#backup.follow({
       ...paths,
-      status: () => this.#member.call("status", source),
+      status: () => {
+        // Waking the two threads costs more than a report, so it travels with this call.
+        if (this.#clock.now() - this.#reportedAt >= REPORT_MS_MIN) this.#report();
+        return this.#member.call("status", source);
+      },
       hash: () => this.#member.call("hash", source),
       snapshot: () => this.#snapshot(source, ++this.#snapshots),
     } satisfies BackupSource);

@@ -42,9 +42,11 @@ export function readIdentities(path: string, accept: (identity: string) => void)
   }
 }
 
+/** Reused, because a member reads the file every second. */
+const bytes = Buffer.alloc(FILE_BYTES_MAX + 1);
+
 /** The file may be a pipe, which has no size. */
 function readText(path: string, file: string): string {
-  const bytes = Buffer.alloc(FILE_BYTES_MAX + 1);
   let size = 0;
   try {
     const descriptor = openSync(path, "r");

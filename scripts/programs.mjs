@@ -200,11 +200,11 @@ export const CAMPAIGNS = {
 export const BENCHMARKS = {
   headline: program(
     "dist/bench/headline/main.js",
-    "the executable beside etcd: failover, a control plane, connections, puts, lists and rest",
+    "the executable beside etcd and the last release: the ordinary load, failover, a control plane and more",
+    "over 1 h",
   ),
   backup: program("dist/bench/backup.js", "throughput with a backup, its requests, and a restore", "over 15 min"),
   client: program("dist/bench/client.js", "gets and puts by Walnut's client and by npm etcd3"),
-  codec: program("dist/bench/backup-codec.js", "speed and memory of a backup's compression and encryption"),
   cold: program("dist/bench/cold-list.js", "puts and gets beside a list, while reads of db are slow"),
   fair: program("dist/bench/fair.js", "four clients beside one that lists everything in a loop"),
   gigabytes: program(
@@ -212,19 +212,19 @@ export const BENCHMARKS = {
     "snapshot, compaction and defragmentation of 30 GB under load",
     "over 1 h",
   ),
-  grpc: program("dist/bench/grpc.js", "an empty call on Walnut's HTTP/2 and on Node's", "20 s"),
   heartbeats: program("dist/bench/heartbeats.js", "the heartbeats of 100,000 nodes, on Walnut and etcd", "over 30 min"),
   join: program("dist/bench/join.js", "a learner that joins a member of 5 GB over a slow link", "over 3 min"),
   large: program("dist/bench/large-answers.js", "memory for large ranges, and how long puts wait meanwhile"),
-  member: program("dist/bench/member.js", "the fast paths of a member, without a network", "1 min"),
   packages: program("dist/bench/packages.js", "sizes and start times of the packages"),
   page: program("dist/bench/page.js", "the live page in Chromium, with a million keys"),
+  release: program(
+    "dist/bench/release.js",
+    "fails if a load takes 10 % more CPU time than with the last release",
+    "9 min",
+  ),
   scale: program("dist/bench/scale.js", "restarts, maintenance and stalls with millions of keys"),
   start: program("dist/bench/start.js", "start and restart of Walnut and etcd"),
   testing: program("dist/bench/testing.js", "start and reset of an etcd for tests"),
   tools: program("dist/bench/tools.js", "memory and time of the commands on a data directory of 6 GB"),
-  quotas: program("dist/bench/prefix-quotas.js", "the CPU time that prefix quotas add to a put", "3 min"),
   tricks: program("dist/bench/tricks.js", "what each flag of V8 and each rewrite of the bundle gains"),
-  usage: program("dist/bench/usage.js", "the cost of the accounting for walnut top", "20 min"),
-  written: program("dist/bench/written-bytes.js", "bytes written by small puts while db has many free pages"),
 };

@@ -1,15 +1,17 @@
 /** What `npm run bench` measures, in the order of the table. */
-import { median, readable } from "../figures.js";
+import { describeSpread, median, readable, spread } from "../figures.js";
 import type { Group, RowDefinition } from "./group.js";
 import {
   measureBusyHost,
   measureFailover,
   measureLimited,
   measureList,
+  measureOrdinary,
   measurePuts,
   measureRest,
   measureSlowDisk,
 } from "./loads.js";
+import { measureRecommended } from "./ordinary.js";
 import { measurePlane } from "./plane.js";
 import { measureConnections, measureCrowd, measureSecureCalls } from "./secure.js";
 
@@ -27,7 +29,35 @@ function group<Figures>(
   return { measure, rows, ...(remark && { remark }) };
 }
 
+function limited(cores: number): Group {
+  return group(
+    (setting) => measureLimited(setting, cores),
+    [
+      [`three members of ${cores} cores, 40 puts/s: p99`, "ms", ({ later }) => later.p99Ms],
+      [`three members of ${cores} cores, 40 puts/s, the first 18 s: p99`, "ms", ({ first }) => first.p99Ms],
+    ],
+  );
+}
+
 export const GROUPS: Readonly<Record<string, Group>> = {
+  recommended: group(measureRecommended, [
+    ["secure, three members, 40 puts/s: CPU a put", "µs", ({ later }) => later.microseconds],
+    ["secure, three members, 40 puts/s: median", "ms", ({ later }) => later.medianMs],
+    ["secure, three members, 40 puts/s: anonymous memory", "MB", ({ later }) => Math.max(...later.megabytes)],
+  ]),
+  ordinary: group(
+    measureOrdinary,
+    [
+      ["three members, 40 puts/s: CPU a put", "µs", ({ later }) => later.microseconds],
+      ["three members, 40 puts/s, the first 18 s: CPU a put", "µs", ({ first }) => first.microseconds],
+    ],
+    (_, walnut) => {
+      const [percent, megabytes] = (["percent", "followerMegabytes"] as const).map((name) =>
+        describeSpread(spread(walnut.map(({ additions }) => additions![name]))),
+      );
+      return `At 40 puts/s, autopilot and the backup add ${percent} % of CPU time, and ${megabytes} MB on a follower.`;
+    },
+  ),
   failover: group(
     async (setting) => ({
       killed: await measureFailover(setting, "SIGKILL"),
@@ -73,10 +103,8 @@ export const GROUPS: Readonly<Record<string, Group>> = {
     ["secure, a get: CPU", "µs", ({ getMicroseconds }) => getMicroseconds],
     ["secure, after 40 MB of puts: anonymous memory", "MB", ({ megabytes }) => megabytes],
   ]),
-  limited: group(measureLimited, [
-    ["three members of 0.15 cores, 40 puts/s: median", "ms", ({ medianMs }) => medianMs],
-    ["three members of 0.15 cores, 40 puts/s: p99", "ms", ({ p99Ms }) => p99Ms],
-  ]),
+  limited: limited(0.15),
+  "half-core": limited(0.5),
   busy: group(measureBusyHost, [
     ["three members on a busy host, one put in flight", "puts/s", ({ started }) => started],
     ["three warm members on a busy host, one put in flight", "puts/s", ({ warm }) => warm],

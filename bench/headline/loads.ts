@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Group as ControlGroup } from "../../test/campaigns/incidents/groups.js";
 import type { ServerBinary } from "../../test/support/binaries.js";
-import { all, Cluster, type ClusterOptions } from "../../test/support/cluster.js";
+import { Cluster, type ClusterOptions } from "../../test/support/cluster.js";
 import { failLeader } from "../../test/support/failover.js";
 import { type Server, TestServers } from "../../test/support/servers.js";
 import { median, syncMicroseconds } from "../figures.js";
@@ -15,6 +15,7 @@ import type { LoadJob } from "../load/run.js";
 import { exactCpuSeconds, memoryOf } from "../../test/support/process-stats.js";
 import { consecutivePut, listPages, PAGE_OBJECTS, randomPut, wholeList } from "../scenarios.js";
 import { prepare, requireRoot, type Setting } from "./group.js";
+import { type Additions, measureAdditions, ordinaryLoad, type Windows } from "./ordinary.js";
 import { withSlowDisk } from "./slow-disk.js";
 
 const OBJECT_BYTES = 2048;
@@ -24,9 +25,8 @@ const OBJECTS = 10_000;
 export const BEFORE_REST_MS = 20_000;
 const STREAM_TURNS = 5;
 const BURNERS_PER_CORE = 3;
-/** 0.15 of a core, with the period that Kubernetes and Docker use. */
-const CPU_LIMIT = { periodMs: 100, quotaMs: 15 };
-const LIMITED_PUTS_PER_SECOND = 40;
+/** The period of a CPU limit in Kubernetes and Docker. */
+const PERIOD_MS = 100;
 
 interface PutFigures {
   readonly perSecond: number;
@@ -95,40 +95,28 @@ export function measureBusyHost({ binary, generator, seconds }: Setting): Promis
   });
 }
 
-/** The latency of a steady rate of puts on three new members, each in a control group with a CPU limit. */
-export async function measureLimited({ binary, seconds }: Setting): Promise<Record<"medianMs" | "p99Ms", number>> {
+export async function measureOrdinary({ binary }: Setting): Promise<Windows & { readonly additions?: Additions }> {
+  const windows = await withCluster(binary, 3, ordinaryLoad);
+  return binary.family === "etcd" ? windows : { ...windows, additions: await measureAdditions(binary) };
+}
+
+/** The ordinary load on members that each start in a control group with a CPU limit. */
+export async function measureLimited({ binary }: Setting, cores: number): Promise<Windows> {
   const parent = await prepare("root and control groups", () => {
     requireRoot();
     return new ControlGroup(`walnut-bench-${process.pid}`);
   });
   const placement = async ({ name }: { name: string }): Promise<{ wrap: string[] }> => {
     const group = parent.child(name);
-    await prepare("CPU limits in control groups", () => group.limitCpu(CPU_LIMIT.periodMs, CPU_LIMIT.quotaMs));
+    await prepare("CPU limits in control groups", () => group.limitCpu(PERIOD_MS, cores * PERIOD_MS));
     return { wrap: group.wrap };
-  };
-  const work = async (cluster: Cluster): Promise<Record<"medianMs" | "p99Ms", number>> => {
-    const { server } = await cluster.leader();
-    await steadyPuts(server, seconds);
-    const times = (await steadyPuts(server, 5 * seconds)).sort((a, b) => a - b);
-    return { medianMs: median(times), p99Ms: times[Math.ceil(0.99 * times.length) - 1]! };
   };
   try {
     parent.weigh(1);
-    return await withCluster(binary, 3, work, { placement });
+    return await withCluster(binary, 3, ordinaryLoad, { placement });
   } finally {
     await parent.remove();
   }
-}
-
-/** The milliseconds of each put. Each is sent at its time, whether or not earlier ones have been answered. */
-function steadyPuts({ client }: Server, seconds: number): Promise<number[]> {
-  const put = async (_: unknown, number: number): Promise<number> => {
-    await pause((1000 * number) / LIMITED_PUTS_PER_SECOND);
-    const began = performance.now();
-    await client.put(`/key/${number}`, Buffer.alloc(OBJECT_BYTES));
-    return performance.now() - began;
-  };
-  return all(Array.from({ length: seconds * LIMITED_PUTS_PER_SECOND }, put));
 }
 
 /** Puts per second on one member. */

@@ -32,13 +32,13 @@ function compare(theirs: readonly number[], ours: readonly number[]): Comparison
 }
 
 const HEADLINES = new Set([
+  "secure, three members, 40 puts/s: CPU a put",
+  "secure, three members, 40 puts/s: anonymous memory",
+  "three members, 40 puts/s: CPU a put",
   "leader killed: the longest call",
-  "control plane, one member: CPU",
+  "three members of 0.15 cores, 40 puts/s, the first 18 s: p99",
   "three members on a busy host, one put in flight",
   "three members, 16 puts of 2 KB in flight",
-  "secure, a put: CPU",
-  "secure, a connection with one get: CPU",
-  "secure, at rest: anonymous memory",
 ]);
 
 /** The rows for the README, which include those where etcd is better. */

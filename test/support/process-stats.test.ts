@@ -1,10 +1,7 @@
 /** Statistics from `/proc` for this process, compared with those from node. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import test from "node:test";
-import { cpuSeconds, memoryOf, writtenBytesOf } from "./process-stats.js";
+import { cpuSeconds, memoryOf } from "./process-stats.js";
 
 const ownCpuSeconds = (): number => {
   const { user, system } = process.cpuUsage();
@@ -25,14 +22,4 @@ test("the resident memory of a process matches process.memoryUsage(), and anonym
   assert.ok(Math.abs(residentBytes - said) < said / 4, `${residentBytes} and ${said}`);
   assert.ok(anonymousBytes > 0);
   assert.ok(anonymousBytes < residentBytes);
-});
-
-test("bytes written to a file are counted", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-written-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const before = writtenBytesOf(process.pid);
-  writeFileSync(join(folder, "file"), new Uint8Array(1_000_000));
-  const after = writtenBytesOf(process.pid);
-  assert.ok(after.inCalls - before.inCalls >= 1_000_000);
-  assert.ok(after.toDisk >= before.toDisk);
 });

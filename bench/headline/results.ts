@@ -1,0 +1,52 @@
+/** The results behind the manual's figures. They are kept in `results.jsonl`, so that a run of over an hour can be made in parts. */
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PROJECT, VERSION } from "../../packaging/release.js";
+import { placeReport } from "../report.js";
+import { drawBarChart } from "./bar-chart.js";
+import { headlinesOf, type Row, tableOf } from "./rows.js";
+
+const FILE = join(PROJECT, "bench/headline/results.jsonl");
+const MARKS = {
+  begin: "<!-- bench: what follows is written by `npm run bench -- --write` -->",
+  end: "<!-- bench: end -->",
+};
+
+export interface Result {
+  readonly group: string;
+  /** The machine and the options. */
+  readonly method: string;
+  readonly rows: readonly Row[];
+  /** Markdown that follows the table. */
+  readonly remark?: string | undefined;
+}
+
+/** In Markdown. */
+export function reportOf(results: readonly Result[], etcdName: string): string {
+  const methods = new Set(results.map(({ method }) => method));
+  const table = tableOf(
+    results.flatMap(({ rows }) => rows),
+    etcdName,
+  );
+  return [...methods, table, ...results.flatMap(({ remark }) => remark ?? [])].join("\n\n");
+}
+
+/** Replaces the figures of a group in the manual and the README, and drops those of other versions. @param groups all names, in the order of the table */
+export function publish(result: Result, groups: readonly string[], etcdName: string): void {
+  const kept = (readFileSync(FILE, "utf8").match(/.+/g) ?? [])
+    .map((line) => JSON.parse(line) as Result & { readonly version: string })
+    .filter(({ version }) => version === VERSION);
+  const results = groups.flatMap((name) => [result, ...kept].find(({ group }) => group === name) ?? []);
+  writeFileSync(FILE, results.map((each) => `${JSON.stringify({ version: VERSION, ...each })}\n`).join(""));
+  const rows = results.flatMap((each) => each.rows);
+  writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, etcdName));
+  place("docs/reference/performance.md", `![Walnut compared with etcd](bench.svg)\n\n${reportOf(results, etcdName)}\n`);
+  place("README.md", `${tableOf(headlinesOf(rows), etcdName)}\n`);
+}
+
+function place(file: string, report: string): void {
+  const path = join(PROJECT, file);
+  writeFileSync(path, placeReport(readFileSync(path, "utf8"), report, MARKS));
+  execFileSync("npx", ["oxfmt", path], { cwd: PROJECT });
+}

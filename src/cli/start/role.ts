@@ -16,10 +16,14 @@ export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
 
 /** Buffers count towards the growth of the heap, so V8's own limit causes many full collections. */
 const HEAP_FLAGS = ["--heap-growing-percent=200"];
-/** At a few dozen writes a second, V8's quick compiler would begin late, and its expensive one before that pays. Nodes before 24 lack the first. */
+/**
+ * At a few dozen writes a second, V8 would start Maglev late, and TurboFan before that pays. With still fewer calls or a second thread, compiling
+ * takes most of a small CPU limit, and the first writes wait for a second.
+ */
 const COMPILER_FLAGS = [
-  "--invocation-count-for-maglev=50",
-  "--minimum-invocations-after-ic-update=50",
+  "--invocation-count-for-maglev=150",
+  "--minimum-invocations-after-ic-update=100",
+  "--concurrent-maglev-max-threads=1",
   "--invocation-count-for-turbofan=15000",
 ];
 

@@ -15,7 +15,8 @@ export class WireError extends CodedError<"WIRE_TRUNCATED" | "WIRE_MALFORMED" | 
 }
 
 const TWO_32 = 0x1_0000_0000;
-const LOW_32 = 0xffff_ffffn;
+/** Converts between a bigint and its halves. Each operator on a bigint allocates, and costs more than a whole varint. */
+const HALVES = new DataView(new ArrayBuffer(8));
 /** Spare room after a large value, so that the fields that follow do not make it be copied again. */
 const TAIL_BYTES = 256;
 
@@ -93,10 +94,9 @@ export class WireWriter {
     this.#reserve(10);
     const buffer = this.#buffer;
     let at = this.#length;
-    // Halves of 32 bits: a shift of a bigint costs more than writing all the bytes.
-    const bits = BigInt.asUintN(64, value);
-    let low = Number(bits & LOW_32);
-    let high = Number(bits >> 32n);
+    HALVES.setBigUint64(0, value);
+    let high = HALVES.getUint32(0);
+    let low = HALVES.getUint32(4);
     while (high !== 0) {
       buffer[at++] = (low & 0x7f) | 0x80;
       low = ((low >>> 7) | (high << 25)) >>> 0;
@@ -203,20 +203,18 @@ export class WireReader {
 
   /** An unsigned 64-bit integer. */
   varint64(): bigint {
-    // The low 49 bits are collected in two numbers; bigints are created only at the end.
     let low = 0;
-    let middle = 0;
     let high = 0;
     for (let count = 0; count < 10; count++) {
       if (this.#at >= this.#end) throw new WireError("WIRE_TRUNCATED", `a varint is cut off at byte ${this.#at}`);
       const byte = this.#bytes[this.#at++]!;
       const bits = byte & 0x7f;
-      if (count < 4) low |= bits << (7 * count);
-      else if (count < 7) middle |= bits << (7 * (count - 4));
-      else high |= bits << (7 * (count - 7));
+      if (count <= 4) low |= bits << (7 * count);
+      if (count >= 4) high |= count === 4 ? bits >>> 4 : bits << (7 * count - 32);
       if (byte >= 0x80) continue;
-      const number = BigInt(middle * 0x1000_0000 + low);
-      return high === 0 ? number : BigInt.asUintN(64, (BigInt(high) << 49n) | number);
+      HALVES.setInt32(0, high);
+      HALVES.setInt32(4, low);
+      return HALVES.getBigUint64(0);
     }
     throw new WireError("WIRE_MALFORMED", `a varint over 10 bytes ends at byte ${this.#at}`);
   }

@@ -2,7 +2,7 @@
  * CRC-32C in WebAssembly, over bytes in the module's own memory.
  *
  * For spans from some fifty bytes on, the size of most records, this is several times as fast as the tables in JavaScript
- * (docs/decisions/checksums.md has the figures). The module has no source file in another language and no compiled file: its bytes are written
+ * (docs/decisions/checksums.md). The module has no source file in another language and no compiled file: its bytes are written
  * here, instruction by instruction, so that the code that runs can be read here.
  *
  *     (func (param $crc i32) (param $at i32) (param $end i32) (result i32) ...)      the state of CRC-32C, not yet inverted

@@ -229,9 +229,8 @@ function readEntry(reader: WireReader): Entry {
 // ---- hard state ---------------------------------------------------------------------------------------------------
 
 export function encodeHardState(state: HardState): Uint8Array {
-  return encodeWith((writer, value) => {
-    writer.uintField(1, value.term).uint64Field(2, value.vote).uintField(3, value.commit);
-  }, state);
+  // Each write of the log has one. V8 allocates up to 64 bytes on its heap, which is much cheaper.
+  return new WireWriter(64).uintField(1, state.term).uint64Field(2, state.vote).uintField(3, state.commit).finish();
 }
 
 export function decodeHardState(bytes: Uint8Array): HardState {

@@ -1,4 +1,4 @@
-/** The timeouts between members. None is shorter than etcd's; docs/internals/formats/peer.md compares them. */
+/** The timeouts between members. docs/internals/formats/peer.md compares them with etcd's. */
 import { PEER_CONNECTION_TIMEOUT_MS } from "../../base/limits.js";
 import type { Clock, Timer } from "../../base/platform/index.js";
 

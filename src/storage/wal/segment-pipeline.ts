@@ -7,7 +7,7 @@
  * Where space cannot be allocated, the file is filled with zeros from the front, in proportion to the current segment, so that a
  * server that logs little writes few of them. They are written and synced piece by piece, using the disk for at most a tenth of the
  * time: otherwise saves at full speed would wait for the zeros. When the file is needed before it is filled, the rest stays
- * without blocks, which also reads as zeros. `docs/decisions/durable-writes.md` has the figures.
+ * without blocks, which also reads as zeros. `docs/decisions/durable-writes.md` has the reasons.
  *
  * A file left by an earlier run is truncated first; none of its bytes are reused.
  */

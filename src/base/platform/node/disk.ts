@@ -2,7 +2,7 @@
  * The real disk, based on `node:fs`. Everything runs in libuv's thread pool, except `readNow`, `readCached`, `writeDurablyNow` and locking.
  *
  * The log's hot path is `writeDurably`. A write and an fdatasync need two thread pool tasks; a write to a second descriptor of the same
- * file, opened with O_DSYNC, needs one and has the same effect (docs/decisions/durable-writes.md has the figures). The second
+ * file, opened with O_DSYNC, needs one and has the same effect (docs/decisions/durable-writes.md). The second
  * descriptor makes only its own bytes durable, so it is used only when no other write to this file needs a sync; otherwise both
  * steps are done. An append uses a third descriptor under the same condition (`direct-appends.ts`).
  */

@@ -212,7 +212,11 @@ export class ShopWrites {
     await this.stop();
     for (const address of site.addresses) {
       const client = site.client("shop", [address]);
-      assert.deepEqual(await Promise.all(this.#keys.map((key) => client.get(key))), this.#keys);
+      // Thousands of reads at once would outlast their timeout on a busy host.
+      for (let at = 0; at < this.#keys.length; at += 50) {
+        const keys = this.#keys.slice(at, at + 50);
+        assert.deepEqual(await Promise.all(keys.map((key) => client.get(key))), keys);
+      }
     }
     this.#t.diagnostic(`${this.#keys.length} acknowledged writes are on each member; ${this.#failures} calls failed`);
   }

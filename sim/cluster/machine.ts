@@ -131,7 +131,7 @@ export class MemberProcess implements Owner {
 export interface Spawned {
   readonly process: MemberProcess;
   readonly platform: Platform;
-  /** What one start of a member needs besides. */
+  /** The further dependencies that each start of a member needs. */
   readonly connect: () => Required<Pick<MemberDependencies, "peers" | "credentials">>;
 }
 

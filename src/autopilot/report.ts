@@ -105,7 +105,7 @@ export interface MemberHistory extends History {
   readonly last: LogPoint;
   /** 0 if `db` cannot be read. */
   readonly revision: number;
-  /** See `Ownership` and `SourceStatus`. All members keep both, because any majority may be the one that starts next. */
+  /** See `Ownership.conflict` and `SourceStatus.takesOver`. All members keep both, because any majority may be the one that starts next. */
   readonly conflict?: string | undefined;
   readonly takesOver?: readonly string[] | undefined;
 }
@@ -201,9 +201,9 @@ const running = object<Running>({
   asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
 });
 
-/** An unknown kind, as from a later release, counts as `starting`, on which no member acts. */
 export const fork = object<Fork>({ index: count, term: count, removed: list(text) });
 
+/** An unknown kind, as from a later release, counts as `starting`, on which no member acts. */
 const standing: Reader<ProcessState> = (value, where) => {
   const { kind } = object<{ kind: string }>({ kind: text })(value, where);
   if (kind === "running") return running(value, where);

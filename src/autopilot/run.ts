@@ -119,7 +119,7 @@ export class Run implements AbortSignalLike {
     return choice?.kind;
   }
 
-  /** Pauses after the journal has got a wait of a member that does not serve. */
+  /** Pauses a waiting member that does not serve, until its next round. After `OVERDUE_MS`, the wait asks for a person. */
   pauseAfter(part: AutopilotPart, wait: Wait, busyMs = this.context.timing.busyRoundMs): Promise<void> {
     const { platform, journal, timing } = this.context;
     this.#waitsSince ??= platform.clock.now();

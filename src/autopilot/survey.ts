@@ -65,7 +65,7 @@ export function survey(
 ): Promise<Answer[]> {
   const ask = async (address: MemberAddress): Promise<Answer> => {
     const { name, peerUrls } = address;
-    // After a failure, whatever is there has not said that it is empty.
+    // A failed question counts as no answer, so the member at that address is never taken to be empty.
     const found =
       transport && (await askOne(transport, peerUrls, questionFor(address), timeoutMs).catch(ignoreFailure));
     return { name, peerUrls, ...found };

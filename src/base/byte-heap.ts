@@ -147,7 +147,7 @@ export class ByteHeap {
     return block.bytes.slice(from, from + block.words[word + 1]!);
   }
 
-  /** Whether a set has these bytes. They are not copied. */
+  /** Whether the span at this address is a key of the set. Its bytes are not copied. */
   isIn(address: number, set: KeySet): boolean {
     const block = this.#blocks[address >>> 16]!;
     const word = address & 0xffff;

@@ -52,7 +52,7 @@ const BYTES_AT = REST_AT + REST_BYTES;
 /** The distances of `shorten` in bytes, and the largest one. */
 const DISTANCES = [154, 177, 183, 258, 290];
 const REACH = DISTANCES.at(-1)!;
-/** Shorter spans gain nothing by it. */
+/** Shorter spans gain nothing from `shorten`. */
 const SHORTENED_BYTES_MIN = 3 * REACH;
 /** Number of zeros before a copied span, which `shorten` reads. */
 const SCRATCH_AT = Math.ceil(REACH / VECTOR_BYTES) * VECTOR_BYTES;

@@ -7,11 +7,11 @@ export interface DeniedCall {
   readonly user: string;
   /** Completes "the user may not". */
   readonly action: string;
-  /** The time of the last one, in milliseconds since 1970. */
+  /** The time of the last denied call, in milliseconds since 1970. */
   readonly at: number;
-  /** Undefined if no command line can or should allow them. */
+  /** The permission that would allow the calls; undefined if no command line can or should grant it. */
   readonly grant?: Grant | undefined;
-  /** Another user, not root, that may write some of these keys. They are probably those of another application. */
+  /** Another user, not root, that may write some of these keys. The keys then probably belong to another application. */
   readonly holder?: string | undefined;
 }
 

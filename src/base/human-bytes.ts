@@ -22,7 +22,7 @@ const QUOTA_UNITS = ["TiB", "TB", "GiB", "GB", "MiB", "MB", "KiB", "kB", "B"].ma
   return { name, base, size: base ** (4 - (at >> 1)) };
 });
 
-/** A quota in its shortest exact form, which is how people type it; or its use in the same kind of unit, rounded down. */
+/** Formats a quota in its shortest exact form, as people type it. With `bytes`, formats that size in the quota's kind of unit, rounded down. */
 export function quotaBytesText(limitBytes: number, bytes = limitBytes): string {
   const [typed] = QUOTA_UNITS.map((unit) => ({ ...unit, count: Number((limitBytes / unit.size).toFixed(3)) }))
     .filter(({ count, size }) => count >= 1 && Math.floor(count * size) === limitBytes)

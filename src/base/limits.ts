@@ -67,11 +67,11 @@ export const OBSERVER_RESPONSES_QUEUED_MAX = 16;
 /** Maximum size of a client request, etcd's `--max-request-bytes`. */
 export const REQUEST_BYTES_MAX = mebibytes(1.5);
 
-/** The largest request that is logged, whatever that flag says. Node writes less than 2 GiB at once, and a save has other entries, too. */
+/** The largest request that is logged, whatever `--max-request-bytes` says. Node writes less than 2 GiB at once, and a save has other entries, too. */
 export const LOGGED_REQUEST_BYTES_MAX = gibibytes(1);
 
 /**
- * What every reader of entries accepts at once: the most that gRPC and bbolt allow. It depends on no flag, because the entry may come from a member
+ * The size of entries that every reader accepts at once: the most that gRPC and bbolt allow. It depends on no flag, because the entry may come from a member
  * with other flags, or from etcd.
  */
 export const ENTRIES_BYTES_MAX = gibibytes(2);
@@ -109,7 +109,7 @@ export const QUOTA_BYTES_DEFAULT = gibibytes(2);
 export const BATCH_INTERVAL_MS = 100;
 export const BATCH_WRITES_MAX = 10_000;
 
-/** The time under steady writes, unless one was chosen. */
+/** The interval between commits under steady writes, unless an interval is configured. */
 export const BUSY_BATCH_INTERVAL_MS = 1_000;
 
 /** A batch is also committed at this size: etcd counts only writes, but 10,000 large ones would take gigabytes of memory. */
@@ -171,9 +171,9 @@ export const STREAM_MESSAGES_MAX = 4_096;
 export const PIPELINE_MESSAGES_MAX = 64;
 /** Parallel requests of the pipeline (as in etcd). */
 export const PIPELINE_REQUESTS_MAX = 4;
-/** Connections for small requests to one member; further requests share them. Those of six followers fit into the leader's `PEER_CONNECTIONS_MAX`. */
+/** Connections for small requests to one member; further requests share them. The connections of six followers fit into the leader's `PEER_CONNECTIONS_MAX`. */
 export const PEER_CALL_CONNECTIONS_MAX = 64;
-/** The same for etcd and earlier releases, where the renewal of an expired lease blocks its connection. Those of two followers fit. */
+/** The limit towards etcd and earlier releases, where renewing an expired lease blocks a connection. Two followers stay within `PEER_CONNECTIONS_MAX`. */
 export const BLOCKING_PEER_CALL_CONNECTIONS_MAX = 224;
 
 /** Bytes of entries queued for one stream: etcd's only limit are raft's 512 appends of 512 KiB. Above it a follower is probed. */

@@ -11,5 +11,5 @@ declare const Buffer: NativeBytes | undefined;
 
 export const nativeBytes: NativeBytes | undefined = typeof Buffer === "undefined" ? undefined : Buffer;
 
-/** For fewer bytes, the call costs more than the loop. */
+/** Below this size, a call into `Buffer` costs more than a loop. */
 export const NATIVE_BYTES_MIN = 128;

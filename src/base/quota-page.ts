@@ -18,7 +18,7 @@ export interface PrefixQuota {
 /** A prefix to which a member has rejected writes. */
 export interface QuotaRejection {
   readonly prefix: string;
-  /** The time of the last one, in milliseconds since 1970. */
+  /** The time of the last rejection, in milliseconds since 1970. */
   readonly at: number;
 }
 
@@ -34,7 +34,7 @@ export interface QuotaPage {
   readonly quotas: readonly PrefixQuota[];
   /** The lines that are in effect. A pattern is a prefix as it is written, with its `*`. */
   readonly rules: readonly { readonly pattern: string; readonly limitBytes: number }[];
-  /** Those of the last hour, since the last change of the rules. */
+  /** The rejections of the last hour, since the last change of the rules. */
   readonly rejections: readonly QuotaRejection[];
 }
 

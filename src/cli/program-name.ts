@@ -8,7 +8,7 @@ export function standsInFor(): "server" | "client" | undefined {
   return names.some((name) => name.startsWith("etcd")) ? "server" : undefined;
 }
 
-/** The name with which `version` begins. */
+/** The program name that the `version` command prints first. */
 export function clientName(): "etcdctl" | "etcdutl" {
   return programNames().some((name) => name.startsWith("etcdutl")) ? "etcdutl" : "etcdctl";
 }

@@ -16,7 +16,7 @@ export class HostedEvents implements Recording {
   readonly events: EventLog;
   readonly counters = new NodeThreadCounters();
   readonly ownsProcess: boolean;
-  /** That of the member that serves. */
+  /** The usage by client on the member that currently serves. */
   usage: ClientUsage | undefined;
   readonly #platform: Platform;
 

@@ -23,7 +23,7 @@ export interface JournalPageOptions {
 export class JournalPage {
   readonly #options: JournalPageOptions;
   readonly #journal: Journal;
-  /** The newest one that has read its data. */
+  /** The newest member that has read its data. */
   #booted: Member | undefined;
 
   constructor(options: JournalPageOptions, journal: Journal) {

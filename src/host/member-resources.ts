@@ -55,7 +55,7 @@ export class MemberResources {
   readonly ports: BoundClientPorts;
   /** Shared with the resources that `next` returns. Close it after the last member has stopped. */
   readonly requestLog: RequestLogFile | undefined;
-  /** Shared in the same way; undefined for a member that records no events. */
+  /** Shared like `requestLog`; undefined for a member that records no events. */
   readonly events: HostedEvents | undefined;
 
   private constructor(

@@ -183,7 +183,7 @@ export class PilotedServer {
     this.#standIn = { ports, reports };
   }
 
-  /** Its clients are told to connect again. */
+  /** Stops the stand-in, and tells its clients to connect again. */
   async #endStandIn(): Promise<void> {
     const standIn = this.#standIn;
     this.#standIn = undefined;

@@ -63,7 +63,7 @@ export interface PeerTls extends PortTlsOptions {
 
 /** The options that a server's flags give. */
 export interface ServerFlagsTls extends PeerTls {
-  /** Its revocation list applies, whichever of its other files the flags replace. */
+  /** The cluster directory. Its revocation list applies even if flags replace its other files. */
   readonly clusterDir?: string | undefined;
 }
 

@@ -300,7 +300,7 @@ const hex = (id: bigint): string => id.toString(16);
 
 type WithClient = { readonly client: EtcdClient };
 
-/** Asks each member once. Returns the one of them that all follow in the same term, or else says whom each follows. */
+/** Asks each member once. Returns the leader that all follow in the same term, or else a text that says whom each follows. */
 export async function askForLeader<Member extends WithClient>(
   members: readonly Member[],
   withinMs = STATUS_WITHIN_MS,

@@ -66,7 +66,7 @@ export class Advice {
     const { scheduler } = this.#stage.world;
     for (const host of this.#site.hosts) {
       for (const wait of host.journal?.content().waits ?? []) {
-        // The counts of a choice are of use only while they stand still.
+        // Stop the writes: the write counts in the choices are useful only while they do not change.
         if (this.isFollowed && (wait.choices?.length ?? 0) > 1) this.#clients.isIdle = true;
         if (!this.#dueAt.has(wait)) this.#dueAt.set(wait, scheduler.now + READ_MS);
         if (!wait.needsPerson || scheduler.now < this.#dueAt.get(wait)!) continue;

@@ -41,7 +41,7 @@ export class BackupChecks {
     stage.store.onChange.add((change) => this.#checkRemoval(change));
   }
 
-  /** What a person's command needs, with the keys from this one on. */
+  /** The dependencies for a person's command, with the encryption keys from `oldestKey` on. */
   workstation(oldestKey = this.#site.key): BackupDependencies & { readonly disk: SimDisk } {
     return {
       disk: new SimDisk({ keepsJournal: false }),
@@ -78,7 +78,7 @@ export class BackupChecks {
     }
   }
 
-  /** The earlier moments may have gone with these objects. */
+  /** Call it when the store has lost objects: the earlier moments may no longer be restorable. */
   onObjectsLost(): void {
     this.#moments = [];
     this.#hasLostObjects = true;
@@ -101,7 +101,7 @@ export class BackupChecks {
     await world.pass(plan.timing.uploadMs / 4); // the backup knows the time of an entry only this exactly
   }
 
-  /** The person has kept all old keys for this. */
+  /** Checks that an earlier moment can be restored, with all old encryption keys. */
   async checkEarlierMoment(): Promise<void> {
     if (this.#moments.length < 2) return;
     const { world } = this.#stage;

@@ -9,7 +9,7 @@ const RETURN = `${MEMBERS}/decide-return`;
 const NOBODY_ASKS: Change = ["backup/service/ownership", "if (isFree(view))", "if (true)"];
 const FORCE_DOES_NOT_ASK: Change = [`${MEMBERS}/returns`, "orders.force !== undefined && !isOnlyVoter", "false"];
 
-/** It gets only the seeds with this mistake. */
+/** Makes a canary that runs only on the seeds whose plan has this mistake. */
 function canary(name: string, what: string, mistake: Mistake, ...changes: readonly Change[]): Canary {
   return {
     name: `careless-${name}`,

@@ -177,7 +177,7 @@ export async function cloneDisks(operator: Operator): Promise<void> {
   await runBeside(operator, staging, isForced ? "forced" : "whole");
 }
 
-/** It has a network of its own, mostly with other addresses. */
+/** A second site beside production. It has its own network, usually with other addresses. */
 function siteBeside({ site, stage, random }: Operator, name: string, members: number): Site {
   const other = new Site(stage, name, random.stream(`${name} ${stage.sites.length}`), members);
   other.key = site.key;

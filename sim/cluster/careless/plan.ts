@@ -28,7 +28,7 @@ const WEIGHTS = {
   "stale-folder": [0, 2],
 } as const;
 const MISTAKES = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[];
-/** Some runs end with one of these. They bring their own outage of the store, and get no other trouble. */
+/** Some runs end with one of these mistakes. Each causes its own outage of the store, so none of `TROUBLES` is added. */
 const LAST_MISTAKES = ["restart-in-conflict", "continue-without-store"] as const;
 export type Mistake = keyof typeof WEIGHTS | (typeof LAST_MISTAKES)[number];
 

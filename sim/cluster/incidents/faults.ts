@@ -9,13 +9,13 @@ type Fault = (site: Site, host: Host, ms: number) => void;
 const hold =
   (cause: string, ...counters: (keyof Host["counted"])[]): Fault =>
   (site, host, ms) => {
-    if (host.machine.heldUntil > site.scheduler.now) return; // a thread that does not run waits for one thing at a time
+    if (host.machine.heldUntil > site.scheduler.now) return; // a thread that is already stalled cannot stall for a second cause
     host.machine.freeze(ms);
     for (const counter of counters) host.counted[counter] += ms;
     site.did(cause, [host], ms);
   };
 
-/** Either end of a cut link may be named. */
+/** Makes a fault that cuts a host's links. `doctor` may blame either end of a cut link. */
 const cut =
   (directions: readonly ("in" | "out")[], isOneLink = false): Fault =>
   (site, host, ms) => {

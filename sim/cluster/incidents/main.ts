@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { runIncidentSeed } from "./run-seed.js";
 
-/** Answering "unknown" is never wrong, and must not be enough. */
+/** The share of elections that must be explained. Otherwise always answering "unknown", which is never wrong, would pass. */
 const EXPLAINED_SHARE_MIN = 0.5;
 
 const { values } = parseArgs({

@@ -9,7 +9,7 @@ import { LOOK_MS, Site } from "./site.js";
 
 /** A leader without a quorum steps down after up to two election timeouts, and its last follower needs two more. */
 const EFFECT_MS_MAX = 4000;
-/** A stall includes any delay right before it that was too short to be one: half an election timeout, and two ticks. */
+/** A recorded stall may begin this long before its fault: it includes an earlier delay of up to half an election timeout and two ticks. */
 const ONSET_MS = 700;
 
 export interface Graded {

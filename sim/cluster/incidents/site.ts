@@ -15,7 +15,7 @@ export const ignore = (): void => undefined;
 const UNOBSERVED = new Proxy({}, { get: () => ignore }) as MachineEvents;
 export const LOOK_MS = 100;
 
-/** Something that the simulation did, under the name of its cause. Times are those of the scheduler. */
+/** A fault that the simulation has injected, with the cause that `doctor` should name. Times are those of the scheduler. */
 export interface Deed {
   readonly cause: string;
   readonly members: readonly string[];

@@ -1,4 +1,4 @@
-/** Log entries from short words. */
+/** Builds log entries from the model's short notation, such as `2w7`. */
 import { EMPTY_BYTES } from "../../../src/base/bytes.js";
 import { encodeConfChange, EntryType, type Entry } from "../../../src/base/proto/raft.js";
 

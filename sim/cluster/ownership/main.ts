@@ -1,4 +1,4 @@
-/** The exhaustive search as a campaign. */
+/** Runs the exhaustive search of `search.ts`: `npm run campaign -- ownership`. */
 import { parseArgs } from "node:util";
 import { search } from "./search.js";
 import { RULES_OF_PRODUCT } from "./world.js";

@@ -28,7 +28,7 @@ import type { Cluster, Rules, World } from "./world.js";
 
 const NO_RANDOM = { random: { bytes: () => new Uint8Array(0) } as unknown as Random };
 
-/** One cluster in a copy of a world. */
+/** Makes the moves of one cluster, in a copy of a world. */
 export class Actor {
   readonly world: World;
   readonly c: Cluster;

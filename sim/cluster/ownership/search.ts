@@ -5,7 +5,7 @@ import { commonLength, firstWorld, isPrefix, writesIn, type Rules, type World } 
 
 export interface Searched {
   readonly states: number;
-  /** The laws that the fewest moves break, each with those moves. */
+  /** The first laws that were found broken, each with the shortest sequence of moves that breaks it. */
   readonly broken: Record<string, string>;
 }
 

@@ -46,7 +46,7 @@ export interface Backup {
   readonly log: readonly string[];
   readonly votersAt: readonly Cluster["voters"][];
   readonly writer: Cluster["name"];
-  /** Whom a person has meant. The seal has only a cluster ID. */
+  /** The cluster to which a person has handed the backup over. The seal has only a cluster ID, which both clusters may share. */
   readonly sealedFor?: Cluster["name"];
 }
 
@@ -60,7 +60,7 @@ export interface World {
   handOvers: number;
 }
 
-/** Equal states have the same JSON only if their fields have the same order. */
+/** Sets each optional field to undefined, which fixes the order of the fields: equal states must have the same JSON. */
 export const NO_NOTES: Partial<Cluster> = Object.fromEntries(
   "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
     .split(" ")

@@ -42,7 +42,7 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
-  /** Whether the check still runs, and the one before it has not failed. */
+  /** Whether the check has timed out but still runs, and the previous check has not failed. */
   readonly isSlow?: boolean;
   /** Set by `catchUp`: a client's write at the end of the log, not known to be committed, in whose place the backup has other entries. */
   readonly replacedWrite?: LogPoint | undefined;
@@ -102,7 +102,7 @@ export class BackupCheck {
 
   /** Whether a leader of this member's cluster answers through the store. Silence takes `OWNER_SILENT_MS`. @throws the cause of the run's end */
   async isClusterAlive(): Promise<boolean> {
-    this.#question = new OwnerQuestion(); // only a new question shows what runs now
+    this.#question = new OwnerQuestion(); // an answer to an earlier question does not show that the owner still runs
     for (;;) {
       const owner = await this.#askOwner();
       if (owner !== "asking") return owner === "rejected";

@@ -35,7 +35,7 @@ export function forkIndexOf(a: History, b: History): number {
 /**
  * The member on which a person has given up this history. Two people may decide against each other: then nobody obeys.
  *
- * @param decided on this member
+ * @param decided the decision that a person has made on this member, if any
  */
 export function maybeGivenUpOn(
   own: History,

@@ -1,4 +1,4 @@
-/** Asks the backup's owner for a member that does not serve yet. A new object asks a new question. */
+/** Asks whether the backup's owner still runs, for a member that does not serve yet. Each instance asks a new question. */
 import { AT_START, step, type Addressee, type BackupService, type Ownership } from "../../backup/service/index.js";
 
 export class OwnerQuestion {

@@ -27,7 +27,7 @@ export interface ReturnFacts extends QuorumFacts {
   readonly answers: readonly Answer[];
   /** The name under which the directory was last used; undefined if the directory does not record it. */
   readonly formerName: string | undefined;
-  /** The peer URLs that were on its list while it last ran. */
+  /** The peer URLs that were on this member's list when it last ran. */
   readonly listedUrls?: readonly string[];
   readonly force: Orders["force"];
   /** Undefined until the backup was checked. */
@@ -214,7 +214,7 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   return tlsWait(silent) ?? severalClustersWait(facts, silent) ?? whenListIsLonger(facts, silent);
 }
 
-/** The directory of the only voter may be a copy from before the silent members joined. Such a copy predates the list, or the backup lists them. */
+/** The only voter waits for silent members, as its directory may be a copy from before they joined, unless its notes and the backup rule that out. */
 function whenListIsLonger({ own, backup, listedUrls }: ReturnFacts, silent: readonly Answer[]): Return | undefined {
   if (backup !== "none" && silent.every(({ report, peerUrls }) => !report && listedUrls?.includes(peerUrls[0]!))) {
     if (backup === undefined) return { kind: "look" };
@@ -331,7 +331,7 @@ function replacedWriteWait(facts: ReturnFacts, backup: BackupFacts): Wait | unde
   );
 }
 
-/** How many more voters would have to show such a history to be a majority. */
+/** How many voters are missing for a majority whose histories satisfy `fits`; 0 or less if there is such a majority. */
 function shortOfMajority({ own, members, answers }: ReturnFacts, fits: (history: MemberHistory) => boolean): number {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const histories = [own, ...answers.flatMap((answer) => maybeHistoryOf(answer) ?? [])];
@@ -339,7 +339,7 @@ function shortOfMajority({ own, members, answers }: ReturnFacts, fits: (history:
   return majorityOf(voters.length) - voters.filter(({ id }) => ids.includes(memberIdText(id))).length;
 }
 
-/** Only a restore has keys before its first election. If a majority is in that state, the backup is that of an earlier restore. */
+/** Whether a majority was just restored, and the backup belongs to an earlier restore. Only a restored member has keys before its first election. */
 function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
   const isUnused = ({ last, revision }: MemberHistory): boolean => last.term === 1 && revision > 1;
   return end!.clusterId === facts.own.clusterId && isUnused(facts.own) && shortOfMajority(facts, isUnused) <= 0;

@@ -157,7 +157,7 @@ async function noteBackup(
   await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
 }
 
-/** Whether the backup would hold this member back, but for what it or a fellow member has noted. */
+/** Whether this member may start although the backup has moved on: its cluster has noted the conflict, or its log lacks no request. */
 function isReleased(
   { own, answers, isOnlyVoter }: Omit<ReturnFacts, "backup">,
   notes: Notes,
@@ -173,7 +173,7 @@ function isReleased(
   return step(AT_START, { kind: "start", relation, isKnown, isParted }).effects.includes("release");
 }
 
-/** Notes a person's order, and tries it at once, so that the other history cannot start meanwhile. Otherwise the leader carries it out. */
+/** Records a person's order to take over the backup, and tries at once, so that the other history cannot start. After a failure the leader retries. */
 async function handOver(run: Run, notes: Notes, clusterId: string, seen?: BackupFacts): Promise<void> {
   const { backup, platform } = run.context;
   if (seen?.tenure === undefined) return;

@@ -9,7 +9,7 @@ import { ignoreFailure } from "../errors.js";
 /** By member ID, without those that cannot be compared. `behind` has applied all entries, and still lacks the revision or the compaction. */
 export type Hashes = ReadonlyMap<bigint, number | "behind">;
 
-/** Those of these members whose hash is known, grouped by it, the largest group first. */
+/** Groups the members by their hash, the largest group first. Members without a known hash are left out. */
 export function groupsByHash<Each extends { readonly id: bigint }>(members: readonly Each[], hashes: Hashes): Each[][] {
   const known = members.filter(({ id }) => hashes.has(id));
   return groupsOf(known, ({ id }) => hashes.get(id));

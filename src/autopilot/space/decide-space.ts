@@ -11,7 +11,7 @@ import type { SpacePeer } from "./space-peers.js";
 const FREE_SHARE_MIN = 0.45;
 const FREE_BYTES_MIN = 100_000_000;
 const DEFRAGMENT_PERIOD_MS = 600_000;
-/** If live data takes the first share of the quota, or the file exceeds the quota, a gain of the second share is enough. */
+/** If live data takes `TIGHT_SHARE` of the quota, or the file exceeds the quota, a gain of `TIGHT_GAIN_SHARE` is enough. */
 const TIGHT_SHARE = 0.85;
 const TIGHT_GAIN_SHARE = 0.1;
 const FRUITLESS_MAX = 3;

@@ -34,7 +34,7 @@ export class QuotaCompactor implements QuotaGuard {
   #levels: Levels;
   #isWorking = false;
   #isCommitting = false;
-  /** Since when the pages in use have been above the file's lasting limit. */
+  /** Since when the pages in use have exceeded both the quota and `#overrunLimit`. */
   #overdueSince: number | undefined;
   /** The last state in which no compaction helped, and when the next one may be measured. */
   #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;

@@ -15,7 +15,7 @@ const ATTEMPTS_MAX = 20;
  *
  * @param clusterId in hexadecimal, without leading zeros
  * @param isForOtherHistory see `FrameHeader.isForTwin`
- * @param tenure only this one is ended
+ * @param tenure if given, the timeline is ended only if it belongs to this tenure
  * @returns the timeline that has ended, and its cluster
  * @throws BackupError
  */

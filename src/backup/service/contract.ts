@@ -109,7 +109,7 @@ export interface BackupState {
   readonly rehearsalDueAt: number;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
-  /** See `Ownership`. */
+  /** The tenure of another owner that keeps this cluster from being backed up; see `Ownership.conflict`. */
   readonly conflict?: string | undefined;
   /** The tasks that failed at their last attempt, and the reason why the backup needs a new snapshot before it can be restored. */
   readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
@@ -118,7 +118,7 @@ export interface BackupState {
   readonly failures: Readonly<Record<BackupTask, number>>;
   /** Timelines that were begun because entries could not be uploaded in time, or the newest object was damaged. */
   readonly gaps: number;
-  /** When the last of them was begun, in milliseconds since 1970. */
+  /** When the last timeline after a gap was begun, in milliseconds since 1970. */
   readonly gapAt?: number | undefined;
 }
 
@@ -197,7 +197,7 @@ export interface BackupComparison {
         readonly at: number;
       })
     | undefined;
-  /** See `finding.ts` for these four. */
+  /** For these four fields, see `stateOf`, `tenureOf` and `mayContinue` in `finding.ts`, and `parted` in `proof.ts`. */
   readonly state?: string;
   readonly isParted?: boolean;
   readonly tenure?: string;
@@ -245,7 +245,7 @@ export interface BackupService {
   countWrites(member: StoredMember): Promise<WriteCounts>;
   /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
-  /** As `walnut archive hand-over`, to the history that was compared, and only from that tenure. By default, to any other history. */
+  /** Like `walnut archive hand-over`. With `seen`, it ends only that tenure, and admits the compared history; without, any other history. */
   handOver(clusterId: string, seen?: BackupComparison): Promise<void>;
   /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
   prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;

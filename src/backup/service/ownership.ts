@@ -7,9 +7,9 @@ import type { Relation, WriteCounts } from "./histories.js";
 
 export interface Ownership {
   readonly phase: "owner" | "asking" | "cleared" | "rejected";
-  /** The tenure that this process has last written. */
+  /** The tenure (one owner's consecutive timelines) to which this process has last written. */
   readonly held?: string | undefined;
-  /** The tenure that its cluster serves beside, without a backup. */
+  /** The tenure of another owner, during which this process's cluster serves without a backup. */
   readonly conflict?: string | undefined;
   /** `new` until the process follows a leader or writes to the backup. `copy` after another leader of its cluster has answered. */
   readonly origin: "new" | "known" | "copy";
@@ -18,7 +18,7 @@ export interface Ownership {
 
 export const AT_START: Ownership = { phase: "owner", origin: "new" };
 
-/** As what a process answers questions to its cluster. One that may be a copy still shows a restore that the cluster is not gone. */
+/** The role in which a process answers whether its cluster runs. A possible copy answers as `member`, which is enough to prevent a restore. */
 export function answersAs({ phase }: Ownership, isLeader: boolean): "leader" | "member" | undefined {
   return phase === "rejected" ? undefined : phase === "owner" && isLeader ? "leader" : "member";
 }
@@ -27,7 +27,7 @@ interface Question {
   readonly to: Addressee;
   /** Whether an answer to an earlier question no longer counts. */
   readonly isNew: boolean;
-  /** The writer's view that has led to it. */
+  /** The writer's view that has led to the question; undefined for a member that does not serve yet. */
   readonly view?: View;
 }
 
@@ -40,15 +40,15 @@ export interface View {
   /** The newest timeline's cluster. `needsLeader` if it has the writer's cluster ID. */
   readonly owner: Addressee;
   readonly isLeader: boolean;
-  /** See `hasMoved`. */
+  /** Whether the cluster's voters or addresses differ from those at the backup's end. */
   readonly hasMoved?: boolean;
-  /** See `SourceStatus`. */
+  /** These three flags derive from `isCopy`, `uncheckedAfter` and `takesOver` of `SourceStatus`. */
   readonly isCopy?: boolean;
   readonly isUnchecked?: boolean;
   readonly isOrdered?: boolean;
   /** Whether a copy at the owner's addresses was rejected, and no request has reached the backup since. */
   readonly isContested?: boolean;
-  /** When the owner of this tenure has answered this member. */
+  /** Set if the owner of this tenure has answered this member: at the backup's present end, or at an earlier end. */
   readonly answered?: "at-this-end" | "earlier" | undefined;
   /** Set for a leader in a conflict. */
   readonly counts?: WriteCounts | undefined;
@@ -71,7 +71,7 @@ export type OwnershipEvent = { [Kind in keyof Events]: Events[Kind] & { readonly
 type Note = "note-dispute" | "note-answer" | "note-copy";
 export type Effect = Note | "ask" | "check" | "continue" | "begin" | "detach" | "reject" | "release";
 
-/** Without a phase, the phase stays. */
+/** A row of the transition table. A rule without a `phase` keeps the current phase. */
 type Rule<Event> = readonly [
   when: string,
   applies: (event: Event, state: Ownership) => boolean | undefined,
@@ -84,7 +84,7 @@ const isFree = ({ finding }: View): boolean => finding === "empty" || finding ==
 export const isConflict = (finding: Finding): boolean => finding === "conflict" || finding === "parted";
 const cannotAct = ({ finding, isLeader }: View): boolean => finding === "behind" || !isLeader;
 
-/** A history without writes never wins over one with some. Clients may have seen the raised revision of a restore at their addresses. */
+/** Only a backup without new writes is taken back. Against a restore at the same addresses, whose revision clients may know, this log needs writes. */
 function mayTakeBack({ counts, isUnchecked }: View): boolean {
   if (isUnchecked || counts?.backup !== 0 || counts.own === undefined || counts.holder === undefined) return false;
   return counts.own > 0 || counts.holder !== "restored-here";
@@ -96,13 +96,13 @@ const hasOrder = ({ isLeader, isOrdered, finding, answered }: View): boolean =>
 const isLost = (view: View): boolean =>
   isConflict(view.finding) && !mayTakeBack(view) && !(view.finding === "parted" && view.isLeader);
 
-/** A process that has never held the backup may belong to a cluster that was given up, and the other one may be its successor. */
+/** Whether this process has written the backup and may take it back. Any other process may belong to a cluster that was given up. */
 const isOriginal = (view: View, { held }: Ownership): boolean =>
   mayTakeBack(view) && (view.counts!.holder === "copied-here" ? held === view.tenure : held !== undefined);
 
 const isWronged = (view: View, state: Ownership): boolean => isOriginal(view, state) && view.counts!.own! > 0;
 
-/** False after an ordinary restart or election, which must not wait. */
+/** Whether the member must ask the owner before it uploads. False after an ordinary restart or election, which must not wait. */
 function isInDoubt(view: View, { held, origin }: Ownership): boolean {
   const { finding, tenure, isContested, isCopy, hasMoved } = view;
   if (isFree(view)) return false;
@@ -113,18 +113,18 @@ function isInDoubt(view: View, { held, origin }: Ownership): boolean {
   );
 }
 
-/** A later frame that this member's log continues is that of a fellow member. */
+/** Whether the owner's answer still counts. If the backup has grown since and the member is not in doubt, its own cluster wrote those frames. */
 const wasAnswered = (view: View, state: Ownership): boolean =>
   view.answered === "at-this-end" || (view.answered === "earlier" && isInDoubt(view, state));
 
-/** A lone member may be what a disaster has left, and an answer of an earlier release may come from a fellow member. */
+/** Whether to remember the answer. A member without a leader may be left over from a disaster, and an `unknown` answer may come from this cluster. */
 function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
   const { to, view } = state.question!;
   if (view === undefined || isOriginal(view, state)) return false;
   return answeredBy === "leader" || (answeredBy === "unknown" && !to.needsLeader);
 }
 
-/** To the other members of such a copy, their election looks like an ordinary one. */
+/** Whether the asker is a copy at the owner's addresses. The store must record that, because the copy's other members cannot detect it. */
 const isCopyHere = ({ origin, question }: Ownership): boolean =>
   origin === "copy" || (question!.view!.finding === "unproven" && !question!.view!.hasMoved);
 
@@ -182,7 +182,7 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
   ],
 };
 
-/** The next state, and what to do, in this order. */
+/** Returns the next state, and the effects to carry out in order. */
 export function step(state: Ownership, event: OwnershipEvent): { state: Ownership; effects: readonly Effect[] } {
   const rules = RULES[event.kind] as readonly Rule<OwnershipEvent>[];
   const [, , phase = state.phase, ...effects] = rules.find(([, applies]) => applies(event, state)) ?? [];

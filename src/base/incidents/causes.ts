@@ -12,7 +12,7 @@ export interface Reason {
   readonly text: string;
   /** The length of a stall or a partition. */
   readonly ms?: number;
-  /** The stall that the text tells in full. */
+  /** The stall that `text` already describes in full. */
   readonly stall?: MemberEvent<"stall"> | undefined;
 }
 

@@ -23,7 +23,7 @@ const EXPLAINED_SHARE = 0.7;
 /** The share of an election timeout by which two members may disagree on the time of one event. */
 const SLACK_SHARE = 0.4;
 
-/** One for each term whose leader followed another one. */
+/** One election for each term whose leader followed another one. */
 export function electionsOf(records: Records): Election[] {
   const seen = records.all.flatMap((record) =>
     eventsOf(record, "leader")
@@ -78,7 +78,7 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
     const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
     return { cause: "network", member, text };
   }
-  // A plan explains nothing if it has not reached the successor.
+  // An intended transfer explains the election only if the successor was told to take over.
   const hasOwnSighting = eventsOf(records.of(election.leader), "leader").some(({ term }) => term === election.term);
   if (hasOwnSighting && !reasons.includes("told")) return undefined;
   if (reasons.includes("stop")) return { cause: "stop", member, text: `${member} handed over before it stopped.` };
@@ -140,7 +140,7 @@ const around = ({ electionMs }: Records, at: number): Span => ({
   ms: 2 * SLACK_SHARE * electionMs,
 });
 
-/** The member's run ended when it fell silent. */
+/** Returns a reason if the member fell silent because its process ended. */
 function maybeEnd(
   records: Records,
   election: Election,
@@ -159,7 +159,7 @@ function maybeEnd(
   return { cause: "unknown", member, text };
 }
 
-/** Says what was seen. */
+/** The reason for an election whose cause is unknown: it only describes what was observed. */
 function unknown(records: Records, { former, lostAt, span }: Election): Reason {
   const name = records.nameOf(former);
   const seen = [

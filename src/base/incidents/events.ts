@@ -24,7 +24,7 @@ export type TransferReason = "stop" | "request" | "autopilot" | "disk" | "entrie
 
 /** The fields of each kind of event. */
 interface Details {
-  /** `isWaiting` until the member serves. A signal ends it without a `stop` meanwhile. */
+  /** `isWaiting` is set until the member serves. Until then, a signal ends the process without a `stop` event. */
   start: { readonly isUnclean: boolean; isWaiting?: true | undefined };
   stop: object;
   /** The member has failed with an error of this code. */
@@ -32,7 +32,7 @@ interface Details {
   /** `lostAt` is when the former leader was last heard, or when this member ceased to lead. The three are missing for the first leader of a run. */
   leader: { readonly leader: string; readonly former?: string; readonly formerTerm?: number; readonly lostAt?: number };
   transfer: { readonly why: TransferReason };
-  /** `client` says which call of whom. */
+  /** `client` names the call that has caused the stall, and its caller. */
   stall: {
     ms: number;
     cause: StallCause;

@@ -12,10 +12,10 @@ export interface Incident {
   readonly kind: "election" | "stall" | "lost-peer" | "start" | "stop" | "alarm" | "autopilot";
   /** The name of the member at which the cause lies, or else of the one that it happened to; null if that is not known. */
   readonly member: string | null;
-  /** Only an election, a stall, an exit with an error and a start after a crash have one. */
+  /** Null except for an election, a stall, an exit with an error, and a start after a crash. */
   readonly cause: Cause | null;
   readonly sentence: string;
-  /** The length of the stall or the silence that it tells of. */
+  /** The length of the stall or the silence that `sentence` describes. */
   readonly ms?: number | undefined;
 }
 
@@ -24,7 +24,7 @@ export const REPORTED_MS = 3_600_000;
 /** Members see an alarm at about the same time, unless one is behind. */
 const SAME_ALARM_MS = 60_000;
 
-/** The oldest first. @param all with times by one clock */
+/** The incidents in the records, the oldest first. @param all records whose times are by one clock */
 export function incidentsOf(all: readonly EventRecord[], since: number, remark?: Remark): Incident[] {
   const records = new Records(all, remark);
   const elections = electionsOf(records);
@@ -37,7 +37,7 @@ export function incidentsOf(all: readonly EventRecord[], since: number, remark?:
   return [...changes, ...others].filter(({ time }) => time >= since).sort((a, b) => a.time - b.time);
 }
 
-/** Each member records each change of an alarm. These are the records after the first. */
+/** The duplicates among the alarm events: every member records each change of an alarm, and only the first record counts. */
 function repeatedAlarms(all: readonly EventRecord[], since: number): MemberEvent[] {
   const alarms = all.flatMap(({ events }) => events.filter((event) => event.kind === "alarm"));
   const sorted = alarms.filter(({ at }) => at >= since).sort((a, b) => a.at - b.at);

@@ -12,7 +12,7 @@ export const overlapMs = (a: Span, b: Span): number => Math.min(a.at + a.ms, b.a
 
 export const isWithin = (time: number, { at, ms }: Span): boolean => time >= at && time <= at + ms;
 
-/** Sentences on why a leader was replaced that has no record, such as one of etcd. */
+/** Explains the replacement of a leader that has no record of events, such as an etcd member. */
 export type Remark = (id: string, around: Span) => string | undefined;
 
 export class Records {
@@ -32,7 +32,7 @@ export class Records {
     return this.all.find(({ memberId }) => memberId === id);
   }
 
-  /** The ID where no name is known. */
+  /** The member's name, or its ID if no name is known. */
   nameOf(id: string): string {
     return this.all.map(({ names }) => (Object.hasOwn(names, id) ? names[id] : "")).find(Boolean) ?? id;
   }
@@ -47,7 +47,7 @@ export class Records {
     return last?.kind === "start" ? undefined : last;
   }
 
-  /** Whether the run before a start has ended before it served, when a stop and a kill look the same. */
+  /** Whether the run before this start ended before it served. In that phase, a stop and a kill leave the same record. */
   followsWaitingRun(id: string, start: MemberEvent): boolean {
     const last = this.#before(id, start);
     return last?.kind === "start" && last.isWaiting === true;
@@ -58,7 +58,7 @@ export class Records {
     return events.slice(0, Math.max(0, events.indexOf(start))).findLast(isStartOrEnd);
   }
 
-  /** Those that the member recorded in that period, except while it was stalled itself. */
+  /** The silences that the member recorded in this period, except while it was stalled itself. */
   silencesOf(id: string, span: Span): MemberEvent<"silence">[] {
     return eventsOf(this.of(id), "silence").filter((each) => overlapMs(each, span) > 0 && !this.wasStalled(id, each));
   }
@@ -83,14 +83,14 @@ export class Records {
     return silences.flatMap((each) => [each, ...this.#answersTo(id, each)]).some(({ failure }) => failure === "dns");
   }
 
-  /** Whether another member found the port of this one closed when it fell silent, in that period. */
+  /** Whether the member fell silent in this period, and another member found its port closed. */
   hasRefused(id: string, span: Span): boolean {
     return this.all
       .flatMap((record) => eventsOf(record, "silence"))
       .some((each) => each.peer === id && each.failure === "refused" && isWithin(each.at, span));
   }
 
-  /** Both silences begin within an election timeout, in one term, and go on together. */
+  /** The peer's records of the same silence: they begin within an election timeout of it, in the same term, and overlap it. */
   #answersTo(id: string, silence: MemberEvent<"silence">): MemberEvent<"silence">[] {
     const { peer, at, term } = silence;
     const around = { at: at - this.electionMs, ms: 2 * this.electionMs };

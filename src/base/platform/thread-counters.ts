@@ -12,7 +12,7 @@ export interface ThreadTimes {
   readonly continues: number;
 }
 
-/** These cost more to read. */
+/** Counters of the host and the process, which cost more to read than `ThreadTimes`. */
 export interface HostPressure {
   /** Milliseconds for which a CPU limit has held the process's control group back. */
   readonly throttledMs: number;
@@ -23,9 +23,9 @@ export interface HostPressure {
 }
 
 export interface ThreadCounters {
-  /** Whether the control group may have parents whose throttling `throttledMs` lacks, as in a container. */
+  /** Whether parent control groups may be hidden, as in a container. `throttledMs` does not include their throttling. */
   readonly hidesLimits?: boolean;
-  /** That of `times`, without a system call. */
+  /** The same value as `times().idleMs`, without a system call. */
   idleMs(): number;
   times(): ThreadTimes;
   pressure(): HostPressure;

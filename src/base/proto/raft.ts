@@ -229,7 +229,7 @@ function readEntry(reader: WireReader): Entry {
 // ---- hard state ---------------------------------------------------------------------------------------------------
 
 export function encodeHardState(state: HardState): Uint8Array {
-  // Each write of the log has one. V8 allocates up to 64 bytes on its heap, which is much cheaper.
+  // Each write of the log encodes a hard state. V8 allocates up to 64 bytes on its heap, which is much cheaper.
   return new WireWriter(64).uintField(1, state.term).uint64Field(2, state.vote).uintField(3, state.commit).finish();
 }
 

@@ -2,7 +2,7 @@
 import { concatBytes, WireReader, WireType } from "../bytes.js";
 import { WatchResponse } from "./generated/etcdserverpb/watch.js";
 
-/** It is a `bigint` exactly if its magnitude is at least 2^53 - 1, so `===` compares IDs. */
+/** The ID of a watcher. It is a `bigint` exactly if its magnitude is at least 2^53 - 1, so `===` compares IDs. */
 export type WatchId = number | bigint;
 
 /** The numbers of the fields on the way from a `WatchRequest` to its ID. */

@@ -20,7 +20,7 @@ export interface GivenArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly scratch?: string;
 }
 
-/** The same with the default that depends on the destination. */
+/** The flags once `snapshotInterval` has its default, which depends on the destination. */
 export type ArchiveFlags = GivenArchiveFlags & { readonly snapshotInterval: string };
 
 /** The values of the flags of `archive verify`. */

@@ -76,7 +76,7 @@ async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {
   print(...stepsAfter(step, { ports, secrets }, shellPath(dir)));
 }
 
-/** @throws ClusterDirError if this is the next step of none */
+/** @throws ClusterDirError if no part is ready for this step */
 function partsOf(step: Step, { only, all }: AuthorityFlags, folder: ClusterDir, dir: string): Parts {
   const next = new Map<Port | Secret, Step>([
     ...PORTS.map((port) => [port, nextStep(folder.authorities(port))] as const),

@@ -6,7 +6,7 @@ import { decodeOrigin, maybeSourceUrl, originPath } from "../../storage/data-dir
 import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";
 
-/** No client of the source comes here, even on the machine of a member that is stopped. */
+/** No client of the source cluster uses this port, so none reaches a drill on the machine of a stopped member. */
 const DRILL_CLIENT_URL = "https://127.0.0.1:12379";
 
 /**
@@ -31,10 +31,10 @@ export function maybeDrillFlags(
     ["advertise-client-urls", clientUrls],
     ["listen-client-http-urls", ""],
     ["listen-metrics-urls", ""],
-    // On the machine of a member, these folders are in use.
+    // A drill may run on the machine of a member, which uses these folders itself.
     ["wal-dir", ""],
     ["backup-scratch-dir", ""],
-    // By this URL, the member itself sees that it must run alone.
+    // A peer URL of the source cluster tells the member that it is a drill, and must run alone.
     ["initial-advertise-peer-urls", sourceUrl],
   ]);
 }

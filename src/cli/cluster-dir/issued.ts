@@ -69,7 +69,7 @@ export function revokedIn(folder: ClusterDir): ReadonlySet<string> {
   }
 }
 
-/** The same for `walnut doctor`, which must work with a damaged folder: such a list has none. */
+/** Like `revokedIn`, but a damaged list counts as empty, because `walnut doctor` must work with a damaged folder. */
 export function readableRevocations(folder: ClusterDir): string[] {
   try {
     return [...revokedIn(folder)];

@@ -20,7 +20,7 @@ export async function lockFolder(path: string, pause: (ms: number) => Promise<vo
       await pause(RETRY_MS);
     }
   } catch (error) {
-    // A system without locks must still be able to revoke.
+    // Go on without the lock: certificates must be revocable on a system without file locks, too.
     return note(`run only one command at a time on ${path}, because it cannot be locked: ${describeError(error)}`);
   }
   refuse(`another process has locked ${path} for ${WAIT_MS_MAX / 1000} seconds: repeat this command when it has ended`);

@@ -13,7 +13,7 @@ export function namesIn(folder: string): Promise<string[]> {
   return readdir(folder).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : fail(folder, error)));
 }
 
-/** Does nothing if it exists. @throws ClusterDirError */
+/** Creates a folder that only its owner can read, unless it exists. @throws ClusterDirError */
 export async function makeFolder(folder: string): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 }).catch((error: unknown) => fail(folder, error));
 }

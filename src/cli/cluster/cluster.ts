@@ -217,7 +217,7 @@ async function alarmsOf(client: Client): Promise<string> {
   }
 }
 
-/** Those of the flags, or with `--cluster` the client URLs of all members. */
+/** The endpoints of the flags, or with `--cluster` the client URLs of all members. */
 export async function endpointsOf(
   { globals, client }: CommandContext,
   cluster: boolean | undefined,

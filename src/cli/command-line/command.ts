@@ -8,7 +8,7 @@ import type { Printer } from "../print/printer.js";
 import type { CommandIo } from "./command-io.js";
 
 /**
- * Flags by their form in the help: `--json`, `-y, --yes` or `--wal-dir <dir>`. A text is the help of a flag that needs nothing else. The code gets
+ * Flags by their form in the help: `--json`, `-y, --yes` or `--wal-dir <dir>`. A plain string is the help text of a flag without options. The code gets
  * each value under the flag's name in camel case (`walDir`); a switch that is not given is false. The `flags: never` below admits any function,
  * because `flag-types.ts` compares each one with its own entry.
  */
@@ -74,7 +74,7 @@ export interface ClientCommand extends AnyCommand {
   readonly load: () => Promise<Run<never>>;
 }
 
-/** The same without arguments and global flags: it only prints a text. */
+/** A command without arguments and global flags, which only prints a text. */
 export interface TextCommand extends AnyCommand {
   readonly usage: string;
   readonly loadText: () => Promise<(flags: never) => string>;
@@ -120,20 +120,20 @@ export interface CommandContext {
   readonly parseLine: ParseLine;
 }
 
-/** The code of such a command. */
+/** The code of a `ClientCommand`. */
 export type Run<Options> = (context: CommandContext, args: string[], options: Options) => Promise<void>;
 
 /** A flag with the parts of its form. */
 export interface NamedFlag extends Flag {
   readonly form: string;
-  /** With its dashes, as `short`. */
+  /** The long name. Like `short`, it includes its dashes. */
   readonly long: string;
   readonly short: string | undefined;
   /** `dir` for `--wal-dir <dir>`; undefined if the flag can stand alone. */
   readonly value: string | undefined;
 }
 
-/** In the order of the help. */
+/** Lists the flags with their parsed forms, in the order of the help. */
 export function listFlags(flags: Flags = {}): NamedFlag[] {
   return Object.entries(flags).map(([form, flag]) => {
     const [, short, long, value] = /^(?:(-\w), )?(\S+)(?: <(.*)>)?/.exec(form)!;

@@ -35,7 +35,7 @@ export interface TextOptions {
 
 const SEVERITIES: Readonly<Record<Severity, string>> = { critical: "Critical", warning: "Warning", note: "Note" };
 
-/** One object. */
+/** The report as one JSON object. */
 export function reportJson(facts: ClusterFacts, { verdict, checks, findings, incidents }: JudgedCluster): object {
   const members = facts.members.map(({ state, ...member }) => {
     if (!isKnown(state)) return { ...member, answers: false, reason: state.unknown };
@@ -53,7 +53,7 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings, inc
   return { time, cluster, verdict, members, checks, findings, incidents, autopilot, backup };
 }
 
-/** The same for a person. */
+/** The full report as text for a person. */
 export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, hint }: TextOptions): string[] {
   const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
   return joinParts([
@@ -76,7 +76,7 @@ export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, 
 export function briefText(facts: ClusterFacts, report: JudgedCluster, { width, hint }: TextOptions): string[] {
   const findings = foldFindings(facts, report.findings);
   const hasCommands = findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
-  // A member that does not answer is a finding, and explains the gaps.
+  // A member that does not answer already has a finding, which explains why some checks are incomplete.
   const allAnswer = facts.members.length > 0 && facts.members.every(({ state }) => isKnown(state));
   const incidents = foldIncidents(report.incidents);
   const part = incidents.length > BRIEF_INCIDENTS ? `, the newest ${BRIEF_INCIDENTS} of ${incidents.length}` : "";
@@ -124,7 +124,7 @@ function pilotSentences({ autopilot, time }: ClusterFacts): string[] {
   ];
 }
 
-/** `--json` has all. */
+/** The most incidents in the text report; `--json` has all of them. */
 const INCIDENTS_SHOWN = 30;
 
 /** Nothing without incidents. Where there are too many, the early stalls are left out first. */
@@ -221,7 +221,7 @@ function paragraph(start: string, text: string, width: number): string[] {
   return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
 }
 
-/** Of all members together; `--json` has more. */
+/** The most actions in the text report, over all members; `--json` has more. */
 const ACTIONS_SHOWN = 10;
 
 /** A title, and a sentence for each row, the newest last. Without rows it is left out. */
@@ -230,7 +230,7 @@ export interface Section {
   readonly rows: readonly string[];
 }
 
-/** Waits for a person are findings instead. */
+/** The sections on autopilot's actions and waits. Waits that need a person are reported as findings instead. */
 export function autopilotSections(facts: ClusterFacts): Section[] {
   const rowsOf = (sentenceOf: typeof actionSentence, select: (pilot: PilotFacts) => PilotFacts["actions"]): string[] =>
     facts.autopilot

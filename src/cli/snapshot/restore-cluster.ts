@@ -33,7 +33,7 @@ export async function restoredCluster(flags: RestoreFlags, clusterDir: string | 
   const members = isDefault ? listed : [];
   if (members.length === 0) return given;
   const { peerUrls } = mustFind(members, name, clusterDir!);
-  // Several machines must arrive at the same IDs. One alone can avoid those of an earlier restore of the same file.
+  // Several members must derive the same IDs. A single member gets a random token, so its IDs differ from an earlier restore of the same file.
   const isRandom = members.length === 1 && initialClusterToken === "etcd-cluster";
   return {
     initialCluster: initialClusterOf(members),
@@ -70,14 +70,14 @@ export async function copyCluster(flags: RestoreFlags, clusterDir: string | unde
   };
 }
 
-/** None without a folder, or with one that has only the authorities. */
+/** The members that the cluster directory lists; none without a directory, or if it has only the authorities. */
 async function membersIn(clusterDir: string | undefined): Promise<ListedMember[]> {
   if (clusterDir === undefined) return [];
   const folder = new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
   return folder.maybeEndpoints() === undefined ? [] : folder.members();
 }
 
-/** Where a member of this folder looks for its log. */
+/** The `wal-dir` of the cluster directory's configuration, as an absolute path. */
 async function maybeWalDirIn(clusterDir: string): Promise<string | undefined> {
   const path = (await import("../cluster-dir/configuration.js")).maybeSettingIn(clusterDir, "wal-dir");
   return path && resolve(path);

@@ -47,9 +47,9 @@ export type DryRun =
       readonly keyCount: number;
       readonly hasAuth: boolean;
       readonly hasV2Keys: boolean;
-      /** From etcd's `db`, as in the switch itself. */
+      /** The replay that starts from etcd's `db`, as the switch itself does. */
       readonly fromDatabase: Comparison | Unknown;
-      /** From entry 1, or from `--base`; undefined if neither is possible. */
+      /** The replay that starts from entry 1, or from `--base`; undefined if neither is possible. */
       readonly fromHistory: Comparison | Unknown | undefined;
     };
 
@@ -59,7 +59,7 @@ export interface Source {
   readonly connection: { readonly client: Client; readonly endpoint: string } | Unknown;
 }
 
-/** A hash of etcd, and a committed entry that is not older than the hashed state. */
+/** etcd's hash of its keys, and the index of a committed entry that is not older than the hashed state. */
 interface Target extends KeysHash {
   readonly index: number;
 }
@@ -93,7 +93,7 @@ export function runOnCopy(platform: Platform, source: Source, base: string | und
   return withTemporaryFolder(work).catch(asUnknown);
 }
 
-/** The hash is asked for between the two copies, so that `db` is not newer than it, and the log not older. */
+/** Copies `db`, asks etcd for its hash, then copies the log. So `db` is not newer than the hash, and the log is not older. */
 async function copyMember({ disk }: Platform, { layout, connection }: Source, copy: Layout): Promise<Target | Unknown> {
   for (const folder of [copy.snapDir, copy.walDir]) mkdirSync(folder, { recursive: true });
   await copySnapshots(disk, layout.snapDir, copy.snapDir);
@@ -191,7 +191,7 @@ async function compare(
   return { keyCount, comparison: { entries, revision: target.revision, etcdHash: target.value, ownHash, deniedIndex } };
 }
 
-/** @throws an error that is a bug */
+/** Turns an expected failure into an unknown result. Any other error is a bug, and is thrown again. */
 function asUnknown(error: unknown): Unknown {
   if (![CodedError, RpcError, UnreachableError].some((kind) => error instanceof kind)) throw error;
   const isFull = error instanceof CodedError && error.code === "DISK_FULL";

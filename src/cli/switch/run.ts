@@ -83,7 +83,7 @@ async function readMember(
 ): Promise<MemberReading> {
   const { layout, server } = settings;
   const { options, connection } = await connect(server, context, flags);
-  // The versions have a check of their own here, and the switch changes nothing about the other two.
+  // Versions have their own check here, and the switch affects neither the disks nor the reclaimable space.
   const facts = await gatherFacts(options, ["versions", "disks", "reclaimable"]);
   const cluster = new ClusterView(facts, connection);
   const id = await maybeMemberId(platform, layout.walDir);

@@ -137,7 +137,7 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
     if (ended) this.#finish(errorWithoutTrailers(this.#httpStatus));
   }
 
-  /** The message that is read next may arrive as a whole, without a round trip for each window. */
+  /** Opens the window wide enough for the whole next message, which saves a round trip for each window. */
   #refill(): void {
     this.#connection!.refill(this.#stream!, this.#unreadBytes > 0 ? this.#unreadBytes : -this.#deframer.missingBytes);
   }

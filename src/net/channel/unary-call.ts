@@ -19,7 +19,7 @@ const MESSAGE_BYTES_MAX = 0xffff_ffff;
 /** An answer up to this size is assembled without growing its buffer. */
 const FIRST_BUFFER_BYTES = mebibytes(4);
 
-/** Is copied into the output. */
+/** Shared by all calls, which is safe because it is copied into the output. */
 const prefix = new Uint8Array(PREFIX_BYTES);
 
 export interface UnaryRequest<Answer> {

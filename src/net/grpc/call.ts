@@ -84,7 +84,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   #asksGrant = false;
   /** Under a memory limit: the room of a large request until its handler is done, or of an answer while it is compressed. */
   #room: Room | undefined = undefined;
-  /** Bytes of an incomplete or waiting request beside those. */
+  /** Bytes of an incomplete or waiting request that no grant or room covers. */
   requestBytes = 0;
   /** The request, while it is held back. */
   parkedRequest: Uint8Array | undefined = undefined;
@@ -241,7 +241,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     const window = this.#stream.receiveWindow;
     const { missingBytes } = deframer;
     const full = this.#connection.streamWindowBytes;
-    // A message must not complete before its grant, which nothing would release then.
+    // Do not enlarge the window while a grant of memory is pending: if the message completed first, nothing would release the grant.
     if (this.#asksGrant) return;
     // Under a memory limit, a request that waits for room holds at most one window.
     if (missingBytes > window + (this.#needsRoom ? 0 : full)) {
@@ -373,7 +373,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     else this.#connection.admit(this, message);
   }
 
-  /** A request has no room yet if it needed no grant, and too little if it was compressed. */
+  /** Reserves memory for a large request. None is reserved yet if the request needed no grant, and too little if it was compressed. */
   #admitLarge(message: Uint8Array): void {
     if (this.#room !== undefined && !this.#route.gzip) return this.#connection.admit(this, message);
     this.#withRoom(message.length, () => this.#connection.admit(this, message));

@@ -18,7 +18,7 @@ export type HttpCallHandler = (target: string, request: HttpTransport) => Promis
 const NO_BYTES = new Uint8Array(0);
 const NO_FIELDS = OutgoingFields.of();
 
-/** The window for a large body that the handler is reading: that of etcd over TLS. */
+/** The window for a large body that the handler is reading. etcd uses the same size over TLS. */
 const WIDE_WINDOW_BYTES = mebibytes(1);
 
 /** Headers that only apply to HTTP/1.1 connections; handlers may set them. */
@@ -31,7 +31,7 @@ export class HttpCall {
   readonly #disconnected = new AbortController();
   #parts: Uint8Array[] = [];
   #partBytes = 0;
-  /** The part of them that the handler has read in pieces. */
+  /** The bytes of the body that the handler has read in pieces. */
   #readBytes = 0;
   /** Set when the body is read in parts: whether the client has to send more. */
   #mustSend: (() => boolean) | undefined;

@@ -42,7 +42,7 @@ export interface ExchangeConnection {
   onRead(): void;
 }
 
-/** Shared, because thousands of clients may leave in one turn. */
+/** One error object for all requests, because thousands of clients may disconnect in one turn. */
 const DISCONNECTED = new Error("the client has disconnected");
 
 /** Shared by all connections of a server. */

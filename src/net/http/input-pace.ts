@@ -6,7 +6,7 @@ import type { Clock } from "../../base/platform/clock.js";
 export const LARGE_PIECE_BYTES = 8_192;
 const SMALL_PIECES_PER_TURN = 32;
 
-/** Those that wait continue in their order, a fixed number in each turn. */
+/** Readers that wait for a later turn. They continue in order, `perTurn` of them in each turn. */
 interface Queue {
   readonly perTurn: number;
   readonly waiting: (() => void)[];
@@ -23,7 +23,7 @@ export class InputPace {
     this.#clock = clock;
   }
 
-  /** Returns undefined if the reader of such a piece may go on. */
+  /** Returns a promise if a piece of this size must wait for a later turn; undefined if it may be processed now. */
   maybeWait(pieceBytes: number): Promise<void> | undefined {
     const now = this.#clock.now();
     if (this.#beganAt === undefined) {

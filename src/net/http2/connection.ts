@@ -277,7 +277,7 @@ export class Http2Connection<User> {
     if (!this.#hasEnded(stream)) this.#sender.answer(stream, head, prefix, body, trailers);
   }
 
-  /** The same for a message that is generated while it is sent. */
+  /** Sends a whole answer, with a message that is generated while it is sent. */
   answerInParts(
     stream: Http2Stream<User>,
     head: OutgoingFields,

@@ -27,7 +27,7 @@ export interface Http2Limits {
   readonly streamWindowBytes: number;
   /**
    * Window of the connection. It only limits data in transit, because received bytes are added to it again
-   * immediately. That of grpc-go grows to the same size.
+   * immediately. The window of grpc-go grows to the same size.
    */
   readonly connectionWindowBytes: number;
   /**

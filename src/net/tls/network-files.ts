@@ -1,6 +1,6 @@
 /**
  * Copies of files on a network file system, which are renewed in the background. Even a look at such a file's metadata
- * blocks while its server hangs; those of a local file that is in use stay in the kernel's memory.
+ * blocks while its server hangs; the metadata of a local file in use stays in the kernel's memory.
  *
  * Invariant: one file is read at a time, so that a hanging server takes only one thread of Node's pool.
  */
@@ -17,10 +17,10 @@ const INTERVAL_MS = 500;
 /** After this many intervals without an answer, the files count as unreadable: a revocation list may be outdated. */
 const LATE_INTERVALS_MAX = 20;
 
-/** Weak, because the users of certificates are never closed. */
+/** Weak references, because the objects that use these files have no `close` that could remove them. */
 const files = new Set<WeakRef<NetworkFile>>();
 let isScheduled = false;
-/** Undefined while nothing is being read. */
+/** For how many intervals the current read has lasted; undefined while nothing is being read. */
 let lateIntervals: number | undefined;
 
 export class NetworkFile {
@@ -28,7 +28,7 @@ export class NetworkFile {
   #content: Buffer | Error;
   #isMissing = false;
 
-  /** Reads the file at once. Undefined for a local one. */
+  /** Reads the file at once. Undefined if it is on a local file system. */
   static maybeAt(path: string): NetworkFile | undefined {
     if (![path, dirname(path)].some(isOnNetwork)) return undefined;
     const file = new NetworkFile(path);
@@ -47,7 +47,7 @@ export class NetworkFile {
     }
   }
 
-  /** As the function of this name. */
+  /** False only if the file was certainly missing at the last read, and the file system still answers. */
   get mayExist(): boolean {
     return !this.#isMissing || isHanging();
   }
@@ -59,9 +59,9 @@ export class NetworkFile {
     return this.#content;
   }
 
-  /** Never rejects. */
+  /** Reads the file again. It never rejects: `read` throws the error. */
   async renew(): Promise<void> {
-    // Before the read, so that a file that appears in between does not seem unreadable.
+    // Check for the file before reading it, so that a file that appears in between does not seem unreadable.
     const isMissing = await fs.promises.lstat(this.#path).then(
       () => false,
       ({ code }: NodeJS.ErrnoException) => code === "ENOENT",
@@ -71,7 +71,7 @@ export class NetworkFile {
   }
 }
 
-/** Unlike `existsSync`, this is true for a broken link and on a failing disk: the list behind them may revoke any certificate. */
+/** Unlike `existsSync`, this is true for a broken link and on a failing disk: an unreadable revocation list may revoke any certificate. */
 export function mayExist(path: string): boolean {
   try {
     return fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined;

@@ -21,7 +21,7 @@ type Outcome = { readonly texts: readonly Buffer[] } | { readonly error: TlsErro
 /** The current contents of some files. */
 export class RenewedFiles {
   readonly #sources: readonly PemSource[];
-  /** For each source; undefined for a local one. */
+  /** The cached copy of each source that is on a network file system; undefined for the other sources. */
   readonly #copies: readonly (NetworkFile | undefined)[];
   #stamp: string | undefined;
   /** Last change of any file according to the file system, in milliseconds since 1970. */

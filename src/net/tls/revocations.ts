@@ -61,7 +61,7 @@ export function withRevoked(
   return sequence(body, algorithm, bitString(sign(hash, body, key)));
 }
 
-/** A first bit that is set would make it negative. */
+/** Encodes a DER integer, with a leading zero byte if the first bit is set, which would make it negative. */
 const integerOf = (hex: string): Uint8Array => integer(Buffer.from(/^[0-7]/.test(hex) ? hex : `00${hex}`, "hex"));
 
 function entriesOf(bytes: Uint8Array): DerField[] {
@@ -74,9 +74,9 @@ function entriesOf(bytes: Uint8Array): DerField[] {
 function derOf(file: Uint8Array): Uint8Array[] {
   // `cat` joins two lines if a file lacks its last line end.
   const text = textOfFile(file).replaceAll("-----BEGIN", "\n$&");
-  if (text.includes("\x06")) return [file]; // the tag of an object identifier, which each list has and no text
+  if (text.includes("\x06")) return [file]; // the tag of an object identifier: every DER list has it, and no PEM text does
   const blocks = pemBlocks(Buffer.from(text)).filter(({ label }) => label === "X509 CRL");
-  // Counted in the bytes, because joined lists may have different encodings.
+  // Count the markers in the raw bytes, because joined lists may have different encodings.
   const markers = Buffer.from(file)
     .toString("latin1")
     .replaceAll("\0", "")
@@ -133,7 +133,7 @@ export class Revocations {
     );
   }
 
-  /** The optional lists at the last `reload`. */
+  /** The serial numbers in the optional lists at the last `reload`, and those that the lists no longer contain. */
   report(): Pick<PortCertificates, "revoked" | "revokedEarlier"> {
     const revoked = new Set(this.#optional.flatMap(({ listed }) => [...listed]));
     return { revoked: [...revoked], revokedEarlier: this.#optional.flatMap(({ lost }) => lost) };
@@ -164,9 +164,9 @@ class OptionalList {
   readonly #path: string;
   readonly #file: RevocationList;
   readonly #log: Pick<Log, "warn">;
-  /** All that the file has ever had. */
+  /** All serial numbers that the file has had since this process started. */
   readonly serials = new Set<string>();
-  /** Those that it has now, and the others. */
+  /** The serial numbers that the file has now; `lost` has the rest of `serials`. */
   listed = NO_SERIALS;
   lost: readonly string[] = [];
 
@@ -200,7 +200,7 @@ class RevocationList {
   readonly #source: PemSource;
   readonly #files: RenewedFiles;
   #texts: readonly Buffer[] | undefined;
-  /** Those of the last valid content: a file that is deleted or damaged revives no certificate. */
+  /** The serial numbers of the last valid content: a file that is deleted or damaged revives no certificate. */
   serials = NO_SERIALS;
 
   constructor(source: PemSource) {

@@ -24,7 +24,7 @@ export interface TlsSettings {
   readonly clientCertificateRequired?: boolean;
   /** Revoked certificates in DER or PEM, which are rejected. */
   readonly revocationList?: PemSource;
-  /** The paths of further lists, which need not exist. */
+  /** The paths of further revocation lists, which need not exist. */
   readonly optionalRevocationList?: string | readonly string[];
   /** Accepted common names of the other side's certificate. Cannot be combined with `allowedHostnames`. */
   readonly allowedNames?: readonly string[];

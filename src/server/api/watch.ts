@@ -88,7 +88,7 @@ class Encoding {
 const RESPONSE_OVERHEAD_BYTES = 80;
 const EVENT_OVERHEAD_BYTES = 6;
 
-/** What determines the responses for some events, beside those. */
+/** Everything that determines the responses for some events, except the events themselves. */
 interface Delivery {
   readonly watcher: Watcher;
   readonly revision: number;

@@ -27,7 +27,7 @@ export type AuthErrorCode =
 export class AuthError extends CodedError<AuthErrorCode> {
   override readonly name = "AuthError";
 
-  /** It has no stack trace, which would be the largest cost of a denied call. */
+  /** The error has no stack trace, which would be the largest cost of a denied call. */
   constructor(...args: ConstructorParameters<typeof CodedError<AuthErrorCode>>) {
     const usual: unknown = Reflect.get(Error, "stackTraceLimit");
     Reflect.set(Error, "stackTraceLimit", 0);
@@ -46,7 +46,7 @@ export interface Need {
 /** A user lacks a permission. Only the operator learns which: a key of a lease may belong to another user. */
 export class DeniedError extends AuthError {
   readonly user: string;
-  /** The user lacks at least one of them. Empty if the call needs the role root. */
+  /** The user lacks at least one of these permissions. Empty if the call needs the role root. */
   readonly needs: readonly Need[];
 
   constructor(user: string, needs: readonly Need[]) {

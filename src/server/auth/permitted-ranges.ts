@@ -49,7 +49,7 @@ export class PermittedRanges {
     return at >= 0 && isBefore(key, this.#ends[at]!);
   }
 
-  /** The same for the key `bytes[start, end)`. */
+  /** Like `hasKey`, for the key `bytes[start, end)`. */
   hasKeyIn(bytes: Uint8Array, start: number, end: number): boolean {
     let low = 0;
     let high = this.#begins.length;
@@ -77,7 +77,7 @@ export class PermittedRanges {
     return limit === OPEN || (rangeEnd !== "\0" && rangeEnd <= limit);
   }
 
-  /** Whether any key of such a range is covered. */
+  /** Whether any key of the given range is permitted. */
   overlaps(key: string, rangeEnd: string): boolean {
     const next = this.#begins[this.#lastBeginningUpTo(key) + 1];
     return this.hasKey(key) || (next !== undefined && (rangeEnd === "\0" || next < rangeEnd));

@@ -61,7 +61,7 @@ export class Elections {
     const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
     const hasNewValue = before !== undefined && !equalBytes(before.value, value);
     let { modRevision } = entry;
-    // A call that arrives late must not depose the leader that its repeat has made.
+    // If the client has repeated this call and the repeat has won the election, this call must not remove the leader's key.
     const withdraw = async (): Promise<void> => {
       if (!this.#granted.has(candidate.revision)) await cleanUp(member, candidate.key, modRevision, context);
     };

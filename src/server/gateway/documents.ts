@@ -5,7 +5,7 @@ import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { InputPace } from "../../net/http/input-pace.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 
-/** Bytes that are parsed without a look at the clock. A websocket delivers a whole message as one piece. */
+/** Bytes that are parsed between two checks of the clock. A limit is needed because a websocket delivers a whole message as one piece. */
 const STEP_BYTES = 65_536;
 
 export class Documents {

@@ -91,7 +91,7 @@ export class GatewayCall implements UnaryCall {
   }
 
   metadata(name: string): string | undefined {
-    // It marks the calls whose certificate does not identify the user.
+    // This header marks the calls whose certificate does not identify the user.
     if (name === "grpcgateway-accept")
       return this.security?.gatewayCertAuth === true ? undefined : (this.#request.header("accept") ?? "*/*");
     if (name.startsWith(FORWARDED_PREFIX)) return this.#request.header(name.slice(FORWARDED_PREFIX.length));

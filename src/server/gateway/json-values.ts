@@ -48,7 +48,7 @@ export function bytesFromBase64Text(text: string): Uint8Array | undefined {
 /** Digits of base64 that are decoded at a time, so that a large value never becomes one string. A multiple of four. */
 const PIECE_DIGITS = 65_536;
 
-/** A faster way for `[start, end)` of a text, if that is base64 as standard encoders write it. Otherwise returns undefined. */
+/** A fast decoder for `[start, end)` of a text, if that is base64 as standard encoders write it. Otherwise returns undefined. */
 export function bytesFromPlainBase64(text: Buffer, start: number, end: number): Uint8Array | undefined {
   const bytes = Buffer.allocUnsafe(Math.ceil((end - start) / 4) * 3);
   let length = 0;

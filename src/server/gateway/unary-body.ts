@@ -5,7 +5,7 @@ import type { OutgoingParts } from "../../net/grpc/outgoing-parts.js";
 
 /**
  * @param pieces the JSON of `parts`, which are released at the end
- * @param isWhole asks for one part. What does not fit into the room follows in further ones
+ * @param isWhole asks for a single part. What does not fit into the reserved memory follows in further parts
  */
 export async function* unaryBody(
   pieces: AsyncIterable<Uint8Array>,

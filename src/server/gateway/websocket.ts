@@ -19,7 +19,7 @@ import type { InputPace } from "../../net/http/input-pace.js";
 
 const FORWARDED: ReadonlySet<string> = new Set(["origin", "referer"]);
 const BEARER = "Bearer";
-/** Shared, because thousands of clients may leave in one turn. */
+/** One error object for all websockets, because thousands of clients may disconnect in one turn. */
 const DISCONNECTED = new Error("the client has disconnected");
 
 export class GatewaySockets {
@@ -176,7 +176,7 @@ class GatewaySocket {
   /** A line arrives in several parts only for lack of memory. It is then one message with several frames. */
   async #sendLines(lines: Uint8Array): Promise<void> {
     const sent: Promise<void>[] = [];
-    this.#upgrade.socket.cork(); // one system call for all
+    this.#upgrade.socket.cork(); // one system call for all lines
     for (let at = 0; at < lines.length;) {
       const end = lines.indexOf(0x0a, at);
       const stop = end < 0 ? lines.length : end;

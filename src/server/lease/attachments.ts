@@ -21,7 +21,7 @@ const WORDS = 4;
 /** Keys copied in a step. */
 const KEYS_PER_STEP = 1_000;
 
-/** A search that has visited more keys is remembered, for so many sets of each lease. */
+/** The result of a search is cached if it visited more than `SEARCHED_KEYS_MAX` keys, for up to `SETS_MAX` key sets per lease. */
 const SEARCHED_KEYS_MAX = 64;
 const SETS_MAX = 8;
 
@@ -38,7 +38,7 @@ export class Attachments {
     this.#keys.equals(this.#rows.word(row, KEY), bytes, start, end),
   );
   readonly #firsts: FirstRows;
-  /** By lease and set: the row of a key that the set lacks, or `NONE`. Each change of the lease keeps it true. */
+  /** By lease and set: the row of a key that the set lacks, or `NONE`. Each change of the lease updates this cache. */
   readonly #outside = new Map<number, Map<KeySet, number>>();
 
   constructor(firsts: FirstRows) {

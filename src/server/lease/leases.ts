@@ -146,7 +146,7 @@ export class Leases implements LeaseAttacher {
     runToCompletion(this.revokeInSteps(id, store));
   }
 
-  /** The same in steps. Nothing else may be written between the first step and the last. */
+  /** `revoke` in steps. Nothing else may be written between the first step and the last. */
   *revokeInSteps(id: bigint, store: Store): Steps<void> {
     const row = this.#rows.find(id);
     if (row === NONE) throw notFound(id);

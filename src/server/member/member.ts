@@ -66,7 +66,7 @@ export interface MemberDependencies {
 
 /** Election timeouts between two calls of `onWaiting`. A start in a healthy cluster takes two at most. */
 export const WAITING_ELECTIONS = 5;
-/** How long a failure may wait for its record. */
+/** How long the report of a failure waits for the event log to be written. */
 const FAILURE_RECORD_MS_MAX = 5_000;
 
 /** For a caller that limits or extends the wait for the cluster. */

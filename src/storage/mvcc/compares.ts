@@ -14,7 +14,7 @@ import { allPairs, spanOf } from "./requests.js";
 import type { ReadView, Store } from "./store.js";
 import { pairsIn } from "./deferred-pairs.js";
 
-/** Evaluates a compare that `isInIndex`. */
+/** Evaluates a compare from the key index alone. `isInIndex` must be true for it. */
 export function isTrueInIndex(store: Store, compare: Compare): boolean {
   store.counts.ranges++;
   const found = store.keyRevisionsOf(compare.key);
@@ -39,7 +39,7 @@ export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: C
   return pairs.length > 0 || isTrueWithoutKeys(compare);
 }
 
-/** The same for a compare of one key, at a revision that the caller holds. */
+/** Evaluates a compare of one key, at a revision that the caller protects with `Store.hold`. */
 export function* isTrueAt(store: Store, revision: number, compare: Compare): Steps<boolean> {
   store.counts.ranges++;
   const pair = yield* untilRead(() => store.pairBefore(latin1FromBytes(compare.key), revision + 1, revision));

@@ -67,7 +67,7 @@ export async function writeDefragmentedCopy(
     await backend.holdCommits();
     // The changes made during the last commit; if the limits were reached, all that are left.
     do {
-      await backend.longChange(); // the copy must not end with half of one
+      await backend.longChange(); // the copy must not end with half of a change
       await applySlice(copy, d.clock);
     } while (!copy.hasCaughtUp || backend.longChange() !== undefined);
     backend.finish(copy);

@@ -30,7 +30,7 @@ export class PairBlocks {
   /** Bytes used of each block. */
   readonly #used: number[] = [];
   #bytes = 0;
-  /** Then no block may be used again. */
+  /** Whether views of the blocks were handed out. If so, no block may be reused. */
   #hasViews = false;
   /** Bytes that `compareValues` has compared since the owner set this to 0. */
   comparedBytes = 0;

@@ -303,7 +303,7 @@ class RangeReader {
 
   // ---- Read the pairs
 
-  /** A transaction may have thousands of reads of one key, which need no order. Undefined if the pair needs room. */
+  /** Fast path for one key, since a transaction may have thousands of such reads. Undefined if memory must be reserved for the pair. */
   *#maybeReadOne({ rows, mains, subs }: FoundKeys): Steps<EncodedPairs | undefined> {
     writeRevision(this.#key, mains[0]!, subs[0]!);
     const stored = yield* untilRead(() => this.#source.backend.getNear(BUCKETS.key, this.#key, true));

@@ -136,12 +136,12 @@ export function applyPut(store: Store, request: PutRequest): PutResponse {
   return response;
 }
 
-/** Whether a put, or a watcher of its key, reads the pair that it replaces. `Store.fetchPair` then comes first. */
+/** Whether a put, or a watcher of its key, reads the pair that it replaces. If so, call `Store.fetchPair` first. */
 export function readsPreviousPair(store: Store, { key, prevKv, ignoreValue, ignoreLease }: PutRequest): boolean {
   return prevKv || ignoreValue || ignoreLease || store.isPreviousObserved(key);
 }
 
-/** Nothing else may be written between the first step and the last. */
+/** Deletes a range in steps. Nothing else may be written between the first step and the last. */
 export function applyDeleteRangeInSteps(store: Store, request: DeleteRangeRequest): Steps<DeleteRangeResponse> {
   return inTransactionInSteps(store, (txn) => deleteRangeInSteps(txn, request));
 }

@@ -175,11 +175,11 @@ const KEYS_AT_ONCE = 2_000;
 const BYTES_AT_ONCE = 1024 * 1024;
 /** Keys that `pairs` reads between two checks of the clock: each may be on a page that is not in memory. */
 const KEYS_PER_CLOCK_CHECK = 2;
-/** After this many keys, their size tells that of all. */
+/** After this many keys, the size of all pairs is estimated from those read so far. */
 const SAMPLE_KEYS = 16;
 /** Keys that a long deletion deletes in one step, at some 5 us each. */
 const DELETED_PER_STEP = 64;
-/** Watchers read a larger transaction from the history, and so many objects would cause long pauses for garbage collection. */
+/** The most changes that a transaction keeps in memory, since more would cause long garbage collections. Watchers then read the history. */
 const KEPT_CHANGES_MAX = WATCH_SCAN_ROWS_MAX;
 /** The revision of a new store, as in etcd. */
 const FIRST_REVISION = 1;
@@ -483,7 +483,7 @@ export class Store implements ReadView {
     return this.#compactor.isRunning;
   }
 
-  /** Resolves when none has. @param isUrgent while it is true, compactions make no pauses */
+  /** Resolves when no compaction has anything left to delete. @param isUrgent while it is true, compactions make no pauses */
   finishCompactions(isUrgent: () => boolean): Promise<void> {
     return this.#compactor.finish(isUrgent);
   }
@@ -497,7 +497,7 @@ export class Store implements ReadView {
     return this.#measure((store) => measureHistory(store, query));
   }
 
-  /** The same for the keys that exist. */
+  /** Visits the keys that exist, under the same conditions as `measureHistory`. */
   visitLiveKeys(visit: LiveKeyVisitor): Promise<void> {
     return this.#measure((store) => visitLiveKeys(store, visit));
   }
@@ -750,7 +750,7 @@ export class WriteTxn implements ReadView {
   readonly #counts: OperationCounts;
   readonly #operationsBefore: number;
   readonly #operations: StoreOperations;
-  /** Undefined above `KEPT_CHANGES_MAX`. */
+  /** Undefined once the transaction has more than `KEPT_CHANGES_MAX` changes. */
   #changes: Change[] | undefined = [];
   #changeCount = 0;
   #ended = false;
@@ -800,7 +800,7 @@ export class WriteTxn implements ReadView {
     return runToCompletion(this.deleteRangeInSteps(span));
   }
 
-  /** The same in steps. */
+  /** `deleteRange` in steps. */
   *deleteRangeInSteps(span: KeySpan): Steps<{ readonly deleted: number; readonly revision: number }> {
     this.#assertOpen();
     this.#counts.deletes++;

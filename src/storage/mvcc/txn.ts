@@ -93,7 +93,7 @@ function rangeOf({ request }: RequestOp): RangeRequest {
 }
 
 /**
- * Nothing else may be written between the first step and the last.
+ * Applies a transaction in steps. Nothing else may be written between the first step and the last.
  *
  * @param isAwaited false if nobody reads the response. The checks and the changes are the same, but no range is read, as in etcd
  * @throws MvccError `LEASE_NOT_FOUND`, `KEY_NOT_FOUND`, `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`: nothing was changed
@@ -194,7 +194,7 @@ interface Step {
   readonly plan: Plan | undefined;
 }
 
-/** Whether all compares are true at the first step. @param view a pinned one, if others may write between the steps */
+/** Whether all compares are true at the first step. @param view must be pinned if others may write between the steps */
 function* holds(store: Store, { compare }: TxnRequest, view: Pick<ReadView, "read"> = store): Steps<boolean> {
   const { revision } = store;
   for (const each of compare) {

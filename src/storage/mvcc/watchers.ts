@@ -57,7 +57,7 @@ const LIMITS: WatchLimits = {
   scanRowsMax: WATCH_SCAN_ROWS_MAX,
 };
 
-/** Watchers of the queue that one scan examines, and can serve. Fewer may share a key or watch a range, because they multiply each change. */
+/** The most queued watchers that one scan serves. The lower limit is for those that share a key or watch a range, which multiply each change. */
 const EXAMINED_PER_SCAN_MAX = 8_192;
 const SHARING_PER_SCAN_MAX = 512;
 
@@ -105,7 +105,7 @@ export class Watchers implements Observer {
   /** The current scan for watchers of the queue. */
   #scan: Steps<void> | undefined;
   #isOldestNext = false;
-  /** The watcher in whose turn it runs. */
+  /** The watcher in whose turn the current scan runs. */
   #scanLeader: Watcher | undefined;
   /** Transactions whose events are still to be sent; the first one is being processed. */
   readonly #large: LargeTransaction[] = [];

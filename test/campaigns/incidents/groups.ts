@@ -19,7 +19,7 @@ function base(controller: Controller): string {
   return join(ROOT, controller, path.replace(/\/walnut-incidents-\w+-campaign$/, ""));
 }
 
-/** The words that run a command as in a container, which sees its own group of the CPU controller as the root. */
+/** The prefix that runs a command as in a container, which sees its own group of the CPU controller as the root. */
 export const IN_CGROUP_NAMESPACE = [
   "unshare",
   "--cgroup",

@@ -35,7 +35,7 @@ export function contradictionsIn({ members, findings }: Report): string[] {
   return refuted.filter((claim) => told.includes(claim));
 }
 
-/** Templates are left out: they are for members that are lost for good. */
+/** The commands that a report suggests, without the templates, which are for members that are lost for good. */
 export const commandsIn = ({ findings }: Report): string[] => [
   ...new Set(findings.flatMap(({ steps }) => steps.flatMap(({ commands }) => commands))),
 ];

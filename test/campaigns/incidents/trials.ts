@@ -29,7 +29,7 @@ async function hasEffect(victim: Host, term: number): Promise<boolean> {
   return false;
 }
 
-/** Applies what follows the first fault while that lasts. @returns its cause, and the function that removes it */
+/** Applies the second fault while the first still lasts. @returns its cause, and the function that removes it */
 async function follow(sequel: (typeof SEQUELS)[number], first: Cause, target: Host, random: SeededRandom) {
   if (sequel === "nothing") return undefined;
   if (sequel === "fault") {

@@ -1,4 +1,4 @@
-/** Works with n and 10 n operations, keys, leases, users and watchers. */
+/** The workloads that run with n and with 10 n operations, keys, leases, users or watchers. */
 import type { Message } from "../../support/messages.js";
 import type { Call } from "./caller.js";
 import {
@@ -160,10 +160,10 @@ const KEYS = [
   }),
 ];
 
-/** Calls at once, each on its own stream and with its own lease. */
+/** A workload of concurrent calls, each on its own stream and with its own lease. */
 function crowd(name: string, count: number, call: Call, make: (id: number) => Message, farWaves = 1): Work {
   return counted(`crowd: ${name}`, count, async (n, { admin, setting }) => {
-    // Far away, several waves show the rate of the calls rather than that of new connections.
+    // With long round trips, send several waves, to measure the calls rather than the set-up of connections.
     const waves = setting.roundTripMs === 300 ? farWaves : 1;
     await mustAll(
       admin,

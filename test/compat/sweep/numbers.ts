@@ -47,7 +47,7 @@ const COMPARES = Object.entries({ version: 0, create_revision: 1, mod_revision: 
     NUMBERS.flatMap((number) => [0, 1, 2, 3].map((result) => ({ ...ALL, target, result, [field]: number }))),
 );
 
-/** It makes a transaction an entry of the log, and changes nothing. */
+/** An operation that changes nothing, but makes its transaction go through the log. */
 const NO_CHANGE = { request_delete_range: { key: key(9_999) } };
 
 export const NUMBER_WORKS: readonly Work[] = [

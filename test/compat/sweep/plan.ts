@@ -24,7 +24,7 @@ export const SETTINGS = Object.entries(DIMENSIONS)
   .map((setting) => setting as Setting)
   .filter(({ protocol, caller }) => protocol !== "websocket" || caller !== "user");
 
-/** Each work also runs where all that makes a call hard comes together, which pairs alone would leave to chance. */
+/** The settings that combine the hardest values. Each workload runs with one of them, since covering all pairs might miss them. */
 const HARDEST = SETTINGS.filter(
   ({ limits, connection, member, roundTripMs, caller }) =>
     limits === "raised" && connection === "new" && member === "follower" && roundTripMs === 300 && caller === "user",
@@ -32,7 +32,7 @@ const HARDEST = SETTINGS.filter(
 
 export const valuesOf = (setting: Setting): string[] => Object.entries(setting).map((entry) => entry.join("="));
 
-/** A denial hides the effect of the other values, so it covers none of them for its work. */
+/** The values that a setting tests. A denied call ends before the other values matter, so it tests none of them. */
 const coveredBy = (setting: Setting): string[] => (setting.caller === "denied" ? ["caller=denied"] : valuesOf(setting));
 
 export function pairsOf(setting: Setting): string[] {

@@ -39,7 +39,7 @@ export class Side {
   readonly #proxy = new ProxyProcess();
   #links = 0;
   #cluster: Cluster | undefined;
-  /** Root at each member, first at the leader. */
+  /** A caller with root's rights for each member, the leader first. */
   #admins: Caller[] = [];
   readonly #entrances = new Map<Setting["member"], { port: number; nginx: Nginx }>();
   /** Empty while authentication is disabled. */
@@ -107,7 +107,7 @@ export class Side {
     return { answer, revision: await this.#empty(), cost };
   }
 
-  /** Of all members. */
+  /** The anonymous memory of all members together. */
   get memoryBytes(): number {
     return this.#cluster!.members.reduce((sum, { server }) => sum + memoryOf(server.pid).anonymousBytes, 0);
   }

@@ -7,14 +7,14 @@ import { ALL, filler, key, RAISED_BY, revisionIn, times, Watchers, type Work } f
 
 const LARGEST_REQUEST = LIMITS.REQUEST_BYTES_MAX * RAISED_BY;
 
-/** The buffers that modules keep to themselves: the powers of two from 256 bytes to 64 MiB, and a few others. */
+/** Buffer sizes that modules do not export: the powers of two from 256 bytes to 64 MiB, and a few others. */
 const BUFFERS = [...times(19, (i) => 256 << i), 48 << 10, 112 << 10, 192 << 10];
 
 const EXPORTED = Object.entries({ ...LIMITS, ...GRPC_LIMITS, ...GRPC_LIMITS.http2 })
   .filter(([name]) => /bytes/i.test(name))
   .map(([, bytes]) => Number(bytes));
 
-/** More than the fields around the bytes take, so that the request, its entry, the event and the response are all below the limit. */
+/** Room for the fields around the payload, so that the request, its entry, the event and the response are all below the limit. */
 const MARGIN = 200;
 
 /** No cluster of the sweep accepts more than `LARGEST_REQUEST`, so one size above it stands for all. */

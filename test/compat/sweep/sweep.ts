@@ -27,7 +27,7 @@ export interface SweepOptions {
 
 export const nameOf = ({ work, setting }: Case): string => `${work.name} (${Object.values(setting).join(" ")})`;
 
-/** Later rounds wait for the commit and the garbage collection of the set-up, which the first ones may count. */
+/** The pause after the set-up in later rounds, so that its commit and garbage collection are not measured. */
 const REST_MS = 1_500;
 /** For how long one side may go on after the other has finished. */
 const LAG_MS_MAX = 60_000;
@@ -51,7 +51,7 @@ export async function sweep(cases: readonly Case[], options: SweepOptions): Prom
   return failures;
 }
 
-/** The clusters can be used further. */
+/** A failure after which both clusters can still be used. */
 class OnlyAnswerDiffers extends Error {}
 
 /** Two clusters with the same history. They are replaced when that is no longer certain. */
@@ -83,7 +83,7 @@ class Pair {
     for (let round = 1; ; round++) {
       const costs = [await this.#run(each, 10, round)];
       if (roundsMax === 0) return { isPassed: true, text: "equal" };
-      // Below that, no growth can be measured.
+      // Run the small count only if the large one took enough CPU time to measure the growth.
       if (each.work.isCounted && costs[0]!.tested.cpuMs > 2 * NOISE_MS) costs.push(await this.#run(each, 1, round));
       lasting = new Map(
         [...excesses(costs, each.setting, each.work.namedTurnMs?.[each.setting.limits])].filter(

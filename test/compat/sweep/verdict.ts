@@ -1,9 +1,9 @@
-/** When a case of the sweep fails. */
+/** Decides whether a case of the sweep fails, from its answers and its costs. */
 import { describeMessage, type Message, type Value } from "../../support/messages.js";
 import type { Setting } from "./plan.js";
 
 export interface Cost {
-  /** Of all threads of all members. */
+  /** The CPU time of all threads of all members. */
   readonly cpuMs: number;
   readonly elapsedMs: number;
   /** The CPU time of the longest turn of any member's event loop. */
@@ -16,7 +16,7 @@ export interface Costs {
 }
 
 const TURN_MS_MAX = { default: 100, raised: 500 };
-/** Less CPU time counts as this much: heartbeats, or one garbage collection in each member, can take it. */
+/** Shorter CPU times are rounded up to this, since heartbeats or one garbage collection in each member can take as long. */
 export const NOISE_MS = 50;
 
 const cpuOf = ({ cpuMs }: Cost): number => Math.max(cpuMs, NOISE_MS);

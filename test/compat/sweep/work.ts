@@ -1,17 +1,17 @@
-/** What a work of the sweep is, and the steps that many works share. */
+/** Defines a `Work`, one workload of the sweep, and the steps that many workloads share. */
 import type { Message } from "../../support/messages.js";
 import type { Call, Caller } from "./caller.js";
 import type { Setting } from "./plan.js";
 
 export interface Scene {
   readonly setting: Setting;
-  /** Root at the leader, over gRPC. */
+  /** A caller with root's rights, connected to the leader over gRPC. */
   readonly admin: Caller;
   /** 1, or 10 for the tenfold count. */
   readonly scale: number;
 }
 
-/** The part of a work that is measured. It resolves to what must be equal. */
+/** The measured part of a workload. Its result must be equal for etcd and Walnut. */
 export type Act = (caller: Caller) => Promise<unknown>;
 
 export interface Work {
@@ -67,7 +67,7 @@ export async function mustAll(admin: Caller, call: Call, messages: readonly Mess
     await Promise.all(messages.slice(from, from + 250).map((message) => admin.must(call, message)));
 }
 
-/** Makes calls at once. Their order is chance, so the responses lose their headers. */
+/** Makes concurrent calls. Their order is random, so the headers, which have revisions, are removed from the responses. */
 export async function together(caller: Caller, call: Call, messages: readonly Message[]): Promise<Message[]> {
   return Promise.all(messages.map(async (message) => ({ ...(await caller.call(call, message)), header: undefined })));
 }

@@ -38,7 +38,7 @@ export interface Position {
   readonly at: number;
   /** The last entry with a request, as far as it is known. */
   readonly mark?: Mark | undefined;
-  /** See `proof.ts`. Releases before 0.4.0 have not written it, and their timelines may lack entries. */
+  /** See `proof.ts`. A checksum of the entries from the last request on. Releases before 0.4.0 omit it, and their timelines may lack entries. */
   readonly tailCrc?: number | undefined;
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
@@ -66,7 +66,7 @@ export interface TimelineRecord {
   readonly cause: (typeof CAUSES)[number];
   /** The clusters of earlier timelines, which retention may have removed. */
   readonly ancestors?: readonly string[] | undefined;
-  /** Names the timelines that one owner has written in a row; `id` by default. */
+  /** The ID shared by all timelines that one owner has written in a row; this timeline's `id` by default. */
   readonly tenure?: string | undefined;
   /** The position of the timeline's first snapshot. */
   readonly start: Position;
@@ -236,9 +236,9 @@ export interface Succession {
   readonly clusterId: string;
 }
 
-/** In the folder `member`. */
+/** The file with the `Succession`, in the folder `member`. */
 export const SUCCESSION_FILE = "restored-from.json";
-/** Also in `member`, with the same fields. It records that an owner has answered this member. `timelineId` is the tenure. */
+/** A file in the folder `member` that records that the backup's owner has answered. It holds a `Succession` whose `timelineId` is the tenure. */
 export const REFUSAL_FILE = "backup-in-use.json";
 
 export const decodeSuccession = decoder<Succession>("the note of a restore", {

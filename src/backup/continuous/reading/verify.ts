@@ -127,7 +127,7 @@ class TimelineCheck {
     this.#unopened++;
   }
 
-  /** Returns the last term that is known. @param term that of the entry before the frame; it never falls within one history */
+  /** Returns the last known term. @param term the term of the entry before the frame; terms never decrease within one history */
   async #checkFrame(frame: StoredFrame, term = 0): Promise<number> {
     const { first, position } = frame.header;
     if (first > position.index) return term;

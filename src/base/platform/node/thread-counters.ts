@@ -16,7 +16,7 @@ export class NodeThreadCounters implements ThreadCounters {
   readonly #schedule = this.#open("/proc/thread-self/schedstat");
   readonly #ioPressure = this.#open("/proc/pressure/io");
   readonly #processors = this.#ioPressure === undefined ? this.#open("/proc/stat") : undefined;
-  /** The limit may be that of a parent, such as a pod. */
+  /** The process's control group and its parents: the CPU limit may be set on a parent, such as a pod. */
   readonly #folders = groupFolders(maybeText("/proc/self/cgroup"), maybeText("/proc/self/mountinfo"), "cpu");
   readonly hidesLimits = !this.#folders.some(isRootGroup);
   readonly #groups = this.#folders.map((folder) => this.#open(`${folder}/cpu.stat`));
@@ -33,7 +33,7 @@ export class NodeThreadCounters implements ThreadCounters {
     this.#collections.observe({ type: "gc" });
   }
 
-  /** For a process that is Walnut's own: the signals of another program are not ours to handle. */
+  /** Counts SIGCONT. Call it only if Walnut owns the process: an embedding program handles its own signals. */
   countContinues(): void {
     if (process.platform !== "win32") process.on("SIGCONT", this.#onContinue);
   }

@@ -140,7 +140,7 @@ export function isLargeTxn(response: TxnResponse): boolean {
   return weightOf(response) >= 1;
 }
 
-/** All operations count together: each of them may be small. */
+/** Sums over all operations, because many small results also make a large response. A weight of 1 or more is large. */
 function weightOf({ responses }: TxnResponse): number {
   let weight = 0;
   for (const { response } of responses) {

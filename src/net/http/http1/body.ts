@@ -60,7 +60,7 @@ export class BodyReader {
     return end;
   }
 
-  /** Reads the usual lines around a chunk in place: each raft message comes between two. Returns where the line ends. */
+  /** Fast path for the usual lines before and after a chunk, which surround each raft message. Returns where the line ends. */
   #maybeReadPlainLine(bytes: Uint8Array, from: number): number | undefined {
     if (this.#line.length > 0 || this.#state === "trailers") return undefined;
     const isSize = this.#state === "size";

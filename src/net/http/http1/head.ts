@@ -63,7 +63,7 @@ export class HeadBuffer {
   add(chunk: Uint8Array): void {
     const size = this.#size + chunk.length;
     if (this.#size === 0) {
-      // No copy, which would be repeated for each of many pipelined messages. A full buffer is never written to.
+      // Keep the chunk itself: a copy would be repeated for each pipelined message. That is safe, since a full buffer is never written to.
       this.#bytes = chunk;
       this.#size = size;
       return;

@@ -217,7 +217,7 @@ export class ClusterRequests {
   ): Promise<MembersResponse> {
     const { lifecycle, proposals, ids } = this.#d;
     lifecycle.assertRunning();
-    // A leader would drop this change of a follower without an answer.
+    // Reject ID 0 here: if a follower forwarded the change, the leader would drop it without an answer.
     if (nodeId === 0n) throw new MembershipError("MEMBER_NOT_FOUND", "member 0 is not in the cluster");
     const change = { id: bigintOf(ids.next()), type, nodeId, context: data };
     const { response } = await proposals.changeConfiguration(change, context);

@@ -19,7 +19,7 @@ export interface Delay {
   readonly isOver: boolean;
 }
 
-/** A member that is not busy looks at its counters only at each so many ticks, and an idle one reads them only at each so many looks. */
+/** A member that is not busy takes a sample only once in this many ticks. An idle member also skips the counters in most samples. */
 const TICKS_PER_SAMPLE = 5;
 const LOOKS_PER_IDLE_SAMPLE = 5;
 const SAMPLES_PER_PRESSURE = 5;

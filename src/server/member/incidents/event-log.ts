@@ -43,7 +43,7 @@ export class EventLog {
   readonly #d: EventLogDependencies;
   /** In the order in which they were added, which a step of the clock does not change. */
   #events: MemberEvent[] = [];
-  /** Those of earlier processes. */
+  /** The events that earlier processes have recorded. */
   #stored = new WeakSet<MemberEvent>();
   /** By how much the wall clock is ahead of the monotonic one. */
   #clockOffsetMs: number;

@@ -22,9 +22,9 @@ import { Silences, type SilencesDependencies } from "./silences.js";
 export interface Recording {
   readonly events: EventLog;
   readonly counters: ThreadCounters;
-  /** False in another program. */
+  /** False if the member is embedded in another program. */
   readonly ownsProcess: boolean;
-  /** Which call of whom has kept the thread busy in the last milliseconds; undefined unless one client stands out. */
+  /** The call and the client that have kept the thread busy in the last milliseconds; undefined unless one client stands out. */
   maybeBusiestClient(ms: number): string | undefined;
 }
 
@@ -48,11 +48,11 @@ export class Recorder {
   readonly #silences: Silences;
   #delays: Delays | undefined;
   #stall: MemberEvent<"stall"> | undefined;
-  /** Whether two ticks have found its cause: some counters are a turn late. */
+  /** Whether two ticks in a row have found the same cause for `#stall`. One tick is not enough, since some counters lag by a turn. */
   #isSettled = false;
   /** The part of the present delay that earlier stalls cover. */
   #toldMs = 0;
-  /** The term before the present delay: one that began in a leadership is often noticed after its end. */
+  /** The term before the current delay began. A leader often notices a delay only after it has lost the leadership. */
   #calmTerm = 0;
   #term = 0;
   #former: { readonly id: bigint; readonly term: number; lostAt: number | undefined } | undefined;
@@ -172,7 +172,7 @@ export class Recorder {
     const last = this.#stall;
     if (last === undefined) this.#toldMs = 0;
     else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && cause !== last.cause) {
-      // What follows another cause without a break is a stall of its own.
+      // When the cause changes during a delay, a new stall begins.
       [this.#stall, this.#toldMs] = [undefined, this.#toldMs + last.ms];
       this.#onEnd(last);
     }
@@ -244,7 +244,7 @@ export class Recorder {
   }
 }
 
-/** The code of the disk's error behind a failure, or else its own. */
+/** The code of the `DiskError` that has caused a failure, or else the failure's own code. */
 function codeOf(failure: unknown): string {
   for (let error = failure; error instanceof Error; error = error.cause)
     if (error instanceof DiskError) return error.code;

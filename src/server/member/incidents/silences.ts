@@ -40,7 +40,7 @@ export interface SilencesDependencies {
 export class Silences {
   readonly #d: SilencesDependencies;
   readonly #listener: SilenceListener;
-  /** Those that should speak to this member. */
+  /** The peers from which this member expects messages. */
   #peers: Peer[] = [];
   #leader = NONE;
 
@@ -93,7 +93,7 @@ export class Silences {
     const { clock, options, links } = this.#d;
     const failure = links.peers.failureOf?.(peer.id);
     const isExpected = this.#isExpected(peer.id);
-    // A closed port causes an election long before that time has passed.
+    // A closed port counts at once, because it causes an election long before half an election timeout has passed.
     const isLong = ++peer.silentTicks * options.heartbeatMs >= options.electionMs / 2 || failure === "refused";
     const ms = Math.round(now - peer.heardAt);
     // Without a leader, members have nothing to say to each other.
@@ -120,7 +120,7 @@ export class Silences {
     return false;
   }
 
-  /** Without a leader, the expectations of the last one go on. */
+  /** Whether this peer should be sending messages. While there is no leader, the last known leader decides. */
   #isExpected(id: bigint): boolean {
     const { local, membership } = this.#d;
     if (id === local.memberId || (this.#leader !== id && this.#leader !== local.memberId)) return false;

@@ -47,7 +47,7 @@ export function entryText(data: Uint8Array): string {
   return fieldsText({ ID: id, Method: method, Path: path });
 }
 
-/** Which call of whom an entry with many keys is, for a person: for example `Txn of "/jobs/" by the user "shop"`. */
+/** Describes the call and the user of an entry with many keys: for example `Txn of "/jobs/" by the user "shop"`. */
 export function callText(data: Uint8Array): string {
   const decoded = decodeRaftRequest(data);
   if (decoded.kind !== "v3") return "a request of the v2 API";

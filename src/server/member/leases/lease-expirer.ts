@@ -87,7 +87,7 @@ export class LeaseExpirer {
     this.#options = options;
   }
 
-  /** A snapshot from the leader replaces them. */
+  /** Looked up at each use, because a snapshot from the leader replaces the leases. */
   get #leases(): Leases {
     return this.#d.current.tables.leases;
   }
@@ -158,7 +158,7 @@ export class LeaseExpirer {
    * Renews a lease and returns its TTL in seconds: at once, or after a wait for an expired lease. Call it only on the leader, and when all entries
    * known to be committed are applied.
    *
-   * @param isForwarded a follower is told to ask again instead, because its other renewals share the connection and would wait, too
+   * @param isForwarded whether a follower asks. It is told to retry instead of waiting, which would block its other renewals on the connection
    */
   renewWithCallback(id: bigint, receiver: Receiver<number>, isForwarded = false): void {
     const leases = this.#leases;

@@ -173,7 +173,7 @@ export class LeaseRequests {
     return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
   }
 
-  /** A certain leader waits only for its own entries: a round trip to a majority would delay all calls that a follower has sent behind this one. */
+  /** A leader that is sure of its role only waits to apply what is committed. Asking a majority would delay a follower's calls behind this one. */
   async #catchUp(): Promise<void> {
     const { leadership, current, node, confirmations, consensus } = this.#d;
     const { term, commit } = node.basicStatus();

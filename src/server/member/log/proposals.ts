@@ -148,7 +148,7 @@ export class Proposals implements OutcomeReceiver {
     if (!this.#d.leadership.hasLeader) this.#isBlocked = true;
     if (this.#pending.length === 0 || this.#isBlocked) return;
     const { term, role, leader } = this.#d.node.basicStatus();
-    // Those of the earlier term may be lost, and must not overwrite what their clients have sent since.
+    // Proposals of the earlier term may be lost, and must not overwrite what their clients have sent since.
     if (term !== this.#sentTerm && this.#sent.length > 0) return;
     this.#sentTerm = term;
     for (const { id, onlyTerm } of this.#pending)
@@ -288,7 +288,7 @@ export class Proposals implements OutcomeReceiver {
   onTick(): void {
     const expired = this.#waiters.expire(this.#d.clock.now());
     if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
-    // Without a leader, they would pile up.
+    // Without a leader, rejected proposals would pile up.
     if (expired + this.#rejectAbandoned() > 0) this.#pending = this.#pending.filter(({ wait }) => !wait.isSettled);
     this.#sent = this.#sent.filter(({ wait }) => !wait.isSettled);
     this.#resendForwarded();

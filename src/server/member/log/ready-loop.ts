@@ -44,7 +44,7 @@ import type { ReadyScheduler } from "./ready-scheduler.js";
 import type { RequestIds } from "./request-ids.js";
 import type { Recorder } from "../incidents/recorder.js";
 
-/** Entries, and about how many of their bytes, are applied between two checks of the clock. */
+/** How many entries, and about how many bytes, are applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
 const BYTES_PER_CLOCK_CHECK = 256 * 1024;
 /** Entries whose pages are fetched together with those of one that has to wait. */
@@ -312,7 +312,7 @@ export class ReadyLoop implements ReadyScheduler {
             this.#continueAfter(this.#syncCommit(entry.index));
             return;
           }
-          const rest = current.apply(entry, until + SLICE_MS_MAX / 2, this.#fetchAhead); // later, so that few entries are cut
+          const rest = current.apply(entry, until + SLICE_MS_MAX / 2, this.#fetchAhead); // a later deadline, so few entries span two turns
           if (rest === undefined) continue;
           if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
           this.#applyFrom = position + 1;
@@ -366,7 +366,7 @@ export class ReadyLoop implements ReadyScheduler {
   /** Index of the last entry that has waited for a page. */
   #missedIndex = 0;
 
-  /** A wait takes a turn of the event loop at least, so the entries that follow share the first one of the current entry. */
+  /** When an entry first waits for the disk, fetches the pages of the next entries too, because each wait costs at least one turn. */
   readonly #fetchAhead = async (): Promise<void> => {
     const index = this.#parts.current.appliedIndex + 1;
     if (this.#missedIndex === index) return;

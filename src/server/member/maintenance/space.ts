@@ -43,12 +43,12 @@ export class Space {
     return this.#d.current.tables.backend.dataBytes;
   }
 
-  /** The same with the pages that a snapshot or a long read still holds. */
+  /** Like `usedBytes`, plus the pages that a snapshot or a long read still holds. */
   get heldBytes(): number {
     return this.#d.current.tables.backend.sizeInUseBytes;
   }
 
-  /** Size of what was applied since. */
+  /** Size of what was applied since the last commit. */
   get uncommittedBytes(): number {
     return this.#d.current.tables.backend.pendingBytes;
   }

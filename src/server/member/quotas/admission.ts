@@ -14,7 +14,7 @@ import type { CurrentTables } from "../tables/current-tables.js";
 import type { KeyWrite, Limited, PrefixUse, PutBytes } from "./prefix-use.js";
 import { WritesInFlight, type Waiter } from "./writes-in-flight.js";
 
-/** One member has at most this share of a quota in flight, or `spareBytes` if that is more. The other members cannot see it. */
+/** One member has at most this share of a quota in flight, or `spareBytes` if that is more. The other members cannot see these writes. */
 const IN_FLIGHT_SHARE = 1 / 16;
 
 export interface AdmissionDependencies {
@@ -76,7 +76,7 @@ export class Admission {
       fits &&= usedBytes + inFlight + bytes <= limitBytes;
     }
     const exceeded = fits ? undefined : use.exceededBy(request, this.#inFlight.bytesOf);
-    // Only the end of a write in flight wakes those that wait.
+    // Prefer a prefix with bytes in flight: only the end of a write in flight wakes the waiting writes.
     return (
       exceeded && ([exceeded, ...puts].find(({ prefix }) => this.#inFlight.bytesOf(prefix) > 0) ?? exceeded).prefix
     );

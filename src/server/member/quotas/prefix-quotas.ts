@@ -83,7 +83,7 @@ export class PrefixQuotas implements QuotaState {
     );
   }
 
-  /** It names keys, so it is for root. */
+  /** The report names keys, so only root may see it. */
   report(): QuotaPage {
     const count = this.#currentCount();
     const quotas = (count?.use.largest(CHILDREN_SHOWN) ?? []).flatMap(({ rule, sums }): PrefixQuota[] => {

@@ -18,10 +18,10 @@ const SLASH = 0x2f;
 /** An overwrite that adds at most this may use the reserve above the limit: Kubernetes deletes many objects by first adding a field to them. */
 const SMALL_GROWTH_BYTES = 1_024;
 const RESERVE_SHARE = 0.25;
-/** One large write through each member could use up the share of a small limit. */
+/** The reserve of a small quota, whose `RESERVE_SHARE` one large write through each member could use up. */
 const RESERVE_BYTES_MIN = 2 ** 20;
 
-/** A share of the database's quota by which a prefix can exceed its own without harm. */
+/** A share of the database's quota by which a prefix can exceed its own quota without harm. */
 const SPARE_SHARE = 1 / 64;
 
 export type KeyWrite = PutRequest | TxnRequest;
@@ -49,7 +49,7 @@ export interface PutBytes extends Limited {
 }
 
 interface Demand extends PutBytes {
-  /** Their growth if all of them ran and nothing made room. */
+  /** The bytes that the puts would add if all of them ran and nothing was deleted. */
   growthMax: number;
   mayUseReserve: boolean;
 }
@@ -57,7 +57,7 @@ interface Demand extends PutBytes {
 export class PrefixUse {
   /** Resolves when the keys that existed before are counted. @throws MvccError `MVCC_CLOSED` */
   readonly counted: Promise<void>;
-  /** Until then, the sums are too low, and no write exceeds a quota. */
+  /** True until all keys are counted. Meanwhile the sums are too low, and no write exceeds a quota. */
   isCounting = true;
   readonly spareBytes: number;
   readonly #lines: readonly Line[];
@@ -116,7 +116,7 @@ export class PrefixUse {
         rule.limitBytes + (mayUseReserve ? reserve : 0) - usedBytes - (bytesInFlight?.(prefix) ?? 0),
       );
       if (growthMax <= room) continue;
-      // Simultaneous transactions may all count on the same deletion, so that must end somewhere.
+      // Concurrent transactions may all subtract the same deletion, so deletions no longer count once the reserve is used up.
       if (
         "key" in write ||
         usedBytes > rule.limitBytes + reserve ||
@@ -132,7 +132,7 @@ export class PrefixUse {
     for (const line of this.#lines) {
       const prefix = this.#prefixOf(line, key);
       if (prefix === undefined) continue;
-      // Such a put stores the present value once more.
+      // A put with `ignoreValue` stores the current value again.
       const bytes = (ignoreValue && this.#sizes.bytesOf(key)) || bytesOfPair(key, value);
       all.push({ prefix, rule: line.rule, usedBytes: this.#usedBytes(line, prefix), bytes });
     }

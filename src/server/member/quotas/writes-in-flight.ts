@@ -1,12 +1,12 @@
 /** For each prefix with a quota: the bytes that this member has accepted and not yet applied, and the writes that wait for them. */
 import type { PutBytes } from "./prefix-use.js";
 
-/** Tries to go on. Returns the prefix that it must wait for, which has bytes in flight. */
+/** Retries a waiting write. If it must wait again, returns the prefix that it waits for, which has bytes in flight. */
 export type Waiter = () => string | undefined;
 
 export class WritesInFlight {
   readonly #bytes = new Map<string, number>();
-  /** The oldest first. */
+  /** The waiting writes by prefix, the oldest first. */
   readonly #waiters = new Map<string, Set<Waiter>>();
 
   readonly bytesOf = (prefix: string): number => this.#bytes.get(prefix) ?? 0;
@@ -24,11 +24,11 @@ export class WritesInFlight {
     const rest = this.bytesOf(prefix) - bytes;
     if (rest > 0) this.#bytes.set(prefix, rest);
     else this.#bytes.delete(prefix);
-    // Not at once, because an entry is being applied.
+    // Wake the waiting writes in a microtask, because an entry is being applied right now.
     if (this.#waiters.has(prefix)) void Promise.resolve(prefix).then(this.#wake);
   }
 
-  /** Does nothing without a prefix. */
+  /** Queues a write behind the bytes in flight of a prefix. Does nothing if `prefix` is undefined. */
   wait(prefix: string | undefined, waiter: Waiter): void {
     if (prefix !== undefined) this.#waiters.set(prefix, (this.#waiters.get(prefix) ?? new Set<Waiter>()).add(waiter));
   }

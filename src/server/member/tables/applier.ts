@@ -214,7 +214,7 @@ export class Applier {
     return undefined;
   }
 
-  /** Fetches the pair that the first put of each of these later entries replaces, so that they do not wait one after the other. Never rejects. */
+  /** Prefetches the pair that each entry's first put replaces, so that the entries do not wait for the disk one by one. Never rejects. */
   async fetchAhead(entries: readonly Entry[]): Promise<void> {
     const { store } = this.#dependencies;
     const fetches = entries.map(async ({ type, data }) => {
@@ -487,7 +487,7 @@ export class Applier {
     }
   }
 
-  /** @returns as `#checkQuota` */
+  /** Checks the quota and the permissions. @returns whether the put fits, as `#checkQuota` does */
   #checkPut(put: PutRequest, caller: Caller): boolean {
     const fits = this.#checkQuota(costOfPut(put));
     this.#dependencies.auth.checks?.put(caller, put);

@@ -13,9 +13,9 @@ export interface EntryRunDependencies {
   readonly tables: Pick<Tables, "store" | "backend">;
   readonly gate: ReadGate;
   readonly clock: Pick<Clock, "now" | "yield">;
-  /** Steps, and changes of keys, in one turn. */
+  /** The most steps, and the most changes of keys, in one turn. */
   readonly workMax: number;
-  /** Called before each wait for the disk, which also lasts until its promise resolves. */
+  /** Called before each wait for the disk. The entry also waits for the returned promise. */
   readonly onMiss?: () => Promise<void>;
 }
 

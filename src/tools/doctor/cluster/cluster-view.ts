@@ -42,7 +42,7 @@ export class ClusterView {
     return this.answering.filter(({ isLearner }) => !isLearner);
   }
 
-  /** Those that answer, and are not known to be Walnut. */
+  /** The members that answer, and are not known to be Walnut. */
   get etcdMembers(): Answering[] {
     return this.answering.filter(({ state }) => state.walnutVersion === null);
   }
@@ -76,12 +76,12 @@ export class ClusterView {
     return sound.length > 0 ? sound : this.answering;
   }
 
-  /** Whether it has no leader while others serve. What it says about the cluster is out of date. */
+  /** Whether the member has no leader while others serve. What it says about the cluster is out of date. */
   isCutOff(member: Answering): boolean {
     return !member.state.hasLeader && !this.current.includes(member);
   }
 
-  /** Undefined if no member has told, as for a user other than root. */
+  /** Whether the cluster uses a cluster directory; undefined if no member has reported that, as for a user other than root. */
   get hasClusterDir(): boolean | undefined {
     const pages = this.answering.flatMap(({ state }) => state.security ?? []);
     if (this.facts.folder !== undefined) return true;
@@ -115,7 +115,7 @@ export class ClusterView {
     return this.facts.autopilot.find(({ memberId }) => memberId === id);
   }
 
-  /** Whether a member does this by itself. */
+  /** Whether a member runs this part of autopilot. */
   hasAutopilot(member: MemberFacts, part: "space" | "members" | "repair"): boolean {
     return this.pilotOf(member)?.parts.includes(part) === true;
   }

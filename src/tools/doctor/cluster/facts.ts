@@ -100,7 +100,7 @@ export interface JournalRow {
 
 /** What autopilot tells about itself. */
 export interface Journal {
-  /** The member's; null as for a `reason`. */
+  /** The member's name; null for a client that may not read the member list. */
   readonly name: string | null;
   readonly parts: readonly string[];
   readonly isServing: boolean;
@@ -172,7 +172,7 @@ export interface MemberState {
   readonly load: Load | Unknown;
   /** Null for etcd, for an earlier release, and without metrics. */
   readonly timeouts: { readonly electionMs: number; readonly heartbeatMs: number } | null;
-  /** Those in its metrics, which include some that no handshake shows. */
+  /** The certificates in its metrics, which include some that no handshake shows. */
   readonly certificates: readonly OwnCertificate[];
   /** The prefix quotas in its metrics, which any user may read, by their line in the file. */
   readonly quotaLines: readonly { readonly line: number; readonly usedBytes: number; readonly limitBytes: number }[];
@@ -215,7 +215,7 @@ export interface OwnCertificate {
   readonly notAfter: string;
 }
 
-/** Undefined if the member has not told. */
+/** The member's security page; undefined if the member has not sent it. */
 export function securityOf({ state }: MemberFacts): SecurityPage | undefined {
   return (isKnown(state) && state.security) || undefined;
 }

@@ -7,7 +7,7 @@ import type { Finding } from "./finding.js";
 
 const OF_NO_QUORUM = ["no-leader", "autopilot-no-quorum", "writes-fail"];
 
-/** The codes of the findings that follow from another one: on any member after that of the quorum, or else on the same member. */
+/** By the code of a finding: the findings that it causes. A finding of the quorum explains them on all members, any other only on its own. */
 const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "quorum-lost": OF_NO_QUORUM,
   "no-election": OF_NO_QUORUM,
@@ -17,10 +17,10 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
   "alarm-nospace": ["near-quota"],
 };
 
-/** Members on like machines often have these together, and need the same remedy. */
+/** Findings that are merged across members: on similar machines they often occur together, and have the same remedy. */
 const SHARED = ["too-little-cpu", "disk-slow", "writes-fail", "many-open-files"];
 
-/** Leaves out the effects of other findings, and tells a shared problem once. */
+/** Leaves out the effects of other findings, and reports a shared problem once. */
 export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]): Finding[] {
   const explains = (cause: Finding, { code, members }: Finding): boolean =>
     EFFECTS[cause.code]?.includes(code) === true &&
@@ -39,7 +39,7 @@ export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]):
   });
 }
 
-/** One for each kind, member and cause, at the time of the last; the oldest first. Orderly starts and autopilot's actions are left out. */
+/** Merges incidents of the same kind, member and cause, dated by the last. Orderly starts and autopilot's actions are left out. */
 export function foldIncidents(incidents: readonly Incident[]): Incident[] {
   const notable = incidents.filter(({ kind, cause }) => kind !== "autopilot" && (kind !== "start" || cause !== null));
   return groupsOf(notable, ({ kind, member, cause, sentence }) =>

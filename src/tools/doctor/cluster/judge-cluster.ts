@@ -77,7 +77,7 @@ export interface ClusterReport<Name = CheckName> {
 
 /** The judgement on a running cluster, with its past. */
 export interface JudgedCluster extends ClusterReport {
-  /** Those of the last hour, the oldest first. */
+  /** The incidents of the last hour, the oldest first. */
   readonly incidents: readonly Incident[];
 }
 

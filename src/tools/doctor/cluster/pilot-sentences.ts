@@ -27,7 +27,7 @@ function sentenceOf(member: string, { name, reason }: Row, predicates: Predicate
   return { lead: `${member} ${predicate}`, rest: reason === null ? "." : `: ${reason.replace(/\.$/, "")}.` };
 }
 
-/** The waits that are no findings. A member takes a silent peer for stopped, so its advice is left out if all members answer. */
+/** The waits that need no person, and so are not findings. Advice about a stopped peer is left out if all members answer. */
 export function plainWaits({ members }: ClusterFacts, { waits, isServing }: PilotFacts): JournalRow[] {
   const allRun = isServing && members.every(({ state }) => isKnown(state));
   return waits

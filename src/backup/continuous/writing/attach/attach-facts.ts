@@ -65,7 +65,7 @@ export async function knownPosition({ timeline, end, head }: Newest): Promise<Po
     : position;
 }
 
-/** @param startIndex of the position's timeline @throws DiskError, BackupError */
+/** Compares the member's log with a position of the backup. @param startIndex where its timeline begins @throws DiskError, BackupError */
 export async function compareLog(
   disk: Disk,
   walDir: string,
@@ -82,7 +82,7 @@ export async function compareLog(
   return continues(match) && !(await hasEntryAfter(disk, walDir, status, index)) ? "missing" : match;
 }
 
-/** Whether the log has the next entry, or will have it. */
+/** Whether the log has the entry after `index`, or will have it. */
 export async function hasEntryAfter(disk: Disk, walDir: string, status: Applied, index: number): Promise<boolean> {
   return (await maybeEntries(disk, walDir, status, index + 1, index + 1)) !== undefined;
 }

@@ -41,7 +41,7 @@ export class Attacher {
   readonly #d: AttacherDependencies;
   #ownership = AT_START;
   #roleChanges = 0;
-  /** The timeline that this member has marked as disputed, and one whose writes need not be counted again. */
+  /** The IDs of the timeline that this member has marked as disputed, and of the timeline whose writes need not be counted again. */
   #disputedId: string | undefined;
   #countedId: string | undefined;
   /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
@@ -104,7 +104,7 @@ export class Attacher {
     return { status, newest, comparison, succession, refusal, copyEnd, isLongBehind };
   }
 
-  /** Carries out all effects but those that attach. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
+  /** Runs `step`, and carries out its effects except `begin` and `continue`. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
   async #decide(facts: Facts): Promise<readonly Effect[]> {
     const d = this.#d;
     const { newest } = facts;
@@ -141,7 +141,7 @@ export class Attacher {
     return { ...view, counts };
   }
 
-  /** Once the log has lost the entry, a member could mistake a difference for a gap. A read-only store must not hide the rejection. */
+  /** Records the conflict in the store, since it would look like a gap after a purge of the log. A failed write must not hide the rejection. */
   async #noteDispute({ finding, owner }: View, { timeline, end }: Newest): Promise<void> {
     if (!isConflict(finding) || !owner.needsLeader || this.#disputedId === end.timelineId) return;
     try {
@@ -176,12 +176,12 @@ export class Attacher {
   #chainOf(timeline: Timeline, head: Head, confirmedAt: number): Chain {
     const d = this.#d;
     this.#step({ kind: "attached", tenure: tenureOf({ timeline, head }) });
-    d.probe.forget(); // others may wait for an answer to the same question, which this member now gives
+    d.probe.forget(); // as the owner, this member must now answer its own question: others may wait on it
     const log = new CommittedLog(d.disk, d.source.walDir, head.position.index + 1);
     return new Chain(d, d.options, timeline, head, log, confirmedAt);
   }
 
-  /** A copy of the disks at the same addresses looks like a restart, which must not wait. So this member asks while it uploads. */
+  /** Asks for a second leader while uploading. A copy of the disks at the same addresses looks like a restart, and a restart must not wait. */
   async #check({ clusterId, voters }: SourceStatus): Promise<void> {
     const { probe, pacer, log } = this.#d;
     const changes = this.#roleChanges;

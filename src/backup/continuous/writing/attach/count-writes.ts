@@ -98,7 +98,7 @@ async function findFork(
   }
 }
 
-/** No frame before the oldest snapshot is compared, so a fork right after it has only this position to show a common request. */
+/** The position of the oldest snapshot, if that is at `index`. Earlier frames are not compared, so only its mark can show a common request. */
 async function maybePositionOfOldest(
   timeline: Timeline,
   end: Newest["end"],

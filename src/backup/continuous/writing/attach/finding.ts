@@ -19,7 +19,7 @@ export type Comparison = Match | "missing" | "disputed";
 /** Whether the log has the last request, and shows no difference after it. */
 export const continues = (found: Comparison | undefined): boolean => found === "proven" || found === "unproven";
 
-/** A timeline. Without a head if that cannot be read. */
+/** A timeline and its last frame. `head` is undefined if that frame cannot be read. */
 export interface Tip {
   readonly timeline: { readonly record: TimelineRecord };
   readonly head: Head | undefined;
@@ -34,7 +34,7 @@ export function tenureOf({ timeline: { record }, head }: Tip): string {
   return record.id.slice(0, 20) + String(head.sequence).padStart(12, "0");
 }
 
-/** What an order is bound to. It changes with each request of the owner. */
+/** Identifies the state of the backup for which a person's order is valid. It changes with each request that the owner uploads. */
 export const stateOf = (tip: Tip): string => `${tenureOf(tip)} ${positionOf(tip).mark?.request}`;
 
 export interface AttachFacts {

@@ -36,7 +36,7 @@ export class Chain {
   /** The last time at which `head` was known to be the newest frame, on the monotonic clock. */
   #confirmedAt: number;
 
-  /** @param log returns the entry after the head next @param confirmedAt before the head was looked for */
+  /** @param log positioned at the entry after the head @param confirmedAt a time before the head was read from the store */
   constructor(
     d: BackupDependencies,
     timing: BackupTiming,

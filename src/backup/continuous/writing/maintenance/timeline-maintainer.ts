@@ -24,7 +24,7 @@ import type { Tasks } from "../tasks.js";
 import { Upkeep } from "./upkeep.js";
 import { Pacer } from "../pacer.js";
 
-/** The leader also looks for its snapshot and its newest frames between two passes. */
+/** Interval at which the leader checks, between two passes of upkeep, that the store still has its snapshot and its newest frames. */
 const SNAPSHOT_LOOK_MS = 30_000;
 
 /** The writer of the log. */

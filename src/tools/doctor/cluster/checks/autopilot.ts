@@ -20,7 +20,7 @@ const REJOIN = step(
   "Do not continue: the cluster has a leader. Repair the network of the waiting member, which then catches up by itself",
 );
 
-/** A member cannot tell a cluster without a leader from its own isolation. */
+/** The waits that report a missing leader. They may be wrong: a member cannot tell a cluster without a leader from its own isolation. */
 const LEADERLESS = ["no-quorum", "no-election"];
 
 /** Members that wait for the same reason share a finding. */

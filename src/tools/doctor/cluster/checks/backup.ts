@@ -111,7 +111,7 @@ function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[
   const lacking = cluster.answering.filter(({ state }) => state.backup === null);
   if (lacking.length === 0) return [];
   const members = idsOf(lacking);
-  // Without any backup, only a copy is checked.
+  // If no member has a backup, this check runs only for a cluster that is a copy.
   if (all.length === 0) {
     const summary = "This cluster is a copy, and nothing is backed up: a copy ignores the backup URL of its source.";
     const steps = [step("A drill needs no backup. To keep this cluster, restart it with a --backup-url of its own")];

@@ -29,13 +29,13 @@ const RENEWALS_IN_FOLDER: Partial<typeof RENEWALS> = {
 
 type Validity = Exclude<CertificateFacts["validity"], Unknown>;
 
-/** Those of the client URLs, of the flags `--cert` and `--cacert`, and of the clients that the members have seen. */
+/** Checks the certificates of the client URLs, of the flags `--cert` and `--cacert`, and of the clients that the members have seen. */
 export function checkCertificates(cluster: ClusterView): Outcome {
   const outcome = judge(cluster, "client");
   return cluster.facts.listProblem === null ? outcome : withUnlisted(cluster, outcome);
 }
 
-/** Those of the peer URLs: a check of its own, because a firewall often hides these ports. */
+/** Checks the certificates of the peer URLs. It is a separate check, because a firewall often hides these ports. */
 export function checkPeerCertificates(cluster: ClusterView): Outcome {
   if (cluster.facts.listProblem !== null) return withUnlisted(cluster, { seen: "" });
   return judge(cluster, "peer");
@@ -64,7 +64,7 @@ function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
   };
 }
 
-/** Those that were read, and those of which the members tell. A member's certificate that renews itself is represented by its authority. */
+/** The certificates that were read or that members report. A member's certificate that renews itself is represented by its authority. */
 function certificatesOf({ facts, answering }: ClusterView, port: "client" | "peer"): CertificateFacts[] {
   const signers = facts.members.flatMap((member) =>
     (securityOf(member)?.[port].authorities ?? [])

@@ -53,7 +53,7 @@ function slownessOf({ state: { disk } }: Answering): string[] {
   ];
 }
 
-/** Walnut sees the end of a sync only when its thread runs again. Only a lasting shortage explains many slow syncs. */
+/** Whether a lasting lack of CPU time explains the slow syncs: Walnut sees the end of a sync only when its thread runs again. */
 function lacksCpu(cluster: ClusterView, member: Answering): boolean {
   const stalls = recentStalls(cluster, member);
   const ofCpu = stalls.filter(({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy"));

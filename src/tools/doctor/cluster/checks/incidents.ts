@@ -8,7 +8,7 @@ import { type Answering, type ClusterView, counted, idsOf, nameOf } from "../clu
 import { isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 
-/** The limits of the alerts: within this time, so many elections and crashes, and so long a total of stalls. */
+/** The same thresholds as in the alerts: the number of elections and of crashes, and the total time of stalls, within `RECENT_MS`. */
 const RECENT_MS = 15 * 60_000;
 const ELECTIONS_MAX = 3;
 const CRASHES_MAX = 2;
@@ -19,7 +19,7 @@ const LONG_SYNC_MS = 1_024;
 const recordOf = ({ state: { events } }: Answering): EventRecord | undefined =>
   events !== null && isKnown(events) ? events : undefined;
 
-/** Those of the last hour, the oldest first. */
+/** The incidents of the last hour, the oldest first. */
 export function incidentsIn(cluster: ClusterView): Incident[] {
   const records = cluster.answering.flatMap((member) => recordOf(member) ?? []);
   return incidentsOf(records, Date.parse(cluster.facts.time) - REPORTED_MS, (id, around) =>
@@ -57,14 +57,14 @@ function frequentElections({ facts }: ClusterView, elections: readonly Incident[
   };
 }
 
-/** Those that the member has recorded in the last 15 minutes. */
+/** The stalls that the member has recorded in the last 15 minutes. */
 export function recentStalls({ facts }: ClusterView, member: Answering): MemberEvent<"stall">[] {
   return eventsOf(recordOf(member), "stall").filter(({ at, ms }) => at + ms >= Date.parse(facts.time) - RECENT_MS);
 }
 
 export const totalMs = (spans: readonly Pick<Span, "ms">[]): number => spans.reduce((sum, { ms }) => sum + ms, 0);
 
-/** A member that was cut off has served no write either. While that lasts, the check of the leader reports it. */
+/** A partition counts as a stall, since the member served no writes. The check of the leader reports a partition that still lasts. */
 function maybeStalls(cluster: ClusterView, member: Answering, recent: readonly Incident[]): Problem | undefined {
   const name = nameOf(member);
   const partitions = recent.filter(

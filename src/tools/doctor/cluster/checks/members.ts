@@ -42,7 +42,7 @@ function isWaiting(cluster: ClusterView, member: MemberFacts): Problem {
   };
 }
 
-/** It may be a part of the quorum, so its removal is not offered. */
+/** The unreachable member may be a part of the quorum, so its removal is not offered. */
 function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
   const name = nameOf(member);
   // A member that hangs, or has no file descriptor left, sends no certificate.

@@ -6,7 +6,7 @@ import { type ClusterView, counted, idsOf } from "../cluster-view.js";
 import { type MemberFacts, securityOf } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 
-/** The check applies if a member has some. */
+/** The calls that a member has denied. The check runs only if there are any. */
 export const deniedBy = (member: MemberFacts): readonly DeniedCall[] => securityOf(member)?.denied ?? [];
 
 export function checkPermissions(cluster: ClusterView): Outcome {

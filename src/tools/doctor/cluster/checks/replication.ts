@@ -110,7 +110,7 @@ function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
     severity: "warning",
     members: [member.id],
     summary: `${name} ${[...lag, ...unread].join(", and ")}.`,
-    // Another finding has the cause, and its steps.
+    // A member that is cut off or stalled has another finding, with the cause and the steps.
     steps:
       cluster.isCutOff(member) || member.state.isStalled
         ? []

@@ -31,7 +31,7 @@ const VERDICTS: Readonly<Record<CheckupView["verdict"], readonly [Tone, string]>
   critical: ["critical", "Needs attention now"],
 };
 
-/** Shows it until it is left. */
+/** Shows the cluster's view until the user leaves it. */
 export function showCluster(shown: Shown): Promise<void> {
   return follow<ClusterView>("cluster", shown, (view) => ({
     following: { state: "live", problem: null, asOf: null },

@@ -7,7 +7,7 @@
  */
 const program = (command, purpose, duration) => ({ words: command.split(" "), purpose, duration });
 
-/** Checks that are too long for the suites of tests, or need more than they do. */
+/** Checks that are too long for the suites of tests, or need more than they do. Each is a step of `.ci/run` or of `nightly-steps.mjs`. */
 export const CAMPAIGNS = {
   mishaps: program(
     "dist/test/campaigns/mishaps.js",
@@ -103,8 +103,8 @@ export const CAMPAIGNS = {
   ),
   incidents: program(
     "dist/test/campaigns/incidents/main.js",
-    "applies 50 random faults, and checks the causes that doctor names; needs root",
-    "10 min",
+    "applies 100 random faults, and checks the causes that doctor names; needs root",
+    "32 min",
   ),
   "client-failover": program(
     "dist/test/campaigns/client-failover.js",
@@ -156,9 +156,6 @@ export const CAMPAIGNS = {
     "dist/test/campaigns/prefix-quota.js",
     "floods an API server, with and without a quota; takes the folder of Kubernetes' programs",
   ),
-  hostile: program("dist/test/cluster/hostile.js", "prints the effect of each invalid peer request"),
-  refusals: program("dist/test/faults/refusals.js", "prints the errors of directories that cannot be opened"),
-  versions: program("dist/test/cluster/versions.js", "runs clusters with a member of etcd 3.4"),
   "bolt-go": program("dist/test/campaigns/bolt-go.js", "lets Go's bbolt and Walnut change one file in turns; needs Go"),
   "memory-limit": program(
     "dist/test/campaigns/memory-limit.js",

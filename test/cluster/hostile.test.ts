@@ -12,7 +12,7 @@ test(
   "invalid requests to the peer port get the same responses as from etcd, and change nothing",
   { skip },
   async (t) => {
-    const differences = await compareTables([COMPARED, DEPOSING], reference(), underTest(), () => {});
+    const differences = await compareTables([COMPARED, DEPOSING], reference(), underTest());
     t.diagnostic(`${COMPARED.length + DEPOSING.length} rows compared`);
     assert.equal(differences.length, 0, differences.map(describeDifference).join("\n"));
   },

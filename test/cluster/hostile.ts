@@ -3,17 +3,11 @@
  * Afterwards each cluster must serve requests and have the same data and members as before, and its processes about as much memory and as
  * many descriptors.
  *
- *   npm run campaign -- hostile [--server under-test] [--reference newest] [--table compared,deposing,stricter]
- *       [--only PART-OF-A-TITLE]
- *
- * The requests are in `hostile-table.ts`. With `--server etcd-3.5.30` both sides are real etcd, which checks the comparison itself. The
- * stricter table has no reference, because its requests crash real etcd. With etcd under test, each of them gets its own cluster, and the
- * effect is printed.
+ * The requests are in `hostile-table.ts`. The stricter table has no reference, because its requests crash real etcd.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
-import { asReference, serverNamed, type ServerBinary } from "../support/binaries.js";
+import { asReference, type ServerBinary } from "../support/binaries.js";
 import { idOf } from "../support/client.js";
 import { all, Cluster, eventually, versionDecided, type ClusterMember } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
@@ -21,16 +15,7 @@ import { freePort } from "../support/ports.js";
 import { describeExit } from "../support/running.js";
 import { TestServers } from "../support/servers.js";
 import { describeReply, shoot, type Reply } from "./hostile-requests.js";
-import {
-  COMPARED,
-  DEPOSING,
-  hex,
-  STRICTER,
-  type ComparedRow,
-  type Outcome,
-  type StricterRow,
-  type Target,
-} from "./hostile-table.js";
+import { hex, type ComparedRow, type Outcome, type StricterRow, type Target } from "./hostile-table.js";
 
 /** Headers that members read: a difference would affect an etcd. */
 const HEADERS_READ = ["allow", "content-type", "x-etcd-cluster-id", "x-server-version"];
@@ -229,14 +214,11 @@ export async function compare(
   rows: readonly ComparedRow[],
   reference: HostileCluster,
   underTest: HostileCluster,
-  print: (text: string) => void,
 ): Promise<Difference[]> {
   const differences: Difference[] = [];
   for (const row of rows) {
     const [expected, found] = await all([answerOf(row, reference), answerOf(row, underTest)]);
     const same = agree(row, expected, found, underTest.victim.binary.family);
-    const texts = [expected, found].map(describeReply);
-    print(`${same ? "agree" : "DIFFER"}  ${row.title}: ${[...new Set(texts)].join(" | under test: ")}`);
     if (!same) differences.push({ title: row.title, reference: jsonOf(expected), underTest: jsonOf(found) });
   }
   return differences;
@@ -304,41 +286,11 @@ async function checkRemoved({ title }: StricterRow, hostile: HostileCluster, bef
   await hostile.unchanged(before, new Map(), `${title}, after a restart`);
 }
 
-/** Returns the effect on real etcd. Each request gets its own cluster, which is killed afterwards. */
-async function effectOnEtcd(row: StricterRow, binary: ServerBinary): Promise<string> {
-  return TestServers.with(async (testServers) => {
-    const hostile = await HostileCluster.start(testServers, binary);
-    const target = await hostile.target();
-    const reply = await shoot(target.port, row.shot(target));
-    const outcome = await Promise.all(
-      hostile.cluster.members.map(async (member) => {
-        const ended = await Promise.race([member.server.exited, timeout(ETCD_CRASHES_WITHIN_MS)]);
-        if (ended !== "timeout") {
-          const panic =
-            member.server.log.findLast((line) => /^panic: |^fatal error: /.test(line)) ?? describeExit(ended);
-          return `${member.name} crashed (${panic.slice(0, 120)})`;
-        }
-        const term = await statusOf(member).then((status) => status.term, String);
-        return `${member.name} in term ${term}`;
-      }),
-    );
-    for (const member of hostile.cluster.running) await member.kill();
-    return `${describeReply(reply)}; ${outcome.join(", ")}`;
-  });
-}
-
-const ETCD_CRASHES_WITHIN_MS = 6_000;
-
-async function timeout(afterMs: number): Promise<"timeout"> {
-  return new Promise((resolve) => setTimeout(() => resolve("timeout"), afterMs).unref());
-}
-
 /** Compares the responses of two new clusters, then checks the state of both. */
 export async function compareTables(
   tables: readonly (readonly ComparedRow[])[],
   reference: ServerBinary,
   underTest: ServerBinary,
-  print: (text: string) => void,
 ): Promise<Difference[]> {
   return TestServers.with(async (testServers) => {
     const [first, second] = await all([
@@ -349,7 +301,7 @@ export async function compareTables(
     const befores = await all(clusters.map(async (hostile) => hostile.state()));
     const footprints = clusters.map((hostile) => hostile.footprints());
     const differences: Difference[] = [];
-    for (const rows of tables) differences.push(...(await compare(rows, first, second, print)));
+    for (const rows of tables) differences.push(...(await compare(rows, first, second)));
     for (const [i, hostile] of clusters.entries()) {
       await hostile.unchanged(befores[i]!, footprints[i]!, hostile.victim.binary.name);
       await hostile.serves();
@@ -357,41 +309,3 @@ export async function compareTables(
     return differences;
   });
 }
-
-async function main(): Promise<void> {
-  const { values } = parseArgs({
-    options: {
-      server: { type: "string", default: "under-test" },
-      reference: { type: "string", default: "newest" },
-      table: { type: "string", default: "compared,deposing,stricter" },
-      only: { type: "string", default: "" },
-    },
-  });
-  const underTest = serverNamed(values.server);
-  const tables = values.table.split(",");
-  const selected = <T extends { readonly title: string }>(rows: readonly T[]): T[] =>
-    rows.filter(({ title }) => title.includes(values.only));
-  const compared = [
-    ...(tables.includes("compared") ? [selected(COMPARED)] : []),
-    ...(tables.includes("deposing") ? [selected(DEPOSING)] : []),
-  ];
-  let failures = 0;
-  if (compared.some((rows) => rows.length > 0)) {
-    const differences = await compareTables(compared, serverNamed(values.reference), underTest, console.log);
-    failures += differences.length;
-    for (const difference of differences) console.log(describeDifference(difference));
-    console.log(`${compared.flat().length} requests compared, ${differences.length} differ`);
-  }
-  if (tables.includes("stricter") && underTest.family === "etcd") {
-    for (const row of selected(STRICTER)) console.log(`${row.title}: ${await effectOnEtcd(row, underTest)}`);
-  } else if (tables.includes("stricter")) {
-    await TestServers.with(async (testServers) => {
-      const hostile = await HostileCluster.start(testServers, underTest);
-      for (const row of selected(STRICTER)) console.log(`${row.title}: ${await runStricter(row, hostile)}`);
-      await hostile.serves();
-    });
-  }
-  if (failures > 0) process.exitCode = 1;
-}
-
-if (process.argv[1] === import.meta.filename) await main();

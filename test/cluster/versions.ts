@@ -1,16 +1,13 @@
 /**
  * Tests members of other minor versions, and a removed member that is started again.
  *
- *   npm run campaign -- versions [--server under-test] [--only PART-OF-A-TITLE]
- *
  * The older member is real etcd 3.4 (`scripts/install-etcd.sh .cache/etcd bookworm`). Newer members are simulated by their headers: see
  * the requests from members of 3.6 and 4.0 in `hostile-table.ts`.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
-import { asReference, PROJECT, serverNamed, type ServerBinary } from "../support/binaries.js";
+import { asReference, PROJECT, type ServerBinary } from "../support/binaries.js";
 import { idOf } from "../support/client.js";
 import { Cluster, versionDecided } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
@@ -131,13 +128,3 @@ function lastWarning(log: readonly string[], pattern: RegExp): string {
 export async function runScenario(scenario: VersionScenario, binary: ServerBinary): Promise<string> {
   return TestServers.with(async (testServers) => scenario.run(testServers, binary));
 }
-
-async function main(): Promise<void> {
-  const { values } = parseArgs({
-    options: { server: { type: "string", default: "under-test" }, only: { type: "string", default: "" } },
-  });
-  for (const scenario of SCENARIOS.filter(({ title }) => title.includes(values.only)))
-    console.log(`${scenario.title}: ${await runScenario(scenario, serverNamed(values.server))}`);
-}
-
-if (process.argv[1] === import.meta.filename) await main();

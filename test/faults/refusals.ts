@@ -1,20 +1,16 @@
 /**
  * Data directories that a member must reject: with an error that names the file, an exit code other than 0, and without changing anything on
  * the disk.
- *
- *   npm run campaign -- refusals [--server under-test]      prints the server's error for each
  */
 import { createHash } from "node:crypto";
 import { chmodSync, cpSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { openBolt } from "../../src/storage/bolt/index.js";
 import { silentLog } from "../../src/base/platform/log.js";
 import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
-import { etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
+import { etcd, type ServerBinary } from "../support/binaries.js";
 import type { Exit } from "../support/running.js";
 import { filesBelow, runToEnd, type MemberConfig, type TestServers, type StartOptions } from "../support/servers.js";
-import { TestServers as ServerStage } from "../support/servers.js";
 import { lastError } from "./strace.js";
 
 /** Behaviour of real etcd 3.5 with the same directory. Tests with etcd check that the scenario is set up correctly. */
@@ -174,20 +170,3 @@ export async function run(testServers: TestServers, scenario: Scenario, binary: 
     await cleanUp?.();
   }
 }
-
-async function main(): Promise<void> {
-  const { values } = parseArgs({ options: { server: { type: "string", default: "under-test" } } });
-  const binary = serverNamed(values.server);
-  await ServerStage.with(async (testServers) => {
-    for (const scenario of SCENARIOS) {
-      const { exit, sentence: error, changed, served } = await run(testServers, scenario, binary);
-      const ending = exit === "still running" ? exit : `exit code ${exit.code ?? exit.signal}`;
-      console.log(
-        `${scenario.title}: ${ending}, ${served ? "served" : "did not serve"}, ${changed ? "changed files" : "changed nothing"}`,
-      );
-      console.log(`    ${error.slice(0, 400)}`);
-    }
-  });
-}
-
-if (process.argv[1] === import.meta.filename) await main();

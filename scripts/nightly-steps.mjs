@@ -16,6 +16,12 @@ function campaign(name, full = "", small) {
   };
 }
 
+/** The step first makes the packages from the last build, so that it never tests older ones. */
+const withPackages = (step) => ({ ...step, before: "node dist/packaging/main.js" });
+
+/** These steps have their own group, because many machines have only version 2 of control groups. */
+const withCgroupV1 = (step) => ({ ...step, group: "cgroup-v1" });
+
 /** These seeds are fixed: whether 200 fresh ones meet a rare bug would be chance. */
 const CANARIES = "--canaries --seeds 200";
 
@@ -37,6 +43,8 @@ export const STEPS = [
   campaign("wal-crash", "200 3 SEED", "20 1 SEED"),
   campaign("bolt-crashes", "", "10 2 1"),
   campaign("bolt-flips", "200000 SEED", "500 SEED"),
+  campaign("bolt-go", "", "2 4"),
+  campaign("power-cut"),
   campaign("strace", "", "--kind mkdir"),
   campaign("differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
   campaign("watch-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
@@ -74,5 +82,11 @@ export const STEPS = [
   campaign("timeline"),
   campaign("kubernetes", ".cache/kubernetes/bin"),
   campaign("prefix-quota", ".cache/kubernetes/bin"),
+  campaign("installs", "--runtimes .cache/runtimes/bin", "npm"),
+  withPackages(campaign("switch")),
+  withCgroupV1(campaign("memory-limit")),
+  withCgroupV1(campaign("memory-load")),
+  withCgroupV1(withPackages(campaign("pods"))),
+  { name: "last-release", group: "benchmarks", script: "bench", full: "release" },
   { name: "canaries", group: "canaries", script: "sim", full: CANARIES, small: CANARIES },
 ];

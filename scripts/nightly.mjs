@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { STEPS } from "./nightly-steps.mjs";
 
 const HELP = `usage: npm run nightly -- [STEP ...] [--small] [--seed S] [--list]
-  STEP      Run only this step, or the group simulation, campaigns or canaries
+  STEP      Run only this step, or one of the groups ${[...new Set(STEPS.map(({ group }) => group))].join(", ")}
   --small   Use small sizes, and leave out the steps that have none
   --seed S  Use the seed of an earlier run instead of a fresh one
   --list    Print the steps with their commands, and run nothing`;
@@ -91,7 +91,7 @@ const steps = selected
   .filter((step) => step[size] !== undefined)
   .map((step) => ({
     name: step.name,
-    command: `npm run ${step.script} -- ${step[size].replace("SEED", values.seed)}`,
+    command: `${step.before ? `${step.before} && ` : ""}npm run ${step.script} -- ${step[size].replace("SEED", values.seed)}`,
   }));
 if (steps.length === 0) fail(`there is no small size of ${leftOut.join(", ")}`);
 

@@ -14,7 +14,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [simulation, campaigns, canaries]
+        # The group cgroup-v1 needs another machine: these runners have only version 2 of control groups.
+        group: [simulation, campaigns, benchmarks, canaries]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # ci.yml explains the container and the first steps.
@@ -25,7 +26,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-          fetch-depth: 0 # the backup campaign builds the last release
+          fetch-depth: 0 # some steps build the last release
       - run: chown -R root:root .
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -13,7 +13,7 @@ const { CAMPAIGNS, BENCHMARKS } = (await import(join(PROJECT, "scripts/programs.
   Programs
 >;
 const { STEPS } = (await import(join(PROJECT, "scripts/nightly-steps.mjs"))) as {
-  STEPS: { name: string; script: string; full: string; small?: string }[];
+  STEPS: { name: string; group: string; script: string; full: string; small?: string }[];
 };
 
 const sourceOf = (file: string): string => join(PROJECT, file.replace(/^dist\/(.*)\.js$/, "$1.ts"));
@@ -23,6 +23,20 @@ const run = (line: string, env = process.env): SpawnSyncReturns<string> =>
 test("every campaign and benchmark has its source file", () => {
   const words = [...Object.values(CAMPAIGNS), ...Object.values(BENCHMARKS)].flatMap(({ words }) => words);
   for (const file of words.filter((word) => word.includes("/"))) assert.ok(existsSync(sourceOf(file)), file);
+});
+
+test("every campaign runs in CI or in the nightly run", () => {
+  const ci = readFileSync(join(PROJECT, ".ci/run"), "utf8").replace(/^\s*#.*/gm, "");
+  const nightly = STEPS.filter(({ script }) => script === "campaign").map(({ name }) => name);
+  const scheduled = new Set([...nightly, ...ci.match(/(?<=campaign -- )[\w-]+/g)!]);
+  const missing = Object.keys(CAMPAIGNS).filter((name) => !scheduled.has(name));
+  assert.deepEqual(missing, [], `add ${missing.join(", ")} to scripts/nightly-steps.mjs`);
+});
+
+test("the nightly workflow runs every group that its machines can run", () => {
+  const workflow = readFileSync(join(PROJECT, ".github/workflows/nightly.yml"), "utf8");
+  const groups = /group: \[(.*)\]/.exec(workflow)![1]!.split(", ");
+  assert.deepEqual(new Set([...groups, "cgroup-v1"]), new Set(STEPS.map(({ group }) => group)));
 });
 
 test("the commands list their programs, describe one, and reject an unknown name", () => {
@@ -37,7 +51,7 @@ test("the commands list their programs, describe one, and reject an unknown name
 });
 
 test("the nightly run gives each program only options that it names", () => {
-  for (const { name, script, full, small = "" } of STEPS) {
+  for (const { name, script, full, small = "" } of STEPS.filter(({ script }) => script !== "bench")) {
     const file = script === "sim" ? "dist/sim/cluster/main.js" : CAMPAIGNS[name]!.words.at(-1)!;
     const source = readFileSync(sourceOf(file), "utf8");
     for (const option of `${full} ${small}`.match(/(?<=--)[a-z-]+/g) ?? [])

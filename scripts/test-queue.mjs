@@ -11,7 +11,6 @@ const LONGEST = [
   "src/tools/explorer/",
   "src/recovery/salvage/salvage.test.ts",
   "test/compat/etcd3-inputs.basic.test.ts",
-  "test/compat/interface.test.ts",
   "test/docs/examples.test.ts",
   "test/compat/client-tls.test.ts",
   "test/compat/maintenance.test.ts",
@@ -58,6 +57,10 @@ const LONGEST = [
   "test/cluster/hostile.test.ts",
   "test/cluster/watch.test.ts",
   "test/cluster/linearizable.test.ts",
+  "test/cluster/secure-life.test.ts",
+  "test/cluster/secure-moves.test.ts",
+  "test/cluster/secure-revocation.test.ts",
+  "test/cluster/secure-folder.test.ts",
 ];
 
 /** A further process starts when so many cores were free for so long. Work of a low priority counts as free. */

@@ -1,8 +1,9 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N] [--times] [--verbose] [FILTER ...]
+//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N[-MAX]] [--times] [--verbose] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
 // --lint runs the linters beside the tests. --times prints the time of each process. --verbose prints each test, as does a run of one process.
+// --jobs runs N processes at a time, and up to MAX while the processor has room.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
 import { exec, spawnSync } from "node:child_process";
@@ -124,8 +125,8 @@ function printOtherCommands(all) {
 
 if (values.suite !== undefined && !Object.hasOwn(SUITES, values.suite))
   fail(`no suite '${values.suite}': choose ${Object.keys(SUITES).join(", ")}`);
-if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
-  fail(`--jobs must be a positive integer, not '${values.jobs}'`);
+if (values.jobs !== undefined && !/^[1-9]\d*(?:-[1-9]\d*)?$/.test(values.jobs))
+  fail(`--jobs must be a positive integer or a range such as 2-5, not '${values.jobs}'`);
 const suite = SUITES[values.suite];
 const all = testFiles(root);
 // A file that a filter names always runs.
@@ -159,9 +160,9 @@ env.PATH = dirname(node) + delimiter + env.PATH;
 
 const linted = values.lint ? lint() : undefined;
 const batches = batchesOf(selected);
-const jobs = values.jobs === undefined ? (suite?.jobs ?? [3, 5]) : [Number(values.jobs), Number(values.jobs)];
+const [jobsMin, jobsMax = jobsMin] = values.jobs?.split("-").map(Number) ?? suite?.jobs ?? [3, 5];
 const showProgress = progressOf(selected.length);
-const results = await runQueue(batches, jobs, async ({ name, paths }) => {
+const results = await runQueue(batches, [jobsMin, jobsMax], async ({ name, paths }) => {
   // The lines of a process stay together.
   const lines = [];
   const print = batches.length === 1 ? console.log : (line) => lines.push(line);

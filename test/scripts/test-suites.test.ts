@@ -151,7 +151,7 @@ test("each suite has its command, and .ci/run calls all but that for etcd 3.6 an
   const { scripts } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as {
     readonly scripts: Readonly<Record<string, string>>;
   };
-  const steps = readFileSync(join(PROJECT, ".ci/run"), "utf8").match(/^part \w+ tests .*/gm)!;
+  const steps = readFileSync(join(PROJECT, ".ci/run"), "utf8").match(/^part \w+ (?:tests|begin) .*/gm)!;
   for (const [name, { command }] of Object.entries(SUITES).filter(([name]) => name !== "peers")) {
     const expanded = command.replace(/^npm (?:run )?(\S+)(?: --)?/, (_, script: string) => scripts[script] ?? "");
     assert.match(expanded, new RegExp(`scripts/test\\.mjs .*--suite ${name}$`));
@@ -160,6 +160,12 @@ test("each suite has its command, and .ci/run calls all but that for etcd 3.6 an
       command,
     );
   }
+});
+
+test(".ci/run checks the result of every step that it starts in the background", () => {
+  const script = readFileSync(join(PROJECT, ".ci/run"), "utf8").replace(/^\s*#.*/gm, "");
+  const checked = script.match(/(?<=must ".*" ended |tests_ended ".*" )\w+/g);
+  assert.deepEqual(new Set(checked), new Set(script.match(/(?<= begin )\w+/g)));
 });
 
 test("the GitHub workflow runs every part of .ci/run", () => {

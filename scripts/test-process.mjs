@@ -1,5 +1,5 @@
 // Runs one process of tests, and reads its report.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,6 +17,17 @@ const CACHE = pathToFileURL(join(import.meta.dirname, "test-cache.mjs")).href;
 const SEED = pathToFileURL(join(import.meta.dirname, "../dist/test/support/property-seed.js")).href;
 const SEVERAL = join(import.meta.dirname, "test-module.mjs");
 
+/** With these flags V8 collects garbage less often. They slow Node's start, so only unit tests of whole modules and `RUNS_MEMBERS` get them. */
+const LARGE_HEAP = [
+  "--min-semi-space-size=32",
+  "--initial-old-space-size=512",
+  "--external-memory-accounted-in-global-limit",
+];
+/** These tests run many members in their own process, and do not measure its memory. */
+const RUNS_MEMBERS = /^(?:sim\/cluster\/|test\/campaigns\/(?:mishaps|repair)\.)/;
+
+/** Whether the tested Node has those flags; Node 20 does not. */
+let hasLargeHeap;
 let counted = endedProcessorSeconds();
 
 /** Processor time in seconds of all child processes that have ended, with the servers that they started; 0 where the system does not tell. */
@@ -39,6 +50,10 @@ export async function runBatch({ name, files }, { node, env, print }) {
   const began = performance.now();
   const program = files.length === 1 ? files : [SEVERAL, ...files];
   const flags = ["--enable-source-maps", `--import=${CACHE}`, `--import=${SEED}`, "--test-reporter=spec"];
+  if (files.length > 1 || RUNS_MEMBERS.test(name)) {
+    hasLargeHeap ??= spawnSync(node, [...LARGE_HEAP, "--eval", "0"], { env }).status === 0;
+    if (hasLargeHeap) flags.push(...LARGE_HEAP);
+  }
   const child = spawn(node, [...flags, ...program], { env });
   const totals = {};
   const failures = [];

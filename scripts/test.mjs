@@ -1,9 +1,9 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N[-MAX]] [--times] [--verbose] [FILTER ...]
+//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N[-MAX]] [--times] [--verbose] [--except FILTER] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
 // --lint runs the linters beside the tests. --times prints the time of each process. --verbose prints each test, as does a run of one process.
-// --jobs runs N processes at a time, and up to MAX while the processor has room.
+// --jobs runs N processes at a time, and up to MAX while the processor has room. --except leaves files out.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
 import { exec, spawnSync } from "node:child_process";
@@ -31,6 +31,7 @@ const { values, positionals: filters } = parseArgs({
     lint: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
     "fail-on-skip": { type: "boolean", default: false },
+    except: { type: "string" },
     jobs: { type: "string" },
     times: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
@@ -57,7 +58,7 @@ function select(all) {
       fail(`no test file here matches '${filter}': 'npm run test:only -- --list' prints all, with their commands`);
     return matching;
   });
-  return [...new Set(found)];
+  return [...new Set(found)].filter(({ path }) => values.except === undefined || !path.includes(values.except));
 }
 
 /** Unit tests import the compiled modules. Only the others may run the bundle, which takes longer to make. */

@@ -66,6 +66,7 @@ test("a file that needs another program, or a process of its own, is named so", 
 test("a source file selects its test, and a filter that matches no source is an error", async (t) => {
   const runner = project(t, { "src/a.alone.test.ts": "", "src/ab.test.ts": "", "dist/src/deleted.test.js": "" });
   assert.match((await runner("--list", "src/a.ts")).stdout, /^npm test +src\/a\.alone\.test\.ts\n$/);
+  assert.match((await runner("--list", "--except", "alone")).stdout, /^npm test +src\/ab\.test\.ts\n$/);
   const { code, stderr } = await runner("src/a", "deleted");
   assert.equal(code, 1);
   assert.match(stderr, /^no test file here matches 'deleted'/);

@@ -283,6 +283,21 @@ for (const [what, bytes] of [
   });
 }
 
+test("a refused stream is requested again on the same connection, and one that has ended is reopened", async (t) => {
+  const { fixture, node } = await isolatedNode(t, { timeouts: { connectionMs: 5_000 } });
+  const sockets: net.Socket[] = [];
+  const server = http.createServer(({ url, socket }, response) => {
+    const count = url!.includes("/msgapp/") ? sockets.push(socket) : 0;
+    response.writeHead(count === 3 ? 200 : 503, { "X-Server-Version": "3.5.30" }).end();
+  });
+  await once(server.listen({ host: "127.0.0.1", port: 0 }), "listening");
+  fixture.onCleanup(() => server.closeAllConnections());
+  fixture.onCleanup(() => server.close());
+  node.peers.add(SENDER, [`http://127.0.0.1:${(server.address() as net.AddressInfo).port}`]);
+  await until(() => sockets.length >= 5, "further attempts");
+  assert.equal(new Set(sockets).size, 1);
+});
+
 function framed(message: Uint8Array): Uint8Array {
   return concatBytes([length(message.length), message]);
 }

@@ -85,9 +85,10 @@ function readBody(text: string, cut: number): { content: string; rest: string; f
 }
 
 test("chunks are parsed correctly at every split; extensions and trailers are ignored", () => {
-  const text = '3;a="b"\r\nabc\r\n00A \t\r\n0123456789\r\n0\r\nX: 1\nY: 2\r\n\r\nGET';
+  const text =
+    '3;a="b"\r\nabc\r\n00A \t\r\n0123456789\r\n1a\r\nabcdefghijklmnopqrstuvwxyz\r\n00000001\r\n!\r\n0\r\nX: 1\nY: 2\r\n\r\nGET';
   for (let cut = 0; cut <= text.length; cut++) {
-    assert.deepEqual(readBody(text, cut), { content: "abc0123456789", rest: "GET" });
+    assert.deepEqual(readBody(text, cut), { content: "abc0123456789abcdefghijklmnopqrstuvwxyz!", rest: "GET" });
   }
 });
 

@@ -22,7 +22,7 @@ const DOCUMENT_GZIP_LEVEL = 9;
 
 const source = (name: string): string => join(PROJECT, "packaging/debian/files", name);
 
-/** Writes the target's package. The executable for x64 must exist: it prints the completion scripts. */
+/** Writes the target's package. The npm tarball must exist, and the executable for x64, which prints the completion scripts. */
 export function buildDebianPackage({ scratch, epoch }: Build, target: Target): void {
   const tree = new Tree(join(scratch, "debian"));
   installExecutable(tree, "usr/bin", target);
@@ -59,6 +59,11 @@ function addDocuments(tree: Tree, date: Date, target: Target): void {
     tree.write(`usr/share/${name}`, content);
     gzip(join(tree.root, "usr/share", name), DOCUMENT_GZIP_LEVEL);
   }
+  // Messages, alerts and NEWS name pages of the manual. The npm package has them with all that they link to.
+  const others = ["dist", "package.json"].map((name) => `--exclude=package/${name}`);
+  tool("tar", ["--extract", "--file", PACKAGES.npm, "--strip-components=1", ...others], {
+    cwd: join(tree.root, "usr/share/doc/walnut"),
+  });
   tree.link("usr/share/man/man1/etcd.1.gz", "../man8/walnut.8.gz");
   tree.copy("usr/share/doc/walnut/copyright", source("copyright"));
 }

@@ -1,9 +1,10 @@
 /** Links between the pages, and mentions of pages in the code, lead somewhere. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import test from "node:test";
 import { PROJECT } from "../support/binaries.js";
+import { anchorsOf, brokenLinks, fileOf, linksOf, resolves } from "./links.js";
 
 const read = (path: string): string => readFileSync(join(PROJECT, path), "utf8");
 
@@ -17,52 +18,13 @@ const pages = [...readdirSync(PROJECT), "examples/README.md", ...filesIn("docs")
   path.endsWith(".md"),
 );
 
-const withoutCodeBlocks = (page: string): string => page.replace(/^ *```[^]*?^ *```$/gm, "");
-
-/** The targets of a page's relative links. */
-function linksOf(page: string): string[] {
-  const prose = withoutCodeBlocks(page).replace(/`[^`\n]*`/g, "");
-  return [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1]!).filter((link) => !/^[a-z]+:/.test(link));
-}
-
-/** The anchors that GitHub gives to a page's headings. */
-function anchorsOf(page: string): string[] {
-  const anchors = [...withoutCodeBlocks(page).matchAll(/^#+ (.*)$/gm)].map((match) =>
-    match[1]!
-      .toLowerCase()
-      .replace(/\]\([^)]*\)|[^\p{L}\p{N} _-]/gu, "")
-      .replaceAll(" ", "-"),
-  );
-  return anchors.map((anchor, i) => {
-    const repeats = anchors.slice(0, i).filter((earlier) => earlier === anchor).length;
-    return repeats === 0 ? anchor : `${anchor}-${repeats}`;
-  });
-}
-
-/** The file that a link in `page` leads to, as a path from the project's folder. */
-const fileOf = (page: string, link: string): string =>
-  link.startsWith("#") ? page : join(dirname(page), link.replace(/#.*/, ""));
-
-function resolves(page: string, link: string): boolean {
-  const file = fileOf(page, link);
-  const anchor = link.split("#")[1];
-  return existsSync(join(PROJECT, file)) && (anchor === undefined || anchorsOf(read(file)).includes(anchor));
-}
-
 test("links and anchors are found outside of code", () => {
   const page = "# `a`, b\n[x](b.md#c) `f[0](y)` [z](https://example.com)\n```sh\n# no [n](o)\n```\n## A b\n";
   assert.deepEqual([linksOf(page), anchorsOf(page)], [["b.md#c"], ["a-b", "a-b-1"]]);
 });
 
 test("every relative link leads to a file, and to a heading if it names one", () => {
-  // A page of the repository on GitHub, not a file.
-  const isOnGitHub = (link: string): boolean => link === "../../security/advisories/new";
-  const broken = pages.flatMap((page) =>
-    linksOf(read(page))
-      .filter((link) => !isOnGitHub(link) && !resolves(page, link))
-      .map((link) => `${page}: ${link}`),
-  );
-  assert.deepEqual(broken, []);
+  assert.deepEqual(brokenLinks(PROJECT, pages), []);
 });
 
 test("every page that a comment, a message or an alert names exists", () => {
@@ -70,7 +32,7 @@ test("every page that a comment, a message or an alert names exists", () => {
     .filter((path) => /\.(ts|mjs|sh|ya?ml|tpl|txt|service|html)$/.test(path) && !path.includes("node_modules"))
     .flatMap((path) =>
       [...read(path).matchAll(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g)]
-        .filter(([mention]) => !resolves(".", mention))
+        .filter(([mention]) => !resolves(PROJECT, ".", mention))
         .map(([mention]) => `${path}: ${mention}`),
     );
   assert.deepEqual(broken, []);
@@ -85,7 +47,7 @@ test("the paths that released messages and files name still lead to their pages"
     "packages.md#compose",
   ];
   assert.deepEqual(
-    released.filter((link) => !resolves("docs/README.md", link)),
+    released.filter((link) => !resolves(PROJECT, "docs/README.md", link)),
     [],
   );
 });

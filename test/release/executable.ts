@@ -1,8 +1,11 @@
 /** The executable, alone on a machine that has the C and C++ libraries, but no Node. */
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import test from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
+import { brokenLinks } from "../docs/links.js";
 import { reference } from "../support/binaries.js";
 import { host, type Program, Root, type Start } from "./root.js";
 import { allCommands } from "../../src/cli/command-line/command-names.js";
@@ -81,6 +84,18 @@ test("the packed executable is below 60 MB, and has the licenses", () => {
 test("the packed executable and the Debian package have the alerts and the dashboard", () => {
   const lists = [host("tar", "-tzf", PACKAGES.packedExecutable), host("dpkg-deb", "--contents", PACKAGES.debian)];
   for (const list of lists) assert.match(list, /monitoring\/alerts\.yaml\n.*monitoring\/dashboard\.json\n/);
+});
+
+test("the npm package and the Debian package have the manual, without a broken link", (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-manual-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  host("tar", "-xzf", PACKAGES.npm, "-C", folder);
+  host("dpkg-deb", "--extract", PACKAGES.debian, folder);
+  for (const root of ["package", "usr/share/doc/walnut"].map((path) => join(folder, path))) {
+    const pages = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".md"));
+    assert.ok(pages.includes("docs/internals/raft.md"), root);
+    assert.deepEqual(brokenLinks(root, pages), []);
+  }
 });
 
 test("every command for files has a case here", () => {

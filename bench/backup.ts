@@ -1,5 +1,5 @@
 /**
- * The figures of docs/reference/performance.md, with an encrypted backup in a real S3 server on this machine: `npm run bench -- backup`.
+ * The cost of an encrypted backup in a real S3 server on this machine: `npm run bench -- backup`.
  *
  *   npm run bench -- backup [throughput] [requests] [restore] [--rounds 15] [--seconds 5] [--minutes 15] [--megabytes 2000]
  *

@@ -1,6 +1,6 @@
 /**
  * Walnut beside etcd with millions of keys and gigabytes of values: restarts, maintenance, stalls, and how the cost per item grows.
- * `npm run bench -- scale [--size 0.1 --parts kill,keys,values --write]`; `--write` puts the tables into `docs/reference/performance.md`.
+ * `npm run bench -- scale [--size 0.1 --parts kill,keys,values --write]`; `--write` puts the first table into `docs/reference/performance.md`.
  *
  * `--size` is a fraction of the full size, which needs 17 GB in the folder for temporary files, and as much memory to cache them.
  */
@@ -33,18 +33,15 @@ if (!(fraction > 0 && fraction <= 1)) throw new Error(`--size must be above 0 an
 const parts = values.parts.split(",");
 if (!parts.every((part) => PARTS.includes(part)))
   throw new Error(`--parts takes ${PARTS.join(", ")}, not ${values.parts}`);
-if (values.write) {
-  if (fraction !== 1 || new Set(parts).size < PARTS.length) throw new Error("--write needs all parts at full size");
-  placeReport(readFileSync(PAGE, "utf8"), "", MARKS); // missing markers are reported before the run
-}
 
 const machine = describeMachine(tmpdir());
 const results = await runScale(parts, fraction, (progress) =>
   console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${progress}`),
 );
-const report = `${machine}. One run.\n\n${scaleTables(results, reference().name)}`;
-console.log(report);
+const tables = scaleTables(results, reference().name);
+console.log(`${machine}\n\n${tables}`);
 if (values.write) {
+  const report = `${machine}. One run, with \`--size ${fraction} --parts ${values.parts}\`.\n\n${tables.split("\n\n")[0]}`;
   writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
   spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
 }

@@ -1,28 +1,18 @@
 /**
  * What the start of a server and of a command costs, for Walnut and etcd in turns.
- * `npm run bench -- start [--rounds 9 --write]`; `--write` puts the table into `docs/reference/performance.md`.
+ * `npm run bench -- start [--rounds 9]`
  *
  * The first round is not counted: in it Walnut keeps its compiled code, and files get into the system's memory.
  */
-import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { PROJECT, reference, walnut } from "../test/support/binaries.js";
+import { reference, walnut } from "../test/support/binaries.js";
 import { testedNode } from "../test/support/runtime.js";
 import { describeMachine, readable, spread } from "./figures.js";
-import { placeReport } from "./report.js";
 import { cpuMsOf, measureStart, START_LABELS, type StartFigures, versionCommands } from "./start-figures.js";
 
-const PAGE = join(PROJECT, "docs/reference/performance.md");
-const MARKS = {
-  begin: "<!-- start: what follows is written by `npm run bench -- start --write` -->",
-  end: "<!-- start: end -->",
-};
-
 const { values } = parseArgs({
-  options: { rounds: { type: "string", default: "9" }, write: { type: "boolean", default: false } },
+  options: { rounds: { type: "string", default: "9" } },
 });
 const rounds = Number(values.rounds);
 if (!Number.isInteger(rounds) || rounds < 1)
@@ -47,9 +37,4 @@ const lines = [
     return `| ${label} | ${medians.join(" | ")} |`;
   }),
 ];
-const report = lines.join("\n");
-console.log(report);
-if (values.write) {
-  writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
-  spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
-}
+console.log(lines.join("\n"));

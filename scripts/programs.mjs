@@ -212,7 +212,6 @@ export const BENCHMARKS = {
   heartbeats: program("dist/bench/heartbeats.js", "the heartbeats of 100,000 nodes, on Walnut and etcd", "over 30 min"),
   join: program("dist/bench/join.js", "a learner that joins a member of 5 GB over a slow link", "over 3 min"),
   large: program("dist/bench/large-answers.js", "memory for large ranges, and how long puts wait meanwhile"),
-  packages: program("dist/bench/packages.js", "sizes and start times of the packages"),
   page: program("dist/bench/page.js", "the live page in Chromium, with a million keys"),
   release: program(
     "dist/bench/release.js",

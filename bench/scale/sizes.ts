@@ -21,7 +21,7 @@ export const SMALL_VALUE_BYTES = 320;
 /** With this size, 250,000 values take more than 4 GB. */
 export const LARGE_VALUE_BYTES = 16 * 1024;
 
-/** @param fraction 1 is the size of the figures in `docs/reference/performance.md` */
+/** @param fraction 1 is the full size */
 export function sizesAt(fraction: number): Sizes {
   const scaled = (full: number, unit = 1): number => Math.max(1, Math.round((full * fraction) / unit)) * unit;
   return {

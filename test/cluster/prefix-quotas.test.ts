@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import { Walnut } from "../../src/embedding/index.js";
-import { walnut } from "../support/binaries.js";
+import { asReference, reference, skipReason, walnut } from "../support/binaries.js";
 import { asBytes } from "../support/client.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { runWalnut } from "../support/recovered.js";
@@ -97,6 +97,32 @@ test("a member without the quota lets writes pass, and all members keep the same
   await other.client.call("DeleteRange", { key: asBytes("/apps/"), range_end: asBytes("/apps0") });
   await limited.client.put(KEY, VALUE);
   await cluster.sameHash("with different quotas");
+});
+
+test("writes through etcd are counted, but not rejected", { skip: skipReason() }, async (t) => {
+  const servers = TestServers.for(t);
+  const flags = ["--prefix-quota-file", quotaFile(servers)];
+  const cluster = await Cluster.start(servers, [asReference(walnut()), reference()], {
+    placement: ({ name }) => Promise.resolve({ flags: name === "m1" ? flags : [] }),
+  });
+  const [limited, etcd] = cluster.members as [ClusterMember, ClusterMember];
+  for (const key of [KEY, "/apps/shop/b"]) await etcd.client.put(key, VALUE);
+  await cluster.caughtUp(limited);
+  assert.match(await page(limited.server, "/walnut/quotas"), /"usedBytes":2000/);
+  await assert.rejects(limited.client.put("/apps/shop/c", ""), FULL);
+});
+
+test("leases are not limited, and sizes shows their share", async (t) => {
+  const { client, address } = await fullServer(TestServers.for(t));
+  const kilobytes = async (): Promise<number> =>
+    Number(
+      /([\d.]+) kB .* leases, users, members and other tables/.exec(
+        (await runWalnut("sizes", "--endpoints", address)).stdout,
+      )?.[1],
+    );
+  const before = await kilobytes();
+  await Promise.all(Array.from({ length: 1000 }, () => client.call("LeaseGrant", { TTL: 3600 })));
+  assert.ok((await kilobytes()) > before + 24, "each lease has a key of 8 bytes and a header of 16");
 });
 
 test("the file `quotas` of a cluster directory applies", async (t) => {

@@ -284,7 +284,8 @@ for (const [what, bytes] of [
 }
 
 test("a refused stream is requested again on the same connection, and one that has ended is reopened", async (t) => {
-  const { fixture, node } = await isolatedNode(t, { timeouts: { connectionMs: 5_000 } });
+  const fixture = PeerFixture.for(t);
+  const node = await fixture.startNode(0xan, { timeouts: { connectionMs: 5_000 } });
   const sockets: net.Socket[] = [];
   const server = http.createServer(({ url, socket }, response) => {
     const count = url!.includes("/msgapp/") ? sockets.push(socket) : 0;

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type AddressInfo, type Socket } from "node:net";
+import { readFileSync } from "node:fs";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
+import { until } from "../../base/testing/until.js";
+import { TestAuthority } from "../../net/tls/testing/authority.js";
 import { silentLog } from "../../base/platform/index.js";
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { loadClientTls } from "../../net/tls/index.js";
@@ -44,4 +48,40 @@ test("a name that had an address is not unresolved while it is looked up again",
     assert.equal(dialer.isUnresolved(url), isFirst);
     await once(request, "error");
   }
+});
+
+test("a damaged TLS record closes the connection, and an invalid path only fails its attempt", async (t) => {
+  const authority = TestAuthority.for(t);
+  const { certificate, key } = authority.issue();
+  const server = createTlsServer({ cert: readFileSync(certificate.path), key: readFileSync(key.path) }, (socket) =>
+    socket.on("error", () => undefined).pipe(socket),
+  );
+  // It passes neither an alert nor the end of the connection on to the dialer.
+  let inject!: (bytes: Buffer) => void;
+  const relay = createServer((near) => {
+    const far = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    near
+      .on("error", () => undefined)
+      .pipe(far)
+      .pipe(near, { end: false });
+    inject = (bytes) => (far.destroy(), near.write(bytes));
+    t.after(() => near.destroy());
+  });
+  for (const each of [server, relay]) {
+    await once(each.listen(0, "127.0.0.1"), "listening");
+    t.after(() => each.close());
+  }
+  const tls = loadClientTls({ trustedAuthority: authority.trustedAuthority }, silentLog);
+  const dialer = new Dialer({ clock: new NodeClock(), timeouts: peerTimeouts(), tls, hasCertificate: true });
+  t.after(() => dialer.close());
+  const { signal } = new AbortController();
+
+  const socket = await dialer.connect(`https://127.0.0.1:${(relay.address() as AddressInfo).port}`, signal);
+  socket.write("echo");
+  await once(socket, "data");
+  inject(Buffer.concat([Buffer.from("1703030020", "hex"), Buffer.alloc(32)]));
+  await until(() => socket.closed, "the end of the connection");
+  assert.match(socket.errored!.message, /bad record mac/);
+
+  await assert.rejects(dialer.connect(`unixs://${"a".repeat(120)}:2380`, signal), { code: /^(EINVAL|ENOENT)$/ });
 });

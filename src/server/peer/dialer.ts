@@ -144,9 +144,11 @@ export class Dialer {
     this.#requests.add(attempt);
     signal.addEventListener("abort", () => attempt.destroy(signal.reason as Error));
     let timer = this.#limit(attempt, `connection to ${where}`, host, this.#timeouts.dialMs);
+    // With a name, `connectTls` throws for an invalid path, and the error of its lost socket ends the process.
+    const hasName = isIP(host) === 0 && address.socketPath === undefined;
     // Node ignores `onread` if TLS is added to an existing socket.
     const dial = (to: NetConnectOpts): Socket =>
-      secure ? connectTls({ ...to, ...tls, ...(isIP(host) === 0 && { servername: host }) }) : connect(to);
+      secure ? connectTls({ ...to, ...tls, ...(hasName && { servername: host }) }) : connect(to);
     try {
       socket = await this.#openSocket(address, opening.signal, (to) => withOwnReads((own) => dial({ ...to, ...own })));
       if (secure) {
@@ -214,7 +216,7 @@ export class Dialer {
   /** Tracks a socket until it is closed. */
   #keep(socket: Socket): Socket {
     this.#sockets.add(socket);
-    socket.on("error", () => undefined); // its current user handles errors
+    socket.on("error", (error) => socket.destroy(error)); // Node leaves a connection open after an error of TLS
     socket.once("close", () => {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#onEmpty?.();

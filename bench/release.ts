@@ -26,7 +26,8 @@ console.log(describeMachine(PROJECT));
 const generator = new LoadGenerator();
 const ratios = await withBuild(tested, (newer) =>
   withBuild(release, (older) => compareBuilds(generator, [newer, older], Number(rounds))),
-).finally(() => generator.stop());
+);
+await generator.stop();
 console.log(tableOfRatios(ratios, release));
 for (const [title, { median }] of Object.entries(ratios)) {
   if (median <= RATIO_MAX) continue;

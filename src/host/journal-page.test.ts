@@ -15,7 +15,7 @@ test("only root sees the URLs of this member's and the others' backups, however 
 
   const reason = `cannot read ${own}/owner: restore ${shellWord(own)}`;
   journal.onWait("members", { kind: "wait", cause: "backup-unusable", reason, needsPerson: true });
-  assert.match(shownTo("shop"), /: cannot read S3:\/\/…\/owner: restore S3:\/\/…$/);
+  assert.match(shownTo("shop"), /: cannot read S3:\/\/…: restore S3:\/\/…$/);
   assert.ok(shownTo("root").endsWith(reason));
 
   const answers = [own, other, ""].map((url, i) => ({ name: `m${i}`, peerUrls: [], report: { backup: { url } } }));

@@ -73,7 +73,7 @@ export class JournalPage {
     let shown = text;
     for (const url of urls.flat().sort((a, b) => b.length - a.length))
       for (const form of [shellWord(url), url]) shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
-    return shown;
+    return shown.replaceAll(/(?<=:\/\/…)\/\S*[^\s.,:;)]/g, ""); // a path below the URL may be another backup
   }
 
   #content(isServing: boolean, mayRead: boolean): object {

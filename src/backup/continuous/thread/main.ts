@@ -7,7 +7,7 @@ import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
 import { heapBytes } from "../../../base/platform/node/memory-owners.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
-import type { BackupSetup, BackupSource } from "../../service/index.js";
+import type { BackupSetup, BackupSource, UploadRole } from "../../service/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
 import { keyIdsOf } from "../codec.js";
@@ -78,12 +78,16 @@ class Service implements BackupCalls {
   }
 
   follow(source: number, paths: SourcePaths): void {
+    let role: UploadRole | undefined;
     this.#backup.follow({
       ...paths,
-      status: () => {
+      status: async () => {
         // Waking the two threads costs more than a report, so it travels with this call.
         if (this.#clock.now() - this.#reportedAt >= REPORT_MS_MIN) this.#report();
-        return this.#member.call("status", source);
+        const status = await this.#member.call("status", source);
+        if (status.role !== role) this.#reportedAt = -Infinity;
+        role = status.role;
+        return status;
       },
       hash: () => this.#member.call("hash", source),
       snapshot: () => this.#snapshot(source, ++this.#snapshots),

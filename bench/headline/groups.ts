@@ -11,7 +11,7 @@ import {
   measureRest,
   measureSlowDisk,
 } from "./loads.js";
-import { measureRecommended } from "./ordinary.js";
+import { measureRecommended, type Windows } from "./ordinary.js";
 import { measurePlane } from "./plane.js";
 import { measureConnections, measureCrowd, measureSecureCalls } from "./secure.js";
 
@@ -29,15 +29,8 @@ function group<Figures>(
   return { measure, rows, ...(remark && { remark }) };
 }
 
-function limited(cores: number): Group {
-  return group(
-    (setting) => measureLimited(setting, cores),
-    [
-      [`three members of ${cores} cores, 40 puts/s: p99`, "ms", ({ later }) => later.p99Ms],
-      [`three members of ${cores} cores, 40 puts/s, the first 18 s: p99`, "ms", ({ first }) => first.p99Ms],
-    ],
-  );
-}
+/** The CPU limits of three clusters, which run at the same time. */
+const CORES = [0.15, 0.25, 0.5];
 
 export const GROUPS: Readonly<Record<string, Group>> = {
   recommended: group(measureRecommended, [
@@ -103,8 +96,13 @@ export const GROUPS: Readonly<Record<string, Group>> = {
     ["secure, a get: CPU", "µs", ({ getMicroseconds }) => getMicroseconds],
     ["secure, after 40 MB of puts: anonymous memory", "MB", ({ megabytes }) => megabytes],
   ]),
-  limited: limited(0.15),
-  "half-core": limited(0.5),
+  limited: group(
+    (setting) => measureLimited(setting, CORES),
+    CORES.flatMap((cores, at): Line<Windows[]>[] => [
+      [`three members of ${cores} cores, 40 puts/s: p99`, "ms", (all) => all[at]!.later.p99Ms],
+      [`three members of ${cores} cores, 40 puts/s, the first 18 s: p99`, "ms", (all) => all[at]!.first.p99Ms],
+    ]),
+  ),
   busy: group(measureBusyHost, [
     ["three members on a busy host, one put in flight", "puts/s", ({ started }) => started],
     ["three warm members on a busy host, one put in flight", "puts/s", ({ warm }) => warm],

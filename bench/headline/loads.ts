@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Group as ControlGroup } from "../../test/campaigns/incidents/groups.js";
 import type { ServerBinary } from "../../test/support/binaries.js";
-import { Cluster, type ClusterOptions } from "../../test/support/cluster.js";
+import { all, Cluster, type ClusterOptions } from "../../test/support/cluster.js";
 import { failLeader } from "../../test/support/failover.js";
 import { type Server, TestServers } from "../../test/support/servers.js";
 import { median, syncMicroseconds } from "../figures.js";
@@ -101,19 +101,22 @@ export async function measureOrdinary({ binary }: Setting): Promise<Windows & { 
 }
 
 /** The ordinary load on members that each start in a control group with a CPU limit. */
-export async function measureLimited({ binary }: Setting, cores: number): Promise<Windows> {
+export async function measureLimited({ binary }: Setting, limits: readonly number[]): Promise<Windows[]> {
   const parent = await prepare("root and control groups", () => {
     requireRoot();
     return new ControlGroup(`walnut-bench-${process.pid}`);
   });
-  const placement = async ({ name }: { name: string }): Promise<{ wrap: string[] }> => {
-    const group = parent.child(name);
-    await prepare("CPU limits in control groups", () => group.limitCpu(PERIOD_MS, cores * PERIOD_MS));
-    return { wrap: group.wrap };
+  const limitedTo = async (cores: number, at: number): Promise<Windows> => {
+    const placement = async ({ name }: { name: string }): Promise<{ wrap: string[] }> => {
+      const group = parent.child(`${at}-${name}`);
+      await prepare("CPU limits in control groups", () => group.limitCpu(PERIOD_MS, cores * PERIOD_MS));
+      return { wrap: group.wrap };
+    };
+    return withCluster(binary, 3, ordinaryLoad, { placement });
   };
   try {
     parent.weigh(1);
-    return await withCluster(binary, 3, ordinaryLoad, { placement });
+    return await all(limits.map(limitedTo));
   } finally {
     await parent.remove();
   }

@@ -137,6 +137,13 @@ for (const flags of [[], ["--autopilot"]]) {
       assert.deepEqual(manager.messages, ["READY=1"]);
     },
   );
+
+  test(`a signal directly after the start gets an orderly stop, with the flags [${flags.join()}]`, async (t) => {
+    const testServers = TestServers.for(t);
+    const server = await testServers.start(walnut(), await testServers.memberConfig(), { flags });
+    await server.end("SIGTERM");
+    assert.match(server.log.at(-1)!, /closed etcd server/);
+  });
 }
 
 test("nohup is detected by standard input where Node is started directly", { skip }, async (t) => {

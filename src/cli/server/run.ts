@@ -134,6 +134,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         checkMember: (booted) => {
           clusterDir?.rejectHttpCluster(booted, given, dataDir);
           memory?.onBooted();
+          deferStopSignals();
         },
         describeFolder,
         ownsProcess: true,
@@ -166,6 +167,11 @@ function openLog(options: ServerSettings["log"], format: LineFormat | undefined)
 function logWarningsOfNode(log: Log): void {
   process.removeAllListeners("warning");
   process.on("warning", (warning) => log.warn(warning.message, { name: warning.name }));
+}
+
+/** A signal that has a listener waits for the end of the turn. So one that follows the line "ready to serve" at once gets an orderly stop. */
+function deferStopSignals(): void {
+  for (const signal of STOP_SIGNALS) if (process.listenerCount(signal) === 0) process.once(signal, endBySignal);
 }
 
 function stopOnSignals(walnut: MemberServer, log: ReturnType<typeof nodeLog>): void {

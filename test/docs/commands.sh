@@ -218,7 +218,7 @@ start_unit() {
       EnvironmentFile=*) mapfile -t -O ${#environment[@]} environment <"${line#EnvironmentFile=}" ;;
       Environment=*) environment+=("${line#Environment=}") ;;
     esac
-  done < <(cat "$unit" "$unit".d/*.conf 2>/dev/null)
+  done <<<"$(cat "$unit" "$unit".d/*.conf 2>/dev/null)" # no process substitution, which a later `wait` would include
   [ ! -e "$STAGE/manager.env" ] || mapfile -t -O ${#environment[@]} environment <"$STAGE/manager.env"
   command=${command/#\/usr\/local\/bin\/walnut/$PROJECT/dist/package/walnut.cjs}
   read -ra words <<<"${command/#\/usr\/bin\/etcd/$ETCD/etcd}"
@@ -389,7 +389,7 @@ restore_others() {
 }
 
 # Sets ID from the command that doctor prints.
-id_for_hand_over() { ID=$(grep -oPm1 -- '--cluster-id \K\w+' <(walnut doctor --cluster-dir prod)); }
+id_for_hand_over() { ID=$(grep -oPm1 -- '--cluster-id \K\w+' <<<"$(walnut doctor --cluster-dir prod)"); }
 
 # The reader's own program, which a page runs under a lock.
 printf '#!/bin/sh\n' >job.sh

@@ -164,7 +164,8 @@ export class Fleet {
         const own = answer.members.find(({ ID }) => ID === answer.header?.memberId);
         seen = answer.members.map(({ name, isLearner }) => `${name}${isLearner ? " (learner)" : ""}`).join(", ");
         const isRight =
-          answer.members.length === machines.length && answer.members.every(({ isLearner }) => !isLearner);
+          answer.members.length === machines.length &&
+          answer.members.every(({ isLearner, clientURLs }) => !isLearner && clientURLs.length > 0);
         if (!isRight || own?.name !== machine.name) return undefined;
         lists.push(answer.members);
       }

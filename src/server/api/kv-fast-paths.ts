@@ -2,8 +2,6 @@
  * Fast paths for the most frequent calls: put, get of one key, range of a few keys, and flat transactions. They
  * convert bytes to bytes without a promise and without an object for each field. All other requests, and all errors,
  * take the general path.
- *
- * `npm run bench -- member` measures the effect.
  */
 import type { Handler, UnaryCall } from "../../net/grpc/handler.js";
 import { ResponseEncoder } from "../../base/proto/fast/response-encoder.js";

@@ -126,8 +126,7 @@ export class Workload {
         ...this.#access,
         ...(tls && { tls: { ...tls, serverName: this.hostOf(ordinal) } }),
       });
-      const due = new Set(this.#load.acknowledged);
-      const lost = (await this.#load.missingIn(client)).filter((put) => due.has(put));
+      const lost = await this.#load.missingIn(client);
       assert.equal(lost.length, 0, `${this.hostOf(ordinal)} has lost ${lost.length} puts, the first ${lost[0]?.key}`);
       hashes.add((await client.hashKv(`${address}:${CLIENT_PORT}`, revision)).hash);
       client.close();

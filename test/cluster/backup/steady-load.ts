@@ -45,8 +45,9 @@ export class SteadyLoad {
     clearInterval(this.#timer);
   }
 
-  /** The acknowledged puts that a cluster does not have with their revision. */
+  /** The puts that were acknowledged before this call, and that a cluster does not have with their revision. */
   async missingIn(client: Client): Promise<Acknowledged[]> {
+    const due = [...this.acknowledged];
     const found = new Map<string, number>();
     const rangeEnd = Buffer.from(`${this.#prefix.slice(0, -1)}0`);
     for (let key = Buffer.from(this.#prefix), more = true; more;) {
@@ -55,7 +56,7 @@ export class SteadyLoad {
       ({ more } = page);
       if (more) key = Buffer.concat([page.kvs.at(-1)!.key, Buffer.of(0)]);
     }
-    return this.acknowledged.filter(({ key, revision }) => found.get(key) !== revision);
+    return due.filter(({ key, revision }) => found.get(key) !== revision);
   }
 
   #send(due: number): void {

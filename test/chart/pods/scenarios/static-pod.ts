@@ -86,10 +86,10 @@ class Store {
     const { acknowledged } = this.#load;
     const settled = acknowledged.length;
     await until(() => acknowledged.length >= settled + PUTS_PER_SECOND, "puts are acknowledged", PATIENCE);
-    const due = new Set(acknowledged);
-    const lost = (await this.#load.missingIn(this.#client)).filter((put) => due.has(put));
+    const due = acknowledged.length;
+    const lost = await this.#load.missingIn(this.#client);
     assert.deepEqual(lost, []);
-    console.log(`    ok: ${due.size} puts acknowledged so far, none lost`);
+    console.log(`    ok: ${due} puts acknowledged so far, none lost`);
   }
 
   async #untilNewContainer(image: string): Promise<string> {

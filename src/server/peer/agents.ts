@@ -53,6 +53,7 @@ export function secureAgent(options: https.AgentOptions = {}): https.Agent {
  * and counts the server's part of the handshake as such.
  */
 function asConnecting(socket: Socket): Socket {
+  if (socket.connecting) return socket; // a unix socket, whose flag Node still needs
   Object.assign(socket, { connecting: true });
   setImmediate(() => {
     if (socket.destroyed) return;

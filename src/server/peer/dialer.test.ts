@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer as createHttpsServer } from "node:https";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { until } from "../../base/testing/until.js";
@@ -84,4 +86,28 @@ test("a damaged TLS record closes the connection, and an invalid path only fails
   assert.match(socket.errored!.message, /bad record mac/);
 
   await assert.rejects(dialer.connect(`unixs://${"a".repeat(120)}:2380`, signal), { code: /^(EINVAL|ENOENT)$/ });
+});
+
+test("requests over TLS on a unix socket are answered in whichever phase of the event loop they begin", async (t) => {
+  const authority = TestAuthority.for(t);
+  const { certificate, key } = authority.issue();
+  const path = join(authority.folder, "s");
+  const server = createHttpsServer(
+    { cert: readFileSync(certificate.path), key: readFileSync(key.path) },
+    (_, response) => response.end(),
+  );
+  await once(server.listen(path), "listening");
+  t.after(() => server.close());
+  const tls = {
+    ...loadClientTls({}, silentLog),
+    options: () => ({ rejectUnauthorized: false }),
+    verify: () => undefined,
+  };
+  const dialer = new Dialer({ clock: new NodeClock(), timeouts: peerTimeouts(), tls, hasCertificate: true });
+  t.after(() => dialer.close());
+  // The second request begins after input, so immediates run before its socket has connected.
+  for (let i = 0; i < 2; i++) {
+    const [response] = await once(dialer.request(`unixs://${path}`, { method: "GET", path: "/" }).end(), "response");
+    assert.equal(response.resume().statusCode, 200);
+  }
 });

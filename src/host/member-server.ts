@@ -114,9 +114,9 @@ async function startOnce(
       },
     });
     backup?.showIn(resources.metrics);
+    control.onMember?.(member);
     const ports = resources.serve(member, undefined, backup?.endpoints(member), control.describeFolder);
     backup?.follow(member, resources.memberOptions());
-    control.onMember?.(member);
     return {
       member: new EmbeddedMember(member),
       urls: resources.ports,

@@ -22,7 +22,7 @@ export interface PilotControl extends StartControl {
   readonly checkMember?: ((member: Member) => void) | undefined;
   /** The present state of the cluster directory, which root may read. */
   readonly describeFolder?: DescribeFolder | undefined;
-  /** Called when a member begins to serve, and with undefined when it stops. */
+  /** Called directly before a member begins to serve, and with undefined when it stops. */
   readonly onMember?: (member: Member | undefined) => void;
   /** Called at intervals while autopilot keeps the member from serving. */
   readonly onAutopilotWait?: (reason: string) => void;
@@ -121,9 +121,9 @@ export class PilotedServer {
       startMember: (options, hooks) => this.#startMember(options, hooks),
       serve: (member) => {
         const pages = new Map([...this.#page.endpoints(member), ...(backup?.endpoints(member) ?? [])]);
+        onMember?.(member);
         served = resources.serve(member, undefined, pages, this.#d.control.describeFolder);
         void this.#endStandIn();
-        onMember?.(member);
       },
       close: async (member) => {
         try {

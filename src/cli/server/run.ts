@@ -134,8 +134,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         checkMember: (booted) => {
           clusterDir?.rejectHttpCluster(booted, given, dataDir);
           memory?.onBooted();
-          deferStopSignals();
         },
+        onMember: (serving) => serving && deferStopSignals(),
         describeFolder,
         ownsProcess: true,
         initialRootPassword,
@@ -169,7 +169,10 @@ function logWarningsOfNode(log: Log): void {
   process.on("warning", (warning) => log.warn(warning.message, { name: warning.name }));
 }
 
-/** A signal that has a listener waits for the end of the turn. So one that follows the line "ready to serve" at once gets an orderly stop. */
+/**
+ * A signal that has a listener waits for the end of the turn. So one that follows the line "ready to serve" at once gets an orderly stop. An earlier
+ * listener would keep a blocked start from ending.
+ */
 function deferStopSignals(): void {
   for (const signal of STOP_SIGNALS) if (process.listenerCount(signal) === 0) process.once(signal, endBySignal);
 }

@@ -16,6 +16,8 @@ export interface Wait {
   readonly unreached?: { readonly names: string; readonly rest: string } | undefined;
   /** The backup URLs of other members that `reason` names. Only root may see them. */
   readonly backupUrls?: readonly string[] | undefined;
+  /** The part of `reason` that is an error of the backup's store. It may name endpoints and accounts, so only root may see it. */
+  readonly storeError?: string | undefined;
   /** Whether it lasts until a person acts, as far as can be known. */
   readonly needsPerson: boolean;
   /** The commands that end the wait, ordered so that the one that loses least comes first. */
@@ -46,7 +48,7 @@ export interface JournalContent {
   readonly actions: readonly JournalRow[];
   /** At most one for each part; `at` is when it began. */
   readonly waits: readonly (JournalRow &
-    Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached" | "backupUrls">)[];
+    Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached" | "backupUrls" | "storeError">)[];
 }
 
 export const AUTOPILOT_METRICS = {
@@ -112,12 +114,13 @@ export class Journal {
     const last = this.#waits.get(part);
     if (wait === undefined) this.#waits.delete(part);
     else if (last?.reason !== wait.reason) {
-      const { cause, reason, needsPerson, choices, situation, unreached, backupUrls } = wait;
+      const { cause, reason, needsPerson, choices, situation, unreached, backupUrls, storeError } = wait;
       const details = {
         ...(choices && { choices }),
         ...(situation !== undefined && { situation }),
         ...(unreached && { unreached }),
         ...(backupUrls && { backupUrls }),
+        ...(storeError && { storeError }),
       };
       this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson: false, ...details });
       this.#total("walnut_autopilot_waits_total", { part, cause }).value++;

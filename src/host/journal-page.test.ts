@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { type AutopilotSettings, Journal } from "../autopilot/index.js";
 import { backupsWait } from "../autopilot/restore/agreement.js";
+import { failureWait } from "../autopilot/restore/decide-restore.js";
 import { nodePlatform } from "../base/platform/node/index.js";
 import { shellWord } from "../base/shell-word.js";
 import { JournalPage } from "./journal-page.js";
@@ -13,7 +14,7 @@ test("only root sees the URLs of this member's and the others' backups, however 
   const page = new JournalPage({ name: "m0", settings, clientCertAuth: true, backupUrl: own }, journal);
   const shownTo = (commonName: string): string => page.reason({ commonName }, false);
 
-  const reason = `cannot read ${own}/owner: restore ${shellWord(own)}`;
+  const reason = `cannot read ${own}: restore ${shellWord(own)}`;
   journal.onWait("members", { kind: "wait", cause: "backup-unusable", reason, needsPerson: true });
   assert.match(shownTo("shop"), /: cannot read S3:\/\/…: restore S3:\/\/…$/);
   assert.ok(shownTo("root").endsWith(reason));
@@ -21,4 +22,17 @@ test("only root sees the URLs of this member's and the others' backups, however 
   const answers = [own, other, ""].map((url, i) => ({ name: `m${i}`, peerUrls: [], report: { backup: { url } } }));
   journal.onWait("members", backupsWait(answers as never));
   assert.match(shownTo("shop"), /differ: S3:\/\/… on m0; S3:\/\/… on m1; no backup on m2\./);
+});
+
+test("a member that has not read its data shows neither the backup's URL nor its store's error to a client without a name", () => {
+  const backupUrl = "s3://secret";
+  const journal = new Journal(nodePlatform({ log: { level: "error" } }));
+  const settings = { checksPeerCertificates: false } as AutopilotSettings;
+  const page = new JournalPage({ name: "m0", settings, clientCertAuth: true, backupUrl }, journal);
+  const detail = `cannot list ${backupUrl}/my secret at http://secret.example: arn:aws:s3:::secret is denied`;
+  journal.onWait("members", failureWait(`${backupUrl} cannot be read`, { code: "BACKUP_DENIED", detail }));
+
+  for (const security of [undefined, { commonName: "shop" }])
+    assert.match(page.reason(security, false), /\): s3:\/\/… cannot be read: the member's log has the error$/);
+  assert.ok(page.reason({ commonName: "root" }, false).endsWith(detail));
 });

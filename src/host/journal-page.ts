@@ -2,7 +2,7 @@
  * Autopilot's journal for clients: `GET /walnut/autopilot`, and the reason why a member does not serve.
  *
  * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
- * `/metrics` has, too, and the times. The backup's URL goes only to root.
+ * `/metrics` has, too, and the times. The backup's URL and the errors of its store go only to root.
  */
 import { shellWord } from "../base/shell-word.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
@@ -50,7 +50,7 @@ export class JournalPage {
               ? this.#isRootNow(request.security)
               : (await refusalUnlessRoot(member.access, request, isStranger)) === undefined;
           const body = JSON.stringify(this.#content(member !== undefined, mayRead), (_, value: unknown) =>
-            isRoot || typeof value !== "string" ? value : this.#withoutBackupUrls(value),
+            isRoot || typeof value !== "string" ? value : this.#withoutStore(value),
           );
           return { status: 200, headers: { "content-type": "application/json" }, body };
         }),
@@ -64,16 +64,20 @@ export class JournalPage {
     const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
     if (wait === undefined) return "the member is starting or stopping";
     const reason = this.#mayReadNow(security, isStranger) ? wait.reason : "its log has the reason";
-    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : this.#withoutBackupUrls(reason)}`;
+    return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : this.#withoutStore(reason)}`;
   }
 
-  /** Leaves only the scheme of each backup's URL, also where a command quotes it. The longest goes first, as it may begin with another. */
-  #withoutBackupUrls(text: string): string {
-    const urls = [this.#options.backupUrl ?? [], ...this.#journal.content().waits.map((wait) => wait.backupUrls ?? [])];
+  /** Drops the store's errors, and all but the scheme of each backup's URL, also where a command quotes it. */
+  #withoutStore(text: string): string {
+    const { waits } = this.#journal.content();
+    const urls = [this.#options.backupUrl ?? [], ...waits.map((wait) => wait.backupUrls ?? [])];
     let shown = text;
+    for (const { storeError } of waits)
+      if (storeError) shown = shown.replaceAll(storeError, "the member's log has the error");
+    // The longest goes first, as it may begin with another.
     for (const url of urls.flat().sort((a, b) => b.length - a.length))
       for (const form of [shellWord(url), url]) shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
-    return shown.replaceAll(/(?<=:\/\/…)\/\S*[^\s.,:;)]/g, ""); // a path below the URL may be another backup
+    return shown;
   }
 
   #content(isServing: boolean, mayRead: boolean): object {
@@ -92,26 +96,28 @@ export class JournalPage {
       waits: waits.map((wait) => ({
         ...shown(wait),
         backupUrls: undefined,
+        storeError: undefined,
         ...(!mayRead && { situation: undefined, unreached: undefined }),
         choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
       })),
     };
   }
 
-  /**
-   * Without a member no token can be checked, and without data it is unknown whether authentication is on. It is taken to be on if this member
-   * is set up to join such a cluster.
-   */
+  /** Without a member no token can be checked. */
   #mayReadNow(security: ClientSecurity | undefined, isStranger: boolean): boolean {
     if (isStranger) return false;
-    return (this.#options.clientCertAuth && security?.commonName !== undefined) || this.#isRootNow(undefined);
+    return (this.#options.clientCertAuth && security?.commonName !== undefined) || !this.#expectsUsers();
   }
 
-  /** Without a member the roles are unknown, so only the name counts. */
+  /** Without a member the roles are unknown, so only the name counts, unless the data show that authentication is off. */
   #isRootNow(security: ClientSecurity | undefined): boolean {
-    const { settings, clientCertAuth } = this.#options;
-    if (clientCertAuth && security?.commonName === "root") return true;
-    const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
-    return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
+    if (this.#options.clientCertAuth && security?.commonName === "root") return true;
+    return this.#booted !== undefined && !this.#expectsUsers();
+  }
+
+  /** Without data it is unknown whether authentication is on. It is taken to be on if this member is set up to join such a cluster. */
+  #expectsUsers(): boolean {
+    const { checksPeerCertificates, rootPasswordFile } = this.#options.settings;
+    return checksPeerCertificates || rootPasswordFile !== undefined || this.#booted?.steering.isAuthEnabled === true;
   }
 }

@@ -275,7 +275,7 @@ function withoutAnswer(facts: ReturnFacts, { url, failure, owner, isSlow }: Back
     : "Newer writes in the backup are lost, too";
   const situation = `the backup at ${url} ${finding}. It is safest to wait for the store or to repair it: the member then goes on by itself`;
   const effect = `does not wait for the backup store. It ${forceEffect(facts.own)}. ${risk}`;
-  return offer(facts, BACKUP_UNREAD, situation, { continue: effect });
+  return { ...offer(facts, BACKUP_UNREAD, situation, { continue: effect }), storeError: failure?.detail };
 }
 
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
@@ -296,7 +296,7 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
   if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
   const why = hasGrown ? "another process is writing to it" : (failure?.detail ?? "a part of them cannot be read");
-  return wait(`has newer entries, which this member cannot take (${why})`);
+  return { ...wait(`has newer entries, which this member cannot take (${why})`), storeError: failure?.detail };
 }
 
 /**

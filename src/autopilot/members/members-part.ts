@@ -98,7 +98,8 @@ export class MembersPart implements RunningPart {
   #settingsFault(): Wait | undefined {
     const { backup, options, orders } = this.#context;
     const rejection = backup?.state.problems.find(({ code }) => code === "BACKUP_OTHER_CLUSTER");
-    if (rejection !== undefined) return askFor("backup-rejected", rejection.reason);
+    if (rejection !== undefined)
+      return { ...askFor("backup-rejected", rejection.reason), storeError: rejection.reason };
     if (!options.forceNewCluster || orders.hasForcedByFlag) return undefined;
     return askFor(
       "force-flag",

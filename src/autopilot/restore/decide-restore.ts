@@ -97,5 +97,7 @@ export function describeAge(at: number, now: number): string {
 /** The wait after a failed check or restore of the backup. */
 export function failureWait(what: string, { code, detail }: { readonly code: string; readonly detail: string }): Wait {
   const reason = `${what}: ${detail}`;
-  return code === "BACKUP_UNREACHABLE" ? waitFor("backup-unreachable", reason) : askFor("backup-unusable", reason);
+  const wait =
+    code === "BACKUP_UNREACHABLE" ? waitFor("backup-unreachable", reason) : askFor("backup-unusable", reason);
+  return { ...wait, storeError: detail };
 }

@@ -24,11 +24,12 @@ test("only root sees the URLs of this member's and the others' backups, however 
   assert.match(shownTo("shop"), /differ: S3:\/\/… on m0; S3:\/\/… on m1; no backup on m2\./);
 });
 
-test("a member that has not read its data shows neither the backup's URL nor its store's error to a client without a name", () => {
+test("a waiting member shows the backup's URL and its store's error only to root, also if its db has no users yet", () => {
   const backupUrl = "s3://secret";
   const journal = new Journal(nodePlatform({ log: { level: "error" } }));
   const settings = { checksPeerCertificates: false } as AutopilotSettings;
   const page = new JournalPage({ name: "m0", settings, clientCertAuth: true, backupUrl }, journal);
+  page.onBooted({ steering: { isAuthEnabled: false } } as never);
   const detail = `cannot list ${backupUrl}/my secret at http://secret.example: arn:aws:s3:::secret is denied`;
   journal.onWait("members", failureWait(`${backupUrl} cannot be read`, { code: "BACKUP_DENIED", detail }));
 

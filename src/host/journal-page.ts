@@ -103,21 +103,20 @@ export class JournalPage {
     };
   }
 
-  /** Without a member no token can be checked. */
+  /**
+   * Without a member no token can be checked, and without data it is unknown whether authentication is on. It is taken to be on if this member
+   * is set up to join such a cluster.
+   */
   #mayReadNow(security: ClientSecurity | undefined, isStranger: boolean): boolean {
+    const { settings, clientCertAuth } = this.#options;
     if (isStranger) return false;
-    return (this.#options.clientCertAuth && security?.commonName !== undefined) || !this.#expectsUsers();
+    if (clientCertAuth && security?.commonName !== undefined) return true;
+    const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
+    return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
   }
 
-  /** Without a member the roles are unknown, so only the name counts, unless the data show that authentication is off. */
+  /** Until the log is applied, the roles are unknown, and so is whether authentication is on. So only the name counts. */
   #isRootNow(security: ClientSecurity | undefined): boolean {
-    if (this.#options.clientCertAuth && security?.commonName === "root") return true;
-    return this.#booted !== undefined && !this.#expectsUsers();
-  }
-
-  /** Without data it is unknown whether authentication is on. It is taken to be on if this member is set up to join such a cluster. */
-  #expectsUsers(): boolean {
-    const { checksPeerCertificates, rootPasswordFile } = this.#options.settings;
-    return checksPeerCertificates || rootPasswordFile !== undefined || this.#booted?.steering.isAuthEnabled === true;
+    return this.#options.clientCertAuth && security?.commonName === "root";
   }
 }

@@ -25,7 +25,9 @@ export async function mutualTls(site: Site): Promise<void> {
   const first = await issueForShop(site);
   await put(load, { tls: first }, "/shop/a");
   await assert.rejects(put(load, { tls: first }, "/other/a"), /permission denied/);
-  await assert.rejects(put(load, { tls: { ca: first.ca }, user: ROOT }, "/shop/a"), { reason: /certificate required/ });
+  await assert.rejects(put(load, { tls: { ca: first.ca }, user: ROOT }, "/shop/a"), {
+    reason: /requires a client certificate/,
+  });
 
   await load.step("replace the authorities", 3, async () => {
     const step = (args: string): Promise<string> => site.shell(`${manual("Replace the authorities")}step ${args}`);

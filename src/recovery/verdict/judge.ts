@@ -277,12 +277,11 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   const isForeign = isDatabaseForeign(facts, refusal);
   const healedAt = memberCount > 1 ? end + 1 : undefined;
   if (start !== undefined && facts.log.state === "ok" && (isForeign || db.state === "damaged")) {
-    // No other member can replace an entry that was cut off: a new log records that the loss was accepted.
-    if (
-      maybePlan({ ...start, db: undefined }) !== undefined &&
-      (memberCount > 1 || (!isCutOff(facts) && end <= start.log.lastIndex))
-    )
-      return { from: "without-db", keepsLog: true, index: 0, reach: start.log.lastIndex, healedAt: undefined };
+    const plan = maybePlan({ ...start, db: undefined });
+    const reach = start.log.lastIndex;
+    // A log that lacks entries is written anew, which records the loss. In a cluster, the start itself does that for a torn end.
+    if (plan !== undefined && end <= reach && (memberCount > 1 || !isCutOff(facts)))
+      return { from: "without-db", keepsLog: true, index: 0, reach, healedAt: plan.damagedEnd?.healedAt };
   }
   const states: { readonly from: Recovery["from"]; readonly index: number }[] = [];
   const own = isForeign || db.state !== "ok" ? undefined : db.content.facts;

@@ -8,6 +8,7 @@ import { decodeKeyValue, encodeKeyValue } from "../../../../base/proto/index.js"
 import { ConfChangeType, encodeConfChange, EntryType, type Entry } from "../../../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../../../base/proto/wal.js";
 import { Member as Server } from "../../../../server/member/index.js";
+import { readDamagedEnd } from "../../../../server/member/start/damaged-end.js";
 import {
   bytesOf,
   machineOf,
@@ -219,6 +220,22 @@ test("the leader is changed after a salvage only if the log has lost entries, to
   disk.writeAll(last, disk.readAll(last).slice(0, 300));
   assert.equal(await firstWay(), "change-leader");
 });
+
+for (const log of ["an old copy", "cut off"]) {
+  test(`a member whose db is damaged and whose log is ${log} needs another leader, and may not vote after --fix`, async () => {
+    const disk = await cluster("young");
+    const segments = await segmentsOf(disk, M1);
+    const last = disk.readAll(segments.at(-1)!);
+    if (log === "cut off") disk.writeAll(segments.at(-1)!, last.slice(0, last.findLastIndex((byte) => byte !== 0) - 2));
+    else for (const segment of segments.slice(1)) await disk.removeFile(segment);
+    disk.writeAll(layoutOf(M1).dbPath, new Uint8Array(4096).fill(1));
+    const before = await examine(disk, M1);
+    assert.equal(waysOut(before.facts, before.verdict)[0]?.action, "change-leader");
+    const { plan } = (await fix(disk, before)).verdict;
+    const missing = plan!.damagedEnd ?? (await readDamagedEnd(disk, layoutOf(M1)));
+    assert.ok(missing!.healedAt > before.facts.start!.log.lastIndex);
+  });
+}
 
 test("no new cluster is offered while the logs of a majority only lie elsewhere", async () => {
   const disk = await cluster("aged");

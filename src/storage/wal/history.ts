@@ -127,6 +127,7 @@ export async function salvageHistory(
   const counts = { segments: allSegments.length, bytes: 0, records: 0, entries: 0, states: 0, snapshots: 0 };
   const firstIndexes = new Map(allSegments.map(({ name, index }) => [name, index]));
   const misplaced = new Set<string>();
+  let lastRead: string | undefined;
   for await (const record of scanWal(dependencies, folder, onProgress === undefined ? {} : { onProgress })) {
     counts.bytes += record.size;
     counts.records++;
@@ -134,11 +135,14 @@ export async function salvageHistory(
     if (record.kind === "state") counts.states++;
     if (record.kind === "snapshot") counts.snapshots++;
     if (misplaced.has(record.segment)) continue;
+    if (record.kind === "metadata" || record.kind === "entry") lastRead = record.segment;
     const { sink } = log;
     if (record.kind === "entry") {
       const { type, term, index, data } = record.entry;
+      const fitsName = index >= firstIndexes.get(record.segment)!;
+      log.fitsName ??= fitsName;
       // A committed entry is never written again. Taken as a replacement, it would hide all entries after it.
-      if (index <= log.stateBefore.commit && index < firstIndexes.get(record.segment)!) {
+      if (index <= log.stateBefore.commit && !fitsName) {
         misplaced.add(record.segment);
         sink.state(log.stateBefore);
         sink.damage();
@@ -167,7 +171,11 @@ export async function salvageHistory(
         damage.push({ segment: record.segment, offset: record.offset, reason: record.why });
     }
   }
-  const own = logs.reduce((most, each) => (each.segments.length > most.segments.length ? each : most), logs[0] ?? log);
+  const [own = log] = logs.toSorted(
+    (a, b) => b.segments.length - a.segments.length || Number(a.fitsName === false) - Number(b.fitsName === false),
+  );
+  // A segment gets its name only with its head, so one without a head has lost its content.
+  if (lastRead !== allSegments.at(-1)?.name) own.sink.damage();
   for (const segment of logs.filter((each) => each !== own).flatMap(({ segments }) => segments)) {
     damage.push({ segment, offset: 0, reason: "the segment belongs to another member or cluster" });
   }
@@ -183,6 +191,8 @@ class SalvagedLog {
   readonly segments: string[] = [];
   /** Undefined while no head of a segment could be read. */
   metadata: Uint8Array | undefined;
+  /** Whether its first entry belongs into a segment of that name. It decides between two logs with equally many segments. */
+  fitsName: boolean | undefined;
   /** The hard state before the segment that is being read. */
   stateBefore: HardState = EMPTY_HARD_STATE;
 

@@ -43,6 +43,8 @@ export interface Salvage {
   readonly report: SalvageReport;
   /** That of the damaged file; undefined if a part of it is lost. */
   readonly membership: StoredMembership | undefined;
+  /** The newest revision in any readable page of the damaged file. */
+  readonly lastRevision: number;
   /** Writes the new database. It appears under `path` complete and durable, or not at all. */
   write(path: string): Promise<void>;
   /** Fills an empty file with every version that was found, for tools that only read. */
@@ -93,7 +95,7 @@ export async function withSalvage<Value>(
       cluster,
       pace,
     });
-    return await work(new PlannedSalvage(d, plan, state, plan.report.loss === null ? undefined : base, options, pace));
+    return await work(new PlannedSalvage(d, plan, found, plan.report.loss === null ? undefined : base, options, pace));
   } finally {
     for (const file of files) await file.close();
   }
@@ -131,6 +133,7 @@ async function surveyFile(
 
 class PlannedSalvage implements Salvage {
   readonly report: SalvageReport;
+  readonly lastRevision: number;
   readonly #d: SalvageDependencies;
   readonly #plan: Plan;
   readonly #state: State;
@@ -141,7 +144,7 @@ class PlannedSalvage implements Salvage {
   constructor(
     d: SalvageDependencies,
     plan: Plan,
-    state: State,
+    { state, orphans }: Survey,
     base: State | undefined,
     { log, upTo = 0 }: SalvageOptions,
     pace: Pace,
@@ -151,6 +154,7 @@ class PlannedSalvage implements Salvage {
     this.#state = state;
     this.#log = log;
     this.#pace = pace;
+    this.lastRevision = orphans.reduce((last, { to }) => Math.max(last, to.main), state.revision);
     // etcd refuses a database from before the newest snapshot.
     const wanted = Math.max(upTo, log?.history.snapshots.at(-1)?.index ?? 0);
     const from = base?.index ?? state.index;

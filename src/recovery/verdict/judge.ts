@@ -312,7 +312,7 @@ function orSalvage(facts: DirectoryFacts, other: Recovery | undefined, memberCou
   const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
   if (other !== undefined && other.reach >= reach) return other;
   // The log is repaired after db. If it has lost entries, the leader must be changed, as for any other repair.
-  const end = Math.max(index, lastKnownIndex(facts));
+  const end = lastKnownIndex(facts);
   const log = facts.log.state === "ok" ? facts.log.history : undefined;
   const isWhole = log !== undefined && log.damagedTail === undefined && log.lastIndex >= end;
   return { from: "salvage", keepsLog: true, index, reach, healedAt: memberCount > 1 && !isWhole ? end + 1 : undefined };
@@ -330,7 +330,7 @@ export function lastKnownIndex(facts: DirectoryFacts): number {
   const { lastIndex = 0, hardState } = history ?? {};
   const missing = facts.log.state === "ok" ? (facts.log.history.damagedTail?.highestIndexSeen ?? 0) : 0;
   const snapshots = ownSnapshots(facts);
-  const inDb = ownContentOf(facts)?.facts.consistentIndex ?? 0;
+  const inDb = Math.max(ownContentOf(facts)?.facts.consistentIndex ?? 0, facts.salvage?.report.index ?? 0);
   const abandoned = facts.previous?.start.abandoned?.consistentIndex ?? 0;
   return Math.max(lastIndex, hardState?.commit ?? 0, missing, inDb, abandoned, ...snapshots);
 }

@@ -75,7 +75,11 @@ export interface DirectoryFacts {
   /** What a start decides with; undefined when it fails before. */
   readonly start: StartFacts | undefined;
   /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
-  readonly salvage?: { readonly report: SalvageReport; readonly sources: readonly string[] };
+  readonly salvage?: {
+    readonly report: SalvageReport;
+    readonly lastRevision: number;
+    readonly sources: readonly string[];
+  };
   /** The places near the directory that have what it lacks; never empty. Added by `readWithNearbyFolders`. */
   readonly elsewhere?: readonly MemberLocation[];
   /** Whether the user has turned the search for them off. The printed commands then do so, too. */

@@ -1,5 +1,6 @@
 /** Examines one damaged directory: the verdict, the start, each way out, and whether another one would have lost less. */
 import { rmSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { shellWord } from "../../../src/base/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
 import { chownTree, memberIdOf, type Case } from "./case.js";
@@ -32,6 +33,8 @@ export class Examination {
   readonly #companions: Companions | undefined;
   readonly #shell: CommandShell;
   readonly #chooseRun: ChooseRun;
+  /** The losses of the printed ways that no file lets doctor rank: a backup of unknown age, and a salvage beside an exact state. */
+  readonly #unranked: Loss[] = [];
   #hasServed = false;
   #isRepeated = false;
   readonly faults: string[] = [];
@@ -71,6 +74,7 @@ export class Examination {
     for (const way of report.waysOut) {
       const loss = await this.#follow(report, way, evidence);
       if (typeof loss === "object" && "verdict" in loss) return loss;
+      if (loss !== undefined && way.action === "restore-backup") this.#unranked.push(loss);
       first ??= loss;
     }
     first ??= this.#lossOf(outcome);
@@ -196,6 +200,7 @@ export class Examination {
     const alone = { ...this.#subject, origin: { ...origin, seats: [origin.seats[member]!] }, member: 0 };
     const outcome = await start(alone, undefined);
     if (outcome.kind !== "serves") return void this.faults.push(`after the way ${way.action}: ${describe(outcome)}`);
+    this.#unranked.push(lossOf(origin.history, outcome.seen));
     const kept = revisionsAt(origin.history, salvage!.index).low;
     return void this.faults.push(...errorsOfSalvage(alone, salvage!.loss!, outcome, kept));
   }
@@ -216,6 +221,7 @@ export class Examination {
       if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
       const loss = this.#lossOf(outcome);
       if (loss === undefined || !isLess(loss, first)) return;
+      if (this.#unranked.some((printed) => isDeepStrictEqual(printed, loss))) return;
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };

@@ -1,6 +1,6 @@
 /** Finds out what a salvage of a damaged `db` would keep, where nothing else brings everything back. Changes nothing. */
 import { SalvageError, withSalvage, type SalvageDependencies, type SalvageOptions } from "../../salvage/index.js";
-import { isDatabaseForeign, isOfAnotherCluster, judge, lastKnownIndex } from "../judge.js";
+import { isDatabaseForeign, isOfAnotherCluster, judge, lossAfter } from "../judge.js";
 import type { DirectoryFacts } from "../read-directory.js";
 import { salvageOptionsOf } from "./options.js";
 
@@ -17,14 +17,14 @@ export async function withSalvageFacts(
   if (facts.elsewhere !== undefined || !needsSalvage(facts)) return facts;
   const others = sources.filter((path) => path !== facts.layout.dbPath);
   try {
-    const { report, membership } = await withSalvage(
+    const { report, membership, lastRevision } = await withSalvage(
       d,
       { ...salvageOptionsOf(facts), sources: others, onProgress },
-      (salvage) => ({ report: salvage.report, membership: salvage.membership }),
+      (salvage) => ({ report: salvage.report, membership: salvage.membership, lastRevision: salvage.lastRevision }),
     );
     // The damage may have hidden from a start whose file it is.
     if (membership !== undefined && isOfAnotherCluster(facts, membership)) return facts;
-    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, sources: others } };
+    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, lastRevision, sources: others } };
   } catch (error) {
     if (error instanceof SalvageError && error.code === "SALVAGE_NOTHING") return facts;
     throw error;
@@ -36,5 +36,5 @@ function needsSalvage(facts: DirectoryFacts): boolean {
   if (db.state !== "damaged" || db.refusal.code === "DATA_DIR_UNUSABLE") return false;
   const { starts, refusal, recovery } = judge(facts);
   if (starts || refusal?.code === "DATA_DIR_NEWER" || isDatabaseForeign(facts, refusal)) return false;
-  return recovery === undefined || recovery.reach < lastKnownIndex(facts);
+  return recovery === undefined || lossAfter(facts, recovery.reach) !== null;
 }

@@ -17,13 +17,13 @@ import {
 } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
-import { historyOf, isEtcdStuck } from "../../../recovery/verdict/judge.js";
+import { historyOf, isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 import { LOSES_NOTHING, withoutEndpointsVariable } from "./ways/way-out.js";
 
-const { dbPath, walDir, memberDir } = layoutOf(DATA_DIR);
+const { dbPath, walDir, snapDir, memberDir } = layoutOf(DATA_DIR);
 
 let made: Promise<{ disk: SimDisk; oldDb: Uint8Array }> | undefined;
 
@@ -68,6 +68,45 @@ test("where the end of the log is unknown, no way claims to lose nothing", async
   await stopMember(running);
   await killed.removeTree(walDir);
   assert.deepEqual(waysOf(await examine(killed)), ["fix: possible", "restore-db: possible"]);
+});
+
+for (const [what, damage] of Object.entries({
+  emptied: () => new Uint8Array(0),
+  zeroed: (bytes: Uint8Array) => new Uint8Array(bytes.length),
+  "cut off after its first record": (bytes: Uint8Array) => bytes.slice(0, 8 + Math.ceil(bytes[0]! / 8) * 8),
+})) {
+  test(`a last segment that was ${what} may have had entries, although no other file shows them`, async () => {
+    const { disk } = await used();
+    await disk.removeTree(snapDir);
+    const last = (await segmentsOf(disk)).at(-1)!;
+    disk.writeAll(last, damage(disk.readAll(last)));
+    assert.deepEqual(waysOf(await examine(disk)), ["fix: possible"]);
+  });
+}
+
+test("the remains of db are offered after the log's exact state, if they have later writes", async () => {
+  const { disk } = await used();
+  for (const segment of (await segmentsOf(disk)).slice(1)) await disk.removeFile(segment);
+  const db = Buffer.from(disk.readAll(dbPath).slice(0, 64 * 4096));
+  for (let at = 0; at < db.length; at += 4096)
+    if (db.subarray(at, at + 4096).includes("members_removed")) db.fill(0, at, at + 4096);
+  disk.writeAll(dbPath, db);
+  const machine = machineOf(disk);
+  const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(disk)).facts));
+  const verdict = judge(facts);
+  assert.deepEqual([verdict.recovery?.from, facts.salvage?.report.keyCount], ["log", 91]);
+  assert.deepEqual(waysOf({ facts, verdict }).slice(0, 2), ["fix: entries", "salvage-new-cluster: entries"]);
+});
+
+test("of two segments of different members, the own one is that whose entries fit its name", async () => {
+  const { disk } = await used();
+  const { metadata } = historyOf((await examine(disk)).facts)!;
+  const segments = await segmentsOf(disk);
+  for (const segment of segments.slice(0, -2)) await disk.removeFile(segment);
+  const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "other" });
+  await stopMember(other);
+  disk.writeAll(segments.at(-2)!, other.disk.readAll(segments[0]!));
+  assert.deepEqual(historyOf((await examine(disk)).facts)?.metadata, metadata);
 });
 
 test("on a log that was cut off, a start comes before a restore of an older db", async () => {

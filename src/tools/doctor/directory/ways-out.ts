@@ -10,7 +10,7 @@ import { conditionOf } from "../../../recovery/verdict/conditions.js";
 import { adviceFor } from "../../../recovery/verdict/other-location.js";
 import type { Recovery, Verdict } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
-import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";
+import { fromFlags, laterWritesWays, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
@@ -54,7 +54,8 @@ function damageWays(facts: DirectoryFacts, verdict: Verdict, inferred: Member | 
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
   const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
-  if (memberCount <= 1) return [...repairs, ...startWays(verdict), ...restoreWays(facts, verdict)];
+  if (memberCount <= 1)
+    return [...repairs, ...startWays(verdict), ...laterWritesWays(facts, verdict), ...restoreWays(facts, verdict)];
   return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
 }
 

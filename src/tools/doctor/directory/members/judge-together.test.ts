@@ -212,7 +212,7 @@ test("the leader is changed after a salvage only if the log has lost entries, to
     const machine = machineOf(disk);
     const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(disk, M1)).facts));
     // Whether the file alone proves that nothing is lost does not matter here.
-    const whole = { ...facts, salvage: { sources: [], report: { ...facts.salvage!.report, loss: null } } };
+    const whole = { ...facts, salvage: { ...facts.salvage!, report: { ...facts.salvage!.report, loss: null } } };
     return waysOut(whole, judge(whole))[0]?.action;
   };
   assert.equal(await firstWay(), "fix");

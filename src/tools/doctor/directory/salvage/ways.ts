@@ -24,6 +24,23 @@ export function salvageLoss(facts: DirectoryFacts, loss: SalvageLoss, reach: num
 export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
   const loss = facts.salvage?.report.loss ?? null;
   if (loss === null || recovery !== undefined) return [];
+  const title =
+    "Only if no other member has a whole db: make a new cluster of one from what is left of this db, then add the other members with empty directories";
+  return [newClusterWay(facts, title, losing("keys", `${lossSummary(loss)}; writes that only other members had`))];
+}
+
+/**
+ * For a cluster of one whose log gives an exact state, while the remains of `db` have later writes: only the user can choose between the two.
+ * An entry makes at most one revision, so a revision above the last index is such a write.
+ */
+export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
+  const loss = facts.salvage?.report.loss ?? null;
+  if (loss === null || recovery?.from !== "log" || facts.salvage!.lastRevision <= recovery.reach) return [];
+  const title = "Or make a new directory from what is left of db, which has some later writes but is no exact state";
+  return [newClusterWay(facts, title, salvageLoss(facts, loss, recovery.reach))];
+}
+
+function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): WayOut {
   const { directory, walDir } = facts;
   const self = ownerOf(facts);
   const seat = self ?? UNKNOWN_SEAT;
@@ -33,13 +50,5 @@ export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): Wa
   const token = `salvaged-${identityOf(facts).cluster ?? "cluster"}`;
   const { make, install } = restoreCommands(facts, { path, hasHash: true }, seat, [seat], token);
   const remarks = self === undefined ? ["Replace NAME and URLS with the name and the peer URLs of this member."] : [];
-  return [
-    {
-      action: "salvage-new-cluster",
-      title:
-        "Only if no other member has a whole db: make a new cluster of one from what is left of this db, then add the other members with empty directories",
-      ...losing("keys", `${lossSummary(loss)}; writes that only other members had`),
-      ...commandsOf(remarks, [salvage, ...make, ...install]),
-    },
-  ];
+  return { action: "salvage-new-cluster", title, ...loss, ...commandsOf(remarks, [salvage, ...make, ...install]) };
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { timingOf } from "../../../src/autopilot/settings.js";
+import { until } from "../../../src/base/testing/until.js";
 import { eventually } from "../../support/cluster.js";
 import { DIVERGENCES } from "../mishaps/damage/divergence.js";
 import { FILE_MISHAPS } from "../mishaps/damage/file-mishaps.js";
@@ -87,6 +88,9 @@ async function damageOne({ origin, kind, isRunning, seed }: Case, seats: readonl
       await untilAlike(seats);
       await seat.stop(); // what it has not noticed must not keep it from starting
     } else for (const other of seats) if (other !== seat) other.start();
+    // While the owner of a copied log is down, the disks may have been swapped, so autopilot asks a person.
+    if (kind === "file of another member")
+      await until(() => seats[0]!.member, "the owner serves", { withinMs: WITHIN_MS });
     seat.start();
     await untilAlike(seats);
     return { what, result: resultOf(seats, seat, hadFiles) };

@@ -16,7 +16,7 @@ import {
   txnRequest,
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
-import { decodeMeta } from "../../storage/bolt/format.js";
+import { decodeMeta, PageKind } from "../../storage/bolt/format.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
 import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
 import { DB, OPTIONS, randomOrigin, serve, type Served } from "./testing/origin.js";
@@ -98,6 +98,25 @@ test("free pages give back a lost leaf after an orderly stop, too, when a free l
   const report = await salvageDb(disk, { log: undefined });
   assert.ok(report.damage.length > 0 && report.found.inPages > 0);
   assert.deepEqual((await serve(disk)).keys, served.keys);
+});
+
+test("a transaction that has lost two leaves is better than the previous one without its branch", async () => {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  await fill(running, "previous", 1);
+  await running.clock.run(200);
+  const before = Buffer.from(running.disk.readAll(DB));
+  await fill(running, "last", 12);
+  await running.clock.run(200);
+  const disk = running.disk.copy();
+  await stopMember(running);
+  await purgeLog(disk, 1);
+  zeroPages(
+    disk,
+    (page, id) => page[8] === PageKind.branch && page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)),
+  );
+  for (const key of ["old/020", "old/060"]) zeroPages(disk, having(key));
+  const { loss } = await salvageDb(disk);
+  assert.deepEqual([loss!.revisions.length, loss!.keys], [2, []]);
 });
 
 test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {

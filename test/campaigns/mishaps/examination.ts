@@ -226,6 +226,7 @@ export class Examination {
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };
     compare("a start", plainStart);
+    this.#restore();
     for (const { name, commands } of otherWays(subject, report)) {
       this.#restore();
       this.ways.push("not printed");

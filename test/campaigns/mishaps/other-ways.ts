@@ -1,10 +1,10 @@
 /** The ways out that a person can take in a cluster of one, whatever `walnut doctor` says. None may lose less than the way that it puts first. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../../src/base/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
 import type { Case } from "./case.js";
-import { newerMetaPage, PAGE_BYTES } from "./damage/pages.js";
+import { PAGE_BYTES } from "./damage/pages.js";
 import { databaseAt } from "./damage/scene.js";
 import type { DoctorReport } from "./diagnosis.js";
 
@@ -39,10 +39,11 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
   const salvage = line("walnut", "db", "salvage", dataDir, ...log, "--accept-loss", "-o", recovered);
   if (report.db.state === "damaged")
     ways.push({ name: "db salvage", commands: [salvage, ...restore(subject, recovered)] });
-  const newer = newerMetaPage(readFileSync(db));
-  if (newer === undefined) return ways;
-  const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${newer}`, "count=1", "conv=notrunc");
-  return [...ways, { name: "older meta page", commands: [erase, fix] }];
+  for (const page of [0, 1]) {
+    const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${page}`, "count=1", "conv=notrunc");
+    ways.push({ name: `--fix without meta page ${page}`, commands: [erase, fix] });
+  }
+  return ways;
 }
 
 /** Replaces the directory with one that is made from a snapshot. */

@@ -75,7 +75,7 @@ export async function survey(
       ? await readState(file, second, pace, "walk")
       : undefined;
   // Damage that only the last transaction has does not matter if the log repeats that transaction.
-  if (previous !== undefined && previous.damage.length < state.damage.length && isContinued(previous.index)) {
+  if (previous !== undefined && isLessDamaged(previous, state) && isContinued(previous.index)) {
     [state, previous, age] = [previous, undefined, "earlier"];
   }
   const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
@@ -105,6 +105,13 @@ export async function survey(
   }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
   return { ...scanned, state, age, previous, damage, areOrphansCurrent: free !== undefined };
+}
+
+/** Fewer damaged pages are not enough: one branch may hide all leaves. */
+function isLessDamaged({ damage, leaves }: State, than: State): boolean {
+  const shared = new Set(than.damage.map(({ page }) => page));
+  const hidesNoMore = leaves.length >= than.leaves.length || damage.every(({ page }) => shared.has(page));
+  return damage.length < than.damage.length && hidesNoMore;
 }
 
 function metaDamage({ path, metas }: DamagedFile): PageDamage[] {

@@ -27,7 +27,7 @@ const META = { magic: 16, root: 32, freeList: 48, transaction: 64 } as const;
 const NO_FREE_LIST = 2n ** 64n - 1n;
 
 /** The meta page with the higher transaction ID; undefined unless the file has both. */
-export function newerMetaPage(file: Buffer): 0 | 1 | undefined {
+function newerMetaPage(file: Buffer): 0 | 1 | undefined {
   if (file.length < 2 * PAGE_BYTES) return undefined;
   if ([0, PAGE_BYTES].some((at) => file.readUInt32LE(at + META.magic) !== MAGIC)) return undefined;
   return file.readBigUInt64LE(PAGE_BYTES + META.transaction) > file.readBigUInt64LE(META.transaction) ? 1 : 0;

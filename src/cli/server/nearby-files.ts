@@ -1,12 +1,23 @@
 /** As etcd does, a member starts empty if `--data-dir` is wrong by one level. Its log should at least say where the data is. */
+import type { Disk, DiskError } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
 import { NodeDisk } from "../../base/platform/node/disk.js";
 import { layoutOf } from "../../storage/data-directory/layout.js";
 import { memberFoldersNear } from "../../storage/data-directory/nearby.js";
 
+/** The search guesses its paths, so these errors say nothing about the disk. */
+const ORDINARY: readonly DiskError["code"][] = ["DISK_NOT_FOUND", "DISK_DENIED"];
+
 /** For a data directory without a `db`. */
 export async function warnOfNearbyFiles(dataDir: string, log: Log): Promise<void> {
-  const found = await memberFoldersNear(new NodeDisk(), layoutOf(dataDir));
+  const disk = new NodeDisk();
+  const list: Disk["list"] = (path) =>
+    disk.list(path).catch((error: DiskError) => {
+      if (!ORDINARY.includes(error.code))
+        log.warn("failed to look for the files of a member near the data directory", { error: error.message });
+      throw error;
+    });
+  const found = await memberFoldersNear({ list }, layoutOf(dataDir));
   if (found.length === 0) return;
   log.warn("the data directory has no db, but the files of a member lie near it", {
     "data-dir": dataDir,

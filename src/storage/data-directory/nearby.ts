@@ -3,6 +3,8 @@ import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base
 import { segmentsAmong } from "../wal/segment-names.js";
 import { layoutOf, layoutOfMember, PART_NAMES, type Layout } from "./layout.js";
 
+type Lister = Pick<Disk, "list">;
+
 /** The subfolders of one folder that are examined: a parent may be as large as /tmp. */
 const FOLDERS_MAX = 1000;
 /** What a server or a repair has not finished, and what autopilot has moved aside without data. */
@@ -16,7 +18,7 @@ const IS_REPLACED = /\.(?:broken|[a-z]+-\d{8}T\d{6}Z)(?:\/wal)?$/;
  * @param withSiblings also those of the directories beside it, which may well be other members
  */
 export async function memberFoldersNear(
-  disk: Disk,
+  disk: Lister,
   { dataDir, memberDir }: Layout,
   withSiblings = false,
 ): Promise<string[]> {
@@ -32,7 +34,7 @@ export async function memberFoldersNear(
 }
 
 /** Other folders with segments: in, beside and above the data directory and the log's folder. Not those of another `db`, or of an archive. */
-export async function logFoldersNear(disk: Disk, { dataDir, memberDir, walDir }: Layout): Promise<string[]> {
+export async function logFoldersNear(disk: Lister, { dataDir, memberDir, walDir }: Layout): Promise<string[]> {
   const folders = [memberDir];
   for (const path of [dataDir, walDir])
     folders.push(...(await foldersFrom(disk, path, 2)), ...(await foldersFrom(disk, parentPath(path), 1)));
@@ -54,7 +56,7 @@ export async function logFoldersNear(disk: Disk, { dataDir, memberDir, walDir }:
  * @param isWanted by default, whether the directory has a log or a `db`
  */
 export async function dataDirsNear(
-  disk: Disk,
+  disk: Lister,
   path: string,
   isWanted = (dataDir: string): Promise<boolean> => hasData(disk, dataDir),
 ): Promise<string[]> {
@@ -67,7 +69,7 @@ export async function dataDirsNear(
   return inside.length === 0 && (await isWanted(parentPath(path))) ? wantedFrom(parentPath(path)) : inside;
 }
 
-async function hasData(disk: Disk, dataDir: string): Promise<boolean> {
+async function hasData(disk: Lister, dataDir: string): Promise<boolean> {
   const { snapDir, walDir } = layoutOf(dataDir);
   return (
     (await namesIn(disk, snapDir)).includes(PART_NAMES.db) || segmentsAmong(await namesIn(disk, walDir)).length > 0
@@ -75,7 +77,7 @@ async function hasData(disk: Disk, dataDir: string): Promise<boolean> {
 }
 
 /** A folder, and those up to `depth` levels below it. */
-async function foldersFrom(disk: Disk, folder: string, depth: number): Promise<string[]> {
+async function foldersFrom(disk: Lister, folder: string, depth: number): Promise<string[]> {
   const found = [folder];
   const entries = depth === 0 ? [] : await entriesOf(disk, folder);
   const names = entries.filter(({ kind, name }) => kind !== "file" && !IS_LEFTOVER.test(name)).map(({ name }) => name);
@@ -84,12 +86,12 @@ async function foldersFrom(disk: Disk, folder: string, depth: number): Promise<s
   return found;
 }
 
-async function namesIn(disk: Disk, folder: string): Promise<string[]> {
+async function namesIn(disk: Lister, folder: string): Promise<string[]> {
   return (await entriesOf(disk, folder)).map(({ name }) => name);
 }
 
 /** Nobody has named these folders, so one that cannot be listed is no failure. */
-async function entriesOf(disk: Disk, folder: string): ReturnType<Disk["list"]> {
+async function entriesOf(disk: Lister, folder: string): ReturnType<Disk["list"]> {
   try {
     return await disk.list(folder);
   } catch (error) {

@@ -2,7 +2,7 @@
  * The Nth system call of a kind fails once, for N = 1, 2, ...: the member stops or rejects a request with an error code, and starts again
  * with all acknowledged writes.
  *
- *   npm run campaign -- strace [--server under-test] [--kind sync,write,writeio,open,rename,read,mkdir] [--all]
+ *   npm run campaign -- strace [--server under-test] [--kind sync,fsync,write,writeio,open,rename,read,mkdir] [--all]
  *
  * `strace` injects the errors. A first run without faults records which files of the data directory are accessed and how often. Faults are
  * then limited to these files, so that pipes and sockets are not affected. strace counts calls per thread; Walnut runs with one pool thread,
@@ -26,7 +26,9 @@ interface FaultKind {
 }
 
 export const KINDS = {
-  sync: { calls: ["fdatasync", "fsync"], error: "EIO", mustStop: true },
+  // strace counts each system call on its own. In one kind, the Nth of one call would stop the member before the Nth of the other.
+  sync: { calls: ["fdatasync"], error: "EIO", mustStop: true },
+  fsync: { calls: ["fsync"], error: "EIO", mustStop: true },
   write: { calls: ["write", "pwrite64", "writev", "pwritev", "pwritev2"], error: "ENOSPC", mustStop: false },
   // EIO from a write is a failed sync if the file was opened with O_DSYNC, like Walnut's log.
   writeio: { calls: ["write", "pwrite64", "writev", "pwritev", "pwritev2"], error: "EIO", mustStop: false },

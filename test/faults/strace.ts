@@ -197,7 +197,9 @@ export async function runWithFault(
   const name = `${binary.name}, ${kind} ${nth}: ${call}`;
   const outcome = { kind, nth, acknowledged: run.acknowledged.size, call };
   // If a temporary file fails, only its purpose (such as a defragmentation) may fail, and the member may continue.
-  const must = mustStop && !TEMPORARY.test(call);
+  // The list of free pages is the last write of a stop, and only speeds up the next start.
+  const isLast = run.log.some((line) => line.includes("failed to write the list of free pages"));
+  const must = mustStop && !TEMPORARY.test(call) && !isLast;
   const verdict = verdictOf(name, run, call !== "", must, binary.family === "walnut");
   try {
     await checkRestart(testServers, binary, memberConfig, run.acknowledged, name);

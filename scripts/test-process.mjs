@@ -12,6 +12,8 @@ const SILENCE_MS_MAX = 8 * 60_000;
 const TICKS_PER_SECOND = 100;
 const TOTAL = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) ([\d.]+)$/;
 const FAILURES_BEGIN = "✖ failing tests:";
+/** How Node reports an error that was thrown after its test had ended. */
+const LATE_ERROR = "ℹ Error: ";
 
 const CACHE = pathToFileURL(join(import.meta.dirname, "test-cache.mjs")).href;
 const SEED = pathToFileURL(join(import.meta.dirname, "../dist/test/support/property-seed.js")).href;
@@ -66,6 +68,7 @@ export async function runBatch({ name, files }, { node, env, print }) {
     if (total !== null) totals[total[1]] = Number(total[2]);
     else if (isInFailures) failures.push(line);
     else if (plain === FAILURES_BEGIN) isInFailures = true;
+    else if (plain.startsWith(LATE_ERROR)) failures.push(line);
     else print(line);
   });
   const timer = setTimeout(() => {

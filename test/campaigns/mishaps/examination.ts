@@ -74,7 +74,7 @@ export class Examination {
     for (const way of report.waysOut) {
       const loss = await this.#follow(report, way, evidence);
       if (typeof loss === "object" && "verdict" in loss) return loss;
-      if (loss !== undefined && way.action === "restore-backup") this.#unranked.push(loss);
+      if (loss !== undefined && ["restore-backup", "recover-log"].includes(way.action)) this.#unranked.push(loss);
       first ??= loss;
     }
     first ??= this.#lossOf(outcome);

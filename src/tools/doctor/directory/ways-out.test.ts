@@ -98,6 +98,20 @@ test("the remains of db are offered after the log's exact state, if they have la
   assert.deepEqual(waysOf({ facts, verdict }).slice(0, 2), ["fix: entries", "salvage-new-cluster: entries"]);
 });
 
+test("the log's exact state is offered after a salvage that loses keys, and needs no backup", async () => {
+  const { disk } = await used();
+  for (const segment of (await segmentsOf(disk)).slice(1)) await disk.removeFile(segment);
+  const db = Buffer.from(disk.readAll(dbPath));
+  for (let at = 0; at < db.length; at += 4096)
+    if (db.subarray(at, at + 4096).includes("k70")) db.fill(0, at, at + 4096);
+  disk.writeAll(dbPath, db);
+  const machine = machineOf(disk);
+  const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(disk)).facts));
+  const verdict = judge(facts);
+  assert.equal(verdict.recovery?.from, "salvage");
+  assert.deepEqual(waysOf({ facts, verdict }), ["fix: keys", "recover-log: entries", "restore-backup: since-backup"]);
+});
+
 test("of two segments of different members, the own one is that whose entries fit its name", async () => {
   const { disk } = await used();
   const { metadata } = historyOf((await examine(disk)).facts)!;

@@ -1,4 +1,4 @@
-/** The ways out for a cluster of one that make a new directory: from `db`, or from a backup. Pure. */
+/** The ways out for a cluster of one that make a new directory: from `db`, the log or a backup. Pure. */
 import {
   historyOf,
   isDatabaseForeign,
@@ -19,8 +19,26 @@ export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const recovery =
     verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null ? undefined : verdict.recovery;
   if (verdict.lost === null || (verdict.lost.entries === null && recovery !== undefined)) return fromDb;
-  const reach = recovery?.reach ?? 0;
-  return [...recoverFromBackup(facts, reach), ...fromDb, restoreBackup(facts, reach)];
+  const reach = recovery?.reach ?? reachOfLogAlone(facts);
+  const fromLog = recovery === undefined && reach > 0 ? [recoverFromLog(facts, reach)] : [];
+  return [...recoverFromBackup(facts, reach), ...fromDb, ...fromLog, restoreBackup(facts, reach)];
+}
+
+/** The last entry whose state the log gives without any `db`; 0 for none. */
+function reachOfLogAlone(facts: DirectoryFacts): number {
+  const history = historyOf(facts);
+  return history?.restoredAt === 0 && history.ranges[0]?.low === 1 ? history.ranges[0].high : 0;
+}
+
+/** No file shows whether this state or a salvage has more of the keys right. */
+function recoverFromLog(facts: DirectoryFacts, reach: number): WayOut {
+  const { command, source } = recoverCommand(facts, undefined, reach);
+  return {
+    action: "recover-log",
+    title: `Or make a new directory from the log alone, which gives the exact state at entry ${reach}`,
+    ...stateLoss(lossAfter(facts, reach)),
+    ...restore(facts, source, [], [command]),
+  };
 }
 
 /** What etcd's own tools can do, too. */

@@ -28,6 +28,7 @@ export type WayAction =
   | "change-leader"
   | "replace-member"
   | "restore-db"
+  | "recover-log"
   | "recover-base"
   | "restore-backup"
   | "force-new-cluster"

@@ -42,6 +42,16 @@ interface Campaign {
   readonly wallMs: number;
 }
 
+/** With these flags V8 collects garbage less often, and keeps its compiled code from one seed to the next. */
+const LARGE_HEAP = [
+  "--min-semi-space-size=32",
+  "--initial-old-space-size=512",
+  "--external-memory-accounted-in-global-limit",
+  "--single-threaded-gc",
+  "--no-flush-bytecode",
+  "--retain-maps-for-n-gc=20",
+];
+
 const HELP = `npm run sim -- [options]
   --seeds N          Number of seeds to run (100)
   --from S           First seed (1)
@@ -221,8 +231,9 @@ function run(settings: Settings): Promise<Campaign> {
 
 function startWorker(canary: Canary | undefined): ChildProcess {
   const loader = new URL("./canary-loader.js", import.meta.url).href;
+  const heapFlags = Number.parseInt(process.versions.node, 10) >= 24 ? LARGE_HEAP : [];
   return fork(new URL("./worker.js", import.meta.url), {
-    execArgv: ["--enable-source-maps", ...(canary === undefined ? [] : ["--import", loader])],
+    execArgv: ["--enable-source-maps", ...heapFlags, ...(canary === undefined ? [] : ["--import", loader])],
     env: { ...process.env, ...(canary === undefined ? {} : { WALNUT_CANARY: JSON.stringify(patchesOf(canary)) }) },
   });
 }

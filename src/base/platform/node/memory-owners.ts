@@ -50,9 +50,12 @@ const FIELDS = "arena ordblks smblks hblks hblkhd usmblks fsmblks uordblks fordb
 type Count = () => Readonly<Record<"uordblks" | "hblkhd", number>>;
 let count: Count | undefined;
 
-/** glibc visits every free block, which can take tens of milliseconds. So a count is used for this many times as long as it took. */
+/**
+ * glibc visits every free block, which can take tens of milliseconds. So a count is used for this many times its CPU time. By the elapsed time, one
+ * pause of the process would stop the counts, and with them the return of memory, for many minutes.
+ */
 const COUNT_LIFE = 1_000;
-let counted = { bytes: 0, at: 0, tookMs: 0 };
+let counted = { bytes: 0, until: 0, tookMs: 0 };
 
 /** How long the last count of the allocated memory took, in milliseconds. */
 export const lastCountMs = (): number => counted.tookMs;
@@ -60,9 +63,12 @@ export const lastCountMs = (): number => counted.tookMs;
 function allocatedBytes(): number {
   count ??= countOfLibrary();
   const at = monotonicNow();
-  if (at - counted.at < counted.tookMs * COUNT_LIFE) return counted.bytes;
+  if (at < counted.until) return counted.bytes;
+  const before = process.cpuUsage();
   const { uordblks: inArenas, hblkhd: mapped } = count();
-  counted = { bytes: inArenas + mapped, at, tookMs: monotonicNow() - at };
+  const { user, system } = process.cpuUsage(before); // of all threads
+  const tookMs = monotonicNow() - at;
+  counted = { bytes: inArenas + mapped, until: at + Math.min(tookMs, (user + system) / 1000) * COUNT_LIFE, tookMs };
   return counted.bytes;
 }
 

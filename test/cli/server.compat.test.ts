@@ -6,7 +6,9 @@ import { createServer, connect, type AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 import test from "node:test";
+import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { asReference, etcd, skipReason, walnut } from "../support/binaries.js";
+import { Running } from "../support/running.js";
 import { refusalIn, runToEnd, seatFlags, Server, TestServers } from "../support/servers.js";
 import { run, skipWithout, type Output } from "../support/tools.js";
 import { fingerprint } from "../support/tree.js";
@@ -79,6 +81,22 @@ test("a start reports its URLs, its data directory and a command to try; SIGTERM
   }
 });
 
+test("SIGTERM ends a member whose thread is blocked while it waits for a quorum", async (t) => {
+  const testServers = TestServers.for(t);
+  const memberConfigs = [await testServers.memberConfig(), { ...(await testServers.memberConfig()), name: "absent" }];
+  const block = "console.log('blocked'), Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)";
+  const member = new Running([
+    ...walnut([`--import=data:text/javascript,process.on('SIGUSR2', () => (${block}))`]).command,
+    ...seatFlags(memberConfigs[0]!, { memberConfigs, state: "new" }),
+  ]);
+  t.after(() => member.child.kill("SIGKILL"));
+  await until(() => member.log.some((line) => line.includes("starting a new election")));
+  member.child.kill("SIGUSR2");
+  await until(() => member.log.includes("blocked"));
+  member.child.kill("SIGTERM");
+  assert.deepEqual(await member.exitWithin(HANG_MS), { code: null, signal: "SIGTERM" });
+});
+
 test("a second process on the same directory fails with one error, and the first continues", async (t) => {
   const testServers = TestServers.for(t);
   const memberConfig = await testServers.memberConfig();
@@ -125,8 +143,8 @@ test("a connection during the start waits, and is served", async (t) => {
   const starting = Server.start(walnut(), memberConfig);
   let answer = "";
   // Connections fail until the port is bound. The limit detects a member that never binds it.
-  const until = performance.now() + 60_000;
-  while (performance.now() < until) {
+  const deadline = performance.now() + 60_000;
+  while (performance.now() < deadline) {
     if (answer !== "") break;
     const socket = connect(memberConfig.clientPort, "127.0.0.1");
     socket.on("error", () => undefined);

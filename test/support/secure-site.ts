@@ -211,12 +211,10 @@ export class ShopWrites {
   async check(site: SecureSite): Promise<void> {
     await this.stop();
     for (const address of site.addresses) {
-      const client = site.client("shop", [address]);
-      // Thousands of reads at once would outlast their timeout on a busy host.
-      for (let at = 0; at < this.#keys.length; at += 50) {
-        const keys = this.#keys.slice(at, at + 50);
-        assert.deepEqual(await Promise.all(keys.map((key) => client.get(key))), keys);
-      }
+      const missing = new Set(this.#keys);
+      for await (const { key, value } of site.client("shop", [address]).entries({ prefix: "/shop/" }))
+        if (value === key) missing.delete(key);
+      assert.deepEqual([...missing], [], address);
     }
     this.#t.diagnostic(`${this.#keys.length} acknowledged writes are on each member; ${this.#failures} calls failed`);
   }

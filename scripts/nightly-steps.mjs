@@ -22,6 +22,9 @@ const withPackages = (step) => ({ ...step, before: "node dist/packaging/main.js"
 /** These steps have their own group, because many machines have only version 2 of control groups. */
 const withCgroupV1 = (step) => ({ ...step, group: "cgroup-v1" });
 
+/** With the other campaigns, these steps could exceed the six hours that GitHub gives a job. */
+const inClusters = (step) => ({ ...step, group: "clusters" });
+
 /** These seeds are fixed: whether 200 fresh ones meet a rare bug would be chance. */
 const CANARIES = "--canaries --seeds 200";
 
@@ -57,21 +60,23 @@ export const STEPS = [
   campaign("hostile-clients", "--seed SEED", "--seed SEED --scale 0.02"),
   campaign("http2-fuzz", "--seed SEED --seconds 600", "--seed SEED --seconds 5"),
   campaign("http2-hostile"),
-  campaign("leader-kill", "--seed SEED", "--seed SEED --kills 2 --puts 400"),
-  campaign("mixed", "--seed SEED", "--seed SEED --tested under-test --puts 5000"),
-  campaign("rolling", "--seed SEED", "--seed SEED --puts 3000 --snapshot-count 500"),
-  campaign("linearizable", "--seed SEED", "--seed SEED --minutes 0.25"),
-  campaign("network", "", "--puts 200 --only 'a leader that is disconnected'"),
-  campaign("neighbours", "--seed SEED", "--seed SEED --rounds 1"),
-  campaign("learner"),
-  campaign("space", "--members 3", "--quota-mb 4 --live-mb 0.2 --write-mb 12 --value-bytes 40000 --in-flight 16"),
-  campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),
-  campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
-  campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
-  campaign("incidents", "--seed SEED", "--seed SEED --trials 2"),
-  campaign("client-failover", "", "--only 'leader is killed'"),
-  campaign("moving-clients", "", "--clients 200 --only follower"),
-  campaign("applications", "", "coredns --fault killed"),
+  ...[
+    campaign("leader-kill", "--seed SEED", "--seed SEED --kills 2 --puts 400"),
+    campaign("mixed", "--seed SEED", "--seed SEED --tested under-test --puts 5000"),
+    campaign("rolling", "--seed SEED", "--seed SEED --puts 3000 --snapshot-count 500"),
+    campaign("linearizable", "--seed SEED", "--seed SEED --minutes 0.25"),
+    campaign("network", "", "--puts 200 --only 'a leader that is disconnected'"),
+    campaign("neighbours", "--seed SEED", "--seed SEED --rounds 1"),
+    campaign("learner"),
+    campaign("space", "--members 3", "--quota-mb 4 --live-mb 0.2 --write-mb 12 --value-bytes 40000 --in-flight 16"),
+    campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),
+    campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
+    campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
+    campaign("incidents", "--seed SEED", "--seed SEED --trials 2"),
+    campaign("client-failover", "", "--only 'leader is killed'"),
+    campaign("moving-clients", "", "--clients 200 --only follower"),
+    campaign("applications", "", "coredns --fault killed"),
+  ].map(inClusters),
   campaign("blocked-host", "", "--blocks 1"),
   campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),

@@ -162,7 +162,7 @@ function withoutRequire(code) {
 }
 
 /** A line that can write to the log: `caller` in the log is its position. */
-const LOGS = /\b(debug|info|warn|error)\(|\w\]\(/;
+const LOGS = /\b(debug|info|warn|error)\(|[\w"]\]\(/;
 
 /** The positions in the source of a chunk's lines that can write to the log, by their line in the chunk. */
 function positionsOf({ code, map }) {

@@ -23,7 +23,7 @@ function assertIsJsonLog(lines: readonly string[]): void {
     const { level, ts, caller, msg } = JSON.parse(line) as Record<string, unknown>;
     assert.match(String(level), /^(debug|info|warn|error)$/, line);
     assert.match(String(ts), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/, line);
-    assert.match(String(caller), /^[\w.-]+\/[\w.-]+:\d+$/, line);
+    assert.match(String(caller), /^[\w.-]+\/[\w.-]+\.ts:\d+$/, line);
     assert.equal(typeof msg, "string", line);
   }
 }

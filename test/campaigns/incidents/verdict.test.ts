@@ -20,6 +20,16 @@ test("an explanation is right if it names the cause and the member, and blames n
   assert.equal(verdictOf("election unknown m2"), "wrong");
 });
 
+test("a stall may be blamed on a second fault only if that was present for most of it", () => {
+  const applied = [
+    { cause: "cpu-limit", members: ["m1"], at: 0 },
+    { cause: "pause", members: ["m1"], at: 3_000 },
+  ];
+  const stall = { time: 0, kind: "stall", cause: "pause", member: "m1", sentence: "" };
+  assert.equal(judge([{ ...stall, ms: 12_500 }], applied), "unknown");
+  assert.equal(judge([{ ...stall, ms: 5_000 }], applied), "wrong");
+});
+
 test("an explanation without a cause is unknown", () => {
   assert.equal(verdictOf(), "unknown");
   assert.equal(verdictOf("election unknown m1", "start"), "unknown");

@@ -9,6 +9,8 @@ export interface Incident {
   readonly member?: string;
   readonly cause?: string;
   readonly sentence: string;
+  /** How long a stall lasted. */
+  readonly ms?: number;
 }
 
 export type Verdict = "right" | "unknown" | "wrong";
@@ -25,6 +27,8 @@ export interface Applied {
 
 /** A stall is dated from the last sign of life before it. */
 const ONSET_MS = 500;
+/** One stall may span two faults. Its cause must explain 60 % of it, so that cause may have begun within the rest. */
+const UNEXPLAINED_SHARE = 0.4;
 /** `doctor` estimates the members' clocks from the times of their responses. */
 const CLOCK_MS = 200;
 
@@ -33,13 +37,13 @@ export function judge(incidents: readonly Incident[], applied: readonly Applied[
   const told = incidents.flatMap((each) =>
     each.cause ? [each] : each.kind === "stop" ? [{ ...each, cause: "stop" }] : [],
   );
-  const isTrue = ({ kind, cause, member, time }: Incident): boolean =>
+  const isTrue = ({ kind, cause, member, time, ms = 0 }: Incident): boolean =>
     (cause === "unknown" && !member) ||
     applied.some(
       (fault) =>
         [fault.cause, "unknown"].includes(cause!) &&
         fault.members.includes(member!) &&
-        fault.at <= time + (kind === "stall" ? ONSET_MS : CLOCK_MS),
+        fault.at <= time + (kind === "stall" ? ONSET_MS + UNEXPLAINED_SHARE * ms : CLOCK_MS),
     );
   if (!told.every(isTrue)) return "wrong";
   const { cause, members } = applied[0]!;

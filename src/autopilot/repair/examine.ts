@@ -45,7 +45,8 @@ async function examine(platform: Platform, directory: Directory, hasFailedToStar
   const { dataDir, walDir, segmentBytes } = directory;
   let facts = await readDirectory(platform, dataDir, { walDir, segmentBytes });
   facts = await withAllPages(platform, facts, hasFailedToStart);
-  if (isOnlyVoter(facts, judge(facts))) facts = await withSalvageFacts(quiet, facts);
+  const first = judge(facts);
+  if (isOnlyVoter(facts, first) || first.recovery?.from === "without-db") facts = await withSalvageFacts(quiet, facts);
   const verdict = judge(facts);
   const copyPath = copyPathOf(facts.layout);
   const optionsWith = (moveAside: MoveAside): RepairOptions => ({

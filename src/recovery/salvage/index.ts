@@ -15,11 +15,6 @@ export type { SalvageLog } from "./log/requests.js";
 export type { OnSalvageProgress, SalvagePhase } from "./pace.js";
 export type { Fate, KeyLoss, LostRevisions, SalvageLoss, SalvageReport, TableLoss } from "./report.js";
 export { damageLines, lossLines, lossSummary, salvageJson, salvageLines } from "./report-text.js";
-export {
-  withSalvage,
-  type Salvage,
-  type SalvageDependencies,
-  type SalvageOptions,
-  type StoredMembership,
-} from "./salvage.js";
+export { withSalvage, type Salvage, type SalvageDependencies, type SalvageOptions } from "./salvage.js";
+export { readMembership, type StoredMembership } from "./stored-membership.js";
 export type { KnownCluster } from "./tables.js";

@@ -28,6 +28,8 @@ export interface PlanInput {
   readonly log: RequestReader | undefined;
   /** Whether the log has every entry after the state. */
   readonly isContinued: boolean;
+  /** Whether pages have later changes than the log. No entry may then be placed after the last of them. */
+  readonly isAheadOfLog: boolean;
   readonly cluster: KnownCluster | undefined;
   readonly pace: Pace;
 }
@@ -47,7 +49,8 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   const facts = await LogFacts.read(log, state.index, !tables.isWhole(BUCKETS.lease));
   const rows = committedRows(found, donors, facts);
   const holes = [];
-  for (const item of rows.readGaps()) if ("isHole" in item) holes.push(item);
+  for (const item of rows.readGaps())
+    if ("isHole" in item && !(input.isAheadOfLog && item.to === END)) holes.push(item);
   const spans = log === undefined || holes.length === 0 ? [] : await findSpans(log, state, rows, holes);
   const mayBeRejected = tables.isRestricted || facts.hasSwitched;
   const filler = new HoleFiller(state, rows, {

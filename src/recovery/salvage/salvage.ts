@@ -4,8 +4,8 @@ import { parentPath, type DiskFile } from "../../base/platform/index.js";
 import { publishFile } from "../../base/platform/publish.js";
 import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
-import type { DatabaseFacts } from "../../storage/data-directory/index.js";
 import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
+import { reachOfLogAlone } from "../../storage/wal/history.js";
 import { replay, type ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
 import { hasTree, type State } from "./file/state.js";
@@ -17,6 +17,7 @@ import type { SalvageReport } from "./report.js";
 import { keyLossJson } from "./report-text.js";
 import type { Row } from "./row.js";
 import { findBase, readSource } from "./sources.js";
+import { membershipOf, type StoredMembership } from "./stored-membership.js";
 import type { KnownCluster } from "./tables.js";
 
 export type SalvageDependencies = ReplayDependencies;
@@ -35,16 +36,13 @@ export interface SalvageOptions {
   readonly onProgress?: OnSalvageProgress | undefined;
 }
 
-/** The IDs of the members in hexadecimal, after an entry. */
-export type StoredMembership = Pick<DatabaseFacts, "members" | "removedMembers" | "consistentIndex">;
-
 /** Valid while the `work` of `withSalvage` runs. */
 export interface Salvage {
   readonly report: SalvageReport;
   /** That of the damaged file; undefined if a part of it is lost. */
   readonly membership: StoredMembership | undefined;
-  /** The newest revision in any readable page of the damaged file. */
-  readonly lastRevision: number;
+  /** The damaged file had applied at least this entry, as its revisions show; 0 if they show nothing. */
+  readonly indexMin: number;
   /** Writes the new database. It appears under `path` complete and durable, or not at all. */
   write(path: string): Promise<void>;
   /** Fills an empty file with every version that was found, for tools that only read. */
@@ -92,6 +90,7 @@ export async function withSalvage<Value>(
       donors: previous === undefined ? sources : [previous, ...sources],
       log: range && new RequestReader(d, log.walFolder, range, pace),
       isContinued: isContinued(log, state.index),
+      isAheadOfLog: indexMinOf(found, log) > (log?.history.lastIndex ?? 0),
       cluster,
       pace,
     });
@@ -104,6 +103,15 @@ export async function withSalvage<Value>(
 function isContinued(log: SalvageLog | undefined, index: number): boolean {
   return (
     log !== undefined && index >= log.history.restoredAt && rangeAround(log, index)?.high === log.history.lastIndex
+  );
+}
+
+/** An entry makes at most one revision. That limits the index only in a cluster that is known to have begun without keys. */
+function indexMinOf({ state, orphans }: Survey, log: SalvageLog | undefined): number {
+  if (log === undefined || reachOfLogAlone(log.history) === 0) return 0;
+  return orphans.reduce(
+    (last, { to }) => Math.max(last, to.main),
+    Number.isFinite(state.revision) ? state.revision : 0,
   );
 }
 
@@ -133,7 +141,7 @@ async function surveyFile(
 
 class PlannedSalvage implements Salvage {
   readonly report: SalvageReport;
-  readonly lastRevision: number;
+  readonly indexMin: number;
   readonly #d: SalvageDependencies;
   readonly #plan: Plan;
   readonly #state: State;
@@ -144,17 +152,18 @@ class PlannedSalvage implements Salvage {
   constructor(
     d: SalvageDependencies,
     plan: Plan,
-    { state, orphans }: Survey,
+    found: Survey,
     base: State | undefined,
     { log, upTo = 0 }: SalvageOptions,
     pace: Pace,
   ) {
+    const { state } = found;
     this.#d = d;
     this.#plan = plan;
     this.#state = state;
     this.#log = log;
     this.#pace = pace;
-    this.lastRevision = orphans.reduce((last, { to }) => Math.max(last, to.main), state.revision);
+    this.indexMin = indexMinOf(found, log);
     // etcd refuses a database from before the newest snapshot.
     const wanted = Math.max(upTo, log?.history.snapshots.at(-1)?.index ?? 0);
     const from = base?.index ?? state.index;
@@ -165,10 +174,7 @@ class PlannedSalvage implements Salvage {
   }
 
   get membership(): StoredMembership | undefined {
-    const { tables, index } = this.#state;
-    const [members, removed] = [tables.get(BUCKETS.members), tables.get(BUCKETS.membersRemoved)];
-    if (members?.isWhole !== true || removed?.isWhole !== true) return undefined;
-    return { members: [...members.rows.keys()], removedMembers: [...removed.rows.keys()], consistentIndex: index };
+    return membershipOf(this.#state);
   }
 
   async write(path: string): Promise<void> {

@@ -10,7 +10,7 @@ import { followConfChange } from "../../storage/membership/logged-members.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
-import { reachFrom, type LogHistory } from "../../storage/wal/history.js";
+import { reachFrom, reachOfLogAlone, type LogHistory } from "../../storage/wal/history.js";
 import type { IndexRange } from "../../storage/wal/index.js";
 import { memberIds } from "../../server/member/start/force-new-cluster.js";
 import {
@@ -202,6 +202,10 @@ export function ownContentOf(facts: DirectoryFacts): DatabaseContent | undefined
   return content === undefined || isOfAnotherCluster(facts, content.facts) ? undefined : content;
 }
 
+function ownRemainsOf(facts: DirectoryFacts): StoredMembership | undefined {
+  return facts.remains === undefined || isOfAnotherCluster(facts, facts.remains) ? undefined : facts.remains;
+}
+
 /** Whether a database with these members belongs to another cluster than the log and the snapshots. */
 export function isOfAnotherCluster(facts: DirectoryFacts, db: StoredMembership): boolean {
   const history = historyOf(facts);
@@ -224,9 +228,13 @@ export function historyOf({ log, start }: DirectoryFacts): LogHistory | undefine
 }
 
 function countMembers(facts: DirectoryFacts): number {
+  const history = historyOf(facts);
+  const { members = [], consistentIndex = 0 } = ownRemainsOf(facts) ?? {};
+  // The cluster may have grown in entries that the log has lost.
+  if (members.length > 1 && consistentIndex > reachFrom(history?.ranges ?? [], history?.ranges[0]?.low ?? 0))
+    return members.length;
   const known = storedMembersOf(facts).length;
   if (known > 0) return known;
-  const history = historyOf(facts);
   if (history !== undefined) return memberCountOf(history);
   return facts.snapshots.findLast(({ members }) => members.length > 0)?.members.length ?? 0;
 }
@@ -258,7 +266,8 @@ function findRepairForEtcd(facts: DirectoryFacts, plan: StartPlan, fallsBack: bo
   const index = contentOf(facts)?.facts.consistentIndex ?? 0;
   const { lastIndex, damagedTail } = facts.start!.log;
   const isStuck = isEtcdStuck(facts);
-  if (!fallsBack && (plan.database === "received" || (!isStuck && damagedTail === undefined))) return undefined;
+  const isTorn = damagedTail !== undefined && damagedTail.kind !== "short-file"; // the cut itself leaves a short file
+  if (!fallsBack && (plan.database === "received" || (!isStuck && !isTorn))) return undefined;
   const from = fallsBack ? "previous" : index > 0 ? "db" : "log";
   return { from, keepsLog: !isStuck, index, reach: Math.max(index, lastIndex), healedAt: plan.damagedEnd?.healedAt };
 }
@@ -290,9 +299,7 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
     states.push({ from: "previous", index: facts.previous.content.facts.consistentIndex });
   }
   if (start?.received !== undefined) states.push({ from: "received", index: start.received.consistentIndex });
-  if (history !== undefined && history.restoredAt === 0 && history.ranges[0]?.low === 1) {
-    states.push({ from: "log", index: 0 });
-  }
+  if (reachOfLogAlone(history) > 0) states.push({ from: "log", index: 0 });
   // Without a log the ID of the cluster is unknown. Only a cluster of one can do without it.
   if (identityOf(facts).cluster === null && memberCount !== 1) return undefined;
   let best: Recovery | undefined;
@@ -304,13 +311,14 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   return best;
 }
 
-/** A salvage, if it keeps more entries than `other`. With a loss, a member of a larger cluster would differ from the others. */
+/** A salvage, if it gains more entries over `other` than it loses revisions. With a loss, a member of a larger cluster would differ from the others. */
 function orSalvage(facts: DirectoryFacts, other: Recovery | undefined, memberCount: number): Recovery | undefined {
   if (facts.salvage === undefined) return other;
   const { index, loss } = facts.salvage.report;
   if (memberCount > 1 && (loss !== null || identityOf(facts).cluster === null)) return other;
   const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
-  if (other !== undefined && other.reach >= reach) return other;
+  const lostRevisions = loss?.revisions.reduce((sum, { low, high }) => sum + high - low + 1, 0) ?? 0;
+  if (other !== undefined && other.reach >= reach - lostRevisions) return other;
   // The log is repaired after db. If it has lost entries, the leader must be changed, as for any other repair.
   const end = lastKnownIndex(facts);
   const log = facts.log.state === "ok" ? facts.log.history : undefined;
@@ -330,9 +338,18 @@ export function lastKnownIndex(facts: DirectoryFacts): number {
   const { lastIndex = 0, hardState } = history ?? {};
   const missing = facts.log.state === "ok" ? (facts.log.history.damagedTail?.highestIndexSeen ?? 0) : 0;
   const snapshots = ownSnapshots(facts);
-  const inDb = Math.max(ownContentOf(facts)?.facts.consistentIndex ?? 0, facts.salvage?.report.index ?? 0);
-  const abandoned = facts.previous?.start.abandoned?.consistentIndex ?? 0;
-  return Math.max(lastIndex, hardState?.commit ?? 0, missing, inDb, abandoned, ...snapshots);
+  return Math.max(lastIndex, hardState?.commit ?? 0, missing, lastIndexInDatabase(facts), ...snapshots);
+}
+
+/** The last entry that `db` is known to have applied, however damaged it is. */
+function lastIndexInDatabase(facts: DirectoryFacts): number {
+  const { previous, salvage } = facts;
+  const states = [ownContentOf(facts)?.facts, ownRemainsOf(facts), previous?.start.abandoned];
+  return Math.max(
+    salvage?.report.index ?? 0,
+    salvage?.indexMin ?? 0,
+    ...states.map((each) => each?.consistentIndex ?? 0),
+  );
 }
 
 /** The indexes of the snapshots that this member made: the log had these entries. */
@@ -391,8 +408,7 @@ function isEndKnown(facts: DirectoryFacts): boolean {
   if (hasCompleteDatabase(facts)) return true;
   const history = historyOf(facts);
   if (history === undefined || history.endsInDamage || isCutOff(facts)) return false;
-  const abandoned = facts.previous?.start.abandoned?.consistentIndex ?? 0;
-  return Math.max(abandoned, ownContentOf(facts)?.facts.consistentIndex ?? 0) <= history.lastIndex;
+  return lastIndexInDatabase(facts) <= history.lastIndex;
 }
 
 /** Whether `db` is that of the last orderly stop. One from a backup was closed in order too, but other files show later entries. */

@@ -13,10 +13,11 @@ import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
 import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import { decodeWalMetadata } from "../../base/proto/wal.js";
 import type { MemberLocation } from "./other-location.js";
 import { readAlarms } from "./read-alarms.js";
 import { withHeldLog } from "../replay/held-log.js";
-import type { SalvageReport } from "../salvage/index.js";
+import { readMembership, type SalvageReport, type StoredMembership } from "../salvage/index.js";
 import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
 import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
 import { readLoggedMembers } from "./read-members.js";
@@ -72,12 +73,14 @@ export interface DirectoryFacts {
   readonly fileSystem: FileSystemFacts;
   /** The members according to the log. Read only for a cluster whose members are in no other file. */
   readonly loggedMembers: readonly Member[];
+  /** What a `db` that cannot be opened still says. One bad leaf is enough for that, unless the file has a list of its free pages. */
+  readonly remains: StoredMembership | undefined;
   /** What a start decides with; undefined when it fails before. */
   readonly start: StartFacts | undefined;
   /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
   readonly salvage?: {
     readonly report: SalvageReport;
-    readonly lastRevision: number;
+    readonly indexMin: number;
     readonly sources: readonly string[];
   };
   /** The places near the directory that have what it lacks; never empty. Added by `readWithNearbyFolders`. */
@@ -124,11 +127,13 @@ export async function readLayout(
 ): Promise<DirectoryFacts> {
   const platform = { disk, clock, log: silentLog };
   const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
+  const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
+  const isUnopened = db.state === "damaged" && content === undefined && db.refusal.code !== "DATA_DIR_UNUSABLE";
+  const remains = isUnopened ? await readMembership(disk, layout.dbPath) : undefined;
   const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
-    readLog(held, layout.walDir, segmentBytes, report),
+    readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? []),
   );
-  const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   const start =
     log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
   const whole = log.state === "ok" ? log.salvage : start?.facts.log;
@@ -146,6 +151,7 @@ export async function readLayout(
     hasLogFolder: (await disk.stat(layout.walDir)) !== undefined,
     snapshots: await readSnapshots(platform, layout.snapDir, log.state === "missing" ? undefined : log.history),
     db,
+    remains,
     previous,
     alarms:
       db.state === "locked"
@@ -193,16 +199,19 @@ async function readLog(
   folder: string,
   segmentBytes: number | undefined,
   report: OnLogProgress,
+  membersInDb: readonly string[],
 ): Promise<LogReading> {
+  const isInDb = (metadata: Uint8Array): boolean =>
+    membersInDb.includes(memberIdText(decodeWalMetadata(metadata).nodeId));
   if (!(await walExists(platform.disk, folder))) return { state: "missing" };
   try {
     const history = await readHistory(platform, folder, { segmentBytes, onProgress: report });
     const hasGap = history.segments.length < history.allSegments.length;
-    const salvage = hasGap ? (await salvageHistory(platform, folder, report)).history : history;
+    const salvage = hasGap ? (await salvageHistory(platform, folder, report, isInDb)).history : history;
     return { state: "ok", history, salvage };
   } catch (error) {
     if (!(error instanceof WalError) || error.code === "WAL_READ_IO") throw error;
-    const { history, damage } = await salvageHistory(platform, folder, report);
+    const { history, damage } = await salvageHistory(platform, folder, report, isInDb);
     const place = { segment: error.segment ?? "", offset: error.offset ?? 0, reason: error.detail };
     return { state: "damaged", refusal: refusalOf(error), history, damage: damage.length > 0 ? damage : [place] };
   }

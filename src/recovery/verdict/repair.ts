@@ -134,6 +134,7 @@ async function cutTornEnd(
   if (start?.log.damagedTail === undefined) return [];
   await markMissingEntries(platform.disk, layout, recovery);
   const { brokenCopy } = await repairWal(platform, layout.walDir);
+  if (brokenCopy === undefined) return [];
   return [
     `Cut off the torn end of the log after entry ${start.log.lastIndex}. The segment as it was is in ${brokenCopy}.`,
   ];

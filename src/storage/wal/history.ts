@@ -113,11 +113,14 @@ export async function readHistory(
 /**
  * Reads everything in a corrupted log that can still be read. Segments of another member or cluster, which a wrong copy may have put there, count as
  * damage: the log is that of the member to which most segments belong. So does an older segment under the name of a later one.
+ *
+ * @param isKnown whether another file names the member of this metadata. It decides where the segments do not
  */
 export async function salvageHistory(
   dependencies: ReadDependencies,
   folder: string,
   onProgress?: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void,
+  isKnown: (metadata: Uint8Array) => boolean = () => false,
 ): Promise<{ readonly history: LogHistory; readonly damage: readonly LogDamage[] }> {
   const allSegments = await listSegments(dependencies.disk, folder);
   const firstIndex = allSegments[0]?.index ?? 0;
@@ -172,7 +175,10 @@ export async function salvageHistory(
     }
   }
   const [own = log] = logs.toSorted(
-    (a, b) => b.segments.length - a.segments.length || Number(a.fitsName === false) - Number(b.fitsName === false),
+    (a, b) =>
+      b.segments.length - a.segments.length ||
+      Number(a.fitsName === false) - Number(b.fitsName === false) ||
+      Number(isKnown(b.metadata!)) - Number(isKnown(a.metadata!)),
   );
   // A segment gets its name only with its head, so one without a head has lost its content.
   if (lastRead !== allSegments.at(-1)?.name) own.sink.damage();
@@ -204,6 +210,11 @@ class SalvagedLog {
 /** The last entry that can be applied to a state with the effects of all entries up to `index`. */
 export function reachFrom(ranges: readonly IndexRange[], index: number): number {
   return ranges.find(({ low, high }) => low <= index + 1 && index < high)?.high ?? index;
+}
+
+/** The last entry whose state the log gives without any `db`; 0 for none. */
+export function reachOfLogAlone(history: Pick<LogHistory, "ranges" | "restoredAt"> | undefined): number {
+  return history?.restoredAt === 0 ? reachFrom(history.ranges, 0) : 0;
 }
 
 /** Collects a `LogHistory`. */

@@ -108,10 +108,11 @@ export async function survey(
 }
 
 /** Fewer damaged pages are not enough: one branch may hide all leaves. */
-function isLessDamaged({ damage, leaves }: State, than: State): boolean {
+function isLessDamaged({ damage, leaves, tables }: State, than: State): boolean {
   const shared = new Set(than.damage.map(({ page }) => page));
   const hidesNoMore = leaves.length >= than.leaves.length || damage.every(({ page }) => shared.has(page));
-  return damage.length < than.damage.length && hidesNoMore;
+  const savesTable = [...tables].some(([name, { isWhole }]) => isWhole && than.tables.get(name)?.isWhole === false);
+  return damage.length < than.damage.length && (hidesNoMore || savesTable);
 }
 
 function metaDamage({ path, metas }: DamagedFile): PageDamage[] {

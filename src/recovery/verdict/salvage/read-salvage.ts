@@ -17,14 +17,14 @@ export async function withSalvageFacts(
   if (facts.elsewhere !== undefined || !needsSalvage(facts)) return facts;
   const others = sources.filter((path) => path !== facts.layout.dbPath);
   try {
-    const { report, membership, lastRevision } = await withSalvage(
+    const { report, membership, indexMin } = await withSalvage(
       d,
       { ...salvageOptionsOf(facts), sources: others, onProgress },
-      (salvage) => ({ report: salvage.report, membership: salvage.membership, lastRevision: salvage.lastRevision }),
+      (salvage) => ({ report: salvage.report, membership: salvage.membership, indexMin: salvage.indexMin }),
     );
     // The damage may have hidden from a start whose file it is.
     if (membership !== undefined && isOfAnotherCluster(facts, membership)) return facts;
-    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, lastRevision, sources: others } };
+    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, indexMin, sources: others } };
   } catch (error) {
     if (error instanceof SalvageError && error.code === "SALVAGE_NOTHING") return facts;
     throw error;
@@ -36,5 +36,7 @@ function needsSalvage(facts: DirectoryFacts): boolean {
   if (db.state !== "damaged" || db.refusal.code === "DATA_DIR_UNUSABLE") return false;
   const { starts, refusal, recovery } = judge(facts);
   if (starts || refusal?.code === "DATA_DIR_NEWER" || isDatabaseForeign(facts, refusal)) return false;
+  // Without the index of db, only its pages can show that the log is an old copy.
+  if (db.content === undefined && facts.remains === undefined) return true;
   return recovery === undefined || lossAfter(facts, recovery.reach) !== null;
 }

@@ -18,6 +18,7 @@ import {
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
 import { historyOf, isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
+import { hasWholeLog } from "../../../recovery/verdict/members/judge-cluster.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
@@ -110,6 +111,54 @@ test("the log's exact state is offered after a salvage that loses keys, and need
   const verdict = judge(facts);
   assert.equal(verdict.recovery?.from, "salvage");
   assert.deepEqual(waysOf({ facts, verdict }), ["fix: keys", "recover-log: entries", "restore-backup: since-backup"]);
+});
+
+/** The directory after a crash, with an old copy of its log, and with these pages of `db` zeroed. */
+async function withOldLog(missingPuts: number, isLost: (page: Buffer) => boolean): Promise<Examined> {
+  const running = await startMember(machineOf((await used()).disk));
+  const old = running.disk.copy();
+  for (let i = 0; i < missingPuts; i++)
+    await timePassesUntil(running, running.member.writes.put(putRequest("late", "v")));
+  await running.clock.run(200);
+  const db = Buffer.from(running.disk.readAll(dbPath));
+  await stopMember(running);
+  for (let at = 0; at < db.length; at += 4096) if (isLost(db.subarray(at, at + 4096))) db.fill(0, at, at + 4096);
+  old.writeAll(dbPath, db);
+  const machine = machineOf(old);
+  const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(old)).facts));
+  return { facts, verdict: judge(facts) };
+}
+
+for (const [what, text] of Object.entries({ "a leaf": "k20", "its roots": "members_removed" })) {
+  test(`a db that has lost ${what} still shows that the log is an old copy`, async () => {
+    const { facts, verdict } = await withOldLog(60, (page) => page.includes(text));
+    assert.equal(verdict.kind, "lossy");
+    assert.equal(hasWholeLog(facts), false);
+  });
+}
+
+test("a salvage does not give up many keys to gain two entries", async () => {
+  const examined = await withOldLog(2, (page) => page.includes("k20"));
+  assert.equal(examined.verdict.recovery?.from, "log");
+  assert.deepEqual(waysOf(examined).slice(0, 2), ["fix: entries", "salvage-new-cluster: entries"]);
+});
+
+test("a member is not salvaged in place if only its db shows that the cluster has grown", async () => {
+  const { facts, verdict } = await withOldLog(60, (page) => page.includes("k20"));
+  const grown = judge({ ...facts, remains: { ...facts.remains!, members: [...facts.remains!.members, "a", "b"] } });
+  assert.deepEqual([verdict.recovery?.from, grown.recovery?.from], ["salvage", "log"]);
+  assert.equal(grown.recovery?.healedAt, facts.remains!.consistentIndex + 1);
+});
+
+test("the first segment of another member does not outweigh the own second one and db", async () => {
+  const { disk } = await used();
+  const { metadata } = historyOf((await examine(disk)).facts)!;
+  const segments = await segmentsOf(disk);
+  for (const segment of segments.slice(2)) await disk.removeFile(segment);
+  const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "other" });
+  await stopMember(other);
+  disk.writeAll(segments[0]!, other.disk.readAll(segments[0]!));
+  assert.deepEqual(historyOf((await examine(disk)).facts)?.metadata, metadata);
 });
 
 test("of two segments of different members, the own one is that whose entries fit its name", async () => {

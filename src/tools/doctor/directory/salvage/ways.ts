@@ -29,13 +29,11 @@ export function newClusterWays(facts: DirectoryFacts, { recovery }: Verdict): Wa
   return [newClusterWay(facts, title, losing("keys", `${lossSummary(loss)}; writes that only other members had`))];
 }
 
-/**
- * For a cluster of one whose log gives an exact state, while the remains of `db` have later writes: only the user can choose between the two.
- * An entry makes at most one revision, so a revision above the last index is such a write.
- */
+/** For a cluster of one that can get an exact state, while the remains of `db` have later writes: only the user can choose between the two. */
 export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
-  const loss = facts.salvage?.report.loss ?? null;
-  if (loss === null || recovery?.from !== "log" || facts.salvage!.lastRevision <= recovery.reach) return [];
+  if (facts.salvage === undefined || recovery === undefined || recovery.from === "salvage") return [];
+  const { loss, index } = facts.salvage.report;
+  if (loss === null || Math.max(index, facts.salvage.indexMin) <= recovery.reach) return [];
   const title = "Or make a new directory from what is left of db, which has some later writes but is no exact state";
   return [newClusterWay(facts, title, salvageLoss(facts, loss, recovery.reach))];
 }

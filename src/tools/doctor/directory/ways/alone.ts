@@ -7,6 +7,7 @@ import {
   type Verdict,
 } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
+import { reachOfLogAlone } from "../../../../storage/wal/history.js";
 import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
 import { commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
 
@@ -19,15 +20,9 @@ export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const recovery =
     verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null ? undefined : verdict.recovery;
   if (verdict.lost === null || (verdict.lost.entries === null && recovery !== undefined)) return fromDb;
-  const reach = recovery?.reach ?? reachOfLogAlone(facts);
+  const reach = recovery?.reach ?? reachOfLogAlone(historyOf(facts));
   const fromLog = recovery === undefined && reach > 0 ? [recoverFromLog(facts, reach)] : [];
   return [...recoverFromBackup(facts, reach), ...fromDb, ...fromLog, restoreBackup(facts, reach)];
-}
-
-/** The last entry whose state the log gives without any `db`; 0 for none. */
-function reachOfLogAlone(facts: DirectoryFacts): number {
-  const history = historyOf(facts);
-  return history?.restoredAt === 0 && history.ranges[0]?.low === 1 ? history.ranges[0].high : 0;
 }
 
 /** No file shows whether this state or a salvage has more of the keys right. */

@@ -52,6 +52,9 @@ const LARGE_HEAP = [
   "--retain-maps-for-n-gc=20",
 ];
 
+/** Of the progress, without a terminal. */
+const SEEDS_PER_LINE = 250;
+
 const HELP = `npm run sim -- [options]
   --seeds N          Number of seeds to run (100)
   --from S           First seed (1)
@@ -109,7 +112,6 @@ async function main(): Promise<number> {
   if (values.canaries) return runCanaries(settings);
   if (settings.canary !== undefined) return (await runCanary(settings, settings.canary)) ? 0 : 1;
   const campaign = await run(settings);
-  for (const violation of campaign.violations) console.log(describeViolation(settings, violation));
   console.log(describeCampaign(campaign));
   const missed = missedBy(campaign, settings.swarm);
   for (const situation of missed) console.log(`not reached in ${campaign.seeds} seeds: ${situation}`);
@@ -216,6 +218,8 @@ function run(settings: Settings): Promise<Campaign> {
         sums.processorMs += result.processorMs;
         if (result.violation !== undefined) violations.push(result);
         else if (Object.keys(result.counts).some((name) => name.startsWith(GIVEN_UP))) sums.givenUp++;
+        if (result.violation !== undefined && settings.canary === undefined)
+          console.log(describeViolation(settings, result));
         showProgress(done, seeds, violations.length, performance.now() - began);
         give(child);
       });
@@ -239,9 +243,10 @@ function startWorker(canary: Canary | undefined): ChildProcess {
 }
 
 function showProgress(done: number, seeds: number, violations: number, wallMs: number): void {
-  if (!process.stderr.isTTY) return;
   const perMinute = ((done / wallMs) * 60_000).toFixed(0);
-  process.stderr.write(`\r${done} of ${seeds} seeds, ${perMinute} per minute, ${violations} violations `);
+  const text = `${done} of ${seeds} seeds, ${perMinute} per minute, ${violations} violations`;
+  if (process.stderr.isTTY) process.stderr.write(`\r${text} `);
+  else if (done % SEEDS_PER_LINE === 0) console.error(text);
 }
 
 function clearProgress(): void {

@@ -62,7 +62,9 @@ export class BucketLaws {
     // A seal without a successor before it, in the cluster's own timeline, announces a gap.
     const isOwn = this.newest?.record.id === frame.timelineId && this.newest.record.clusterId === clusterId;
     const isFirstSeal = step === "create seal" && isOwn && this.newest.last?.successor === undefined;
-    if (isFirstSeal && history.isInLog(host, { clusterId, index: frame.first }))
+    // Only a log with the backup's last request proves that it continues the backup.
+    const needed = [frame.position.mark?.index ?? frame.first, frame.first];
+    if (isFirstSeal && needed.every((index) => history.isInLog(host, { clusterId, index })))
       this.#world.violated("needless-gap", `${host.name} ends the timeline, but its log has entry ${frame.first}`);
   }
 
@@ -132,7 +134,9 @@ export class BucketLaws {
     if (record.clusterId !== end.clusterId) return;
     if (record.start.index < end.index)
       this.#world.violated("no-gap", `${name} begins at entry ${record.start.index}, before ${end.index}`);
-    if (record.cause !== "gap") this.#world.violated("gap-reported", `${name} has the cause ${record.cause}`);
+    // A person repeats a hand-over whose response was lost.
+    if (record.cause !== "gap" && !(this.isHandedOver && record.cause === "hand-over"))
+      this.#world.violated("gap-reported", `${name} has the cause ${record.cause}`);
   }
 
   #checkWhole({ record, snapshots, frames, last }: TimelineSeen, { request, key }: Change): void {

@@ -32,7 +32,7 @@ export interface FrameSeen {
   readonly timelineId: string;
   readonly sequence: number;
   readonly first: number;
-  readonly position: { readonly index: number };
+  readonly position: { readonly index: number; readonly mark?: { readonly index: number } };
   readonly successor?: string;
   readonly entries: readonly { readonly type: number; readonly term: number; readonly data: Buffer }[];
 }

@@ -17,6 +17,8 @@ const FREQUENT: Readonly<Record<string, number>> = {
   "restore, read question": 80,
   "create frame": 8,
   "create probe": 20,
+  "read probe": 20,
+  "read retention": 8,
   "read frame": 20,
   "read timeline": 20,
   "read manifest": 8,
@@ -25,8 +27,10 @@ const FREQUENT: Readonly<Record<string, number>> = {
   "restore, read frame": 12,
   "restore, read timeline": 20,
 };
-/** These come only after many undisturbed seconds: a restore waits for the owner's answer, and retention counts running time. */
-const LATE_STEPS = /^remove|^restore, (?:create|\w+ snapshot|write manifest)/;
+/** These come only after many undisturbed seconds: a restore waits for the owner's answer. */
+const LATE_STEPS = /^restore, (?:create|\w+ snapshot|write manifest)/;
+/** These are also late, and so rare that every second one is interrupted. Otherwise a thousand seeds would reach them only by chance. */
+const RARE_STEPS = /^remove (?:merged|snapshot|manifest|timeline)|^create (?:seal|timeline)/;
 
 export class BackupNemesis {
   readonly #plan: BackupPlan;
@@ -145,9 +149,11 @@ export class BackupNemesis {
 
   #interrupt({ host, step }: Request): Fate | void {
     const [site, random] = [this.#site, this.#random];
+    const isRare = RARE_STEPS.test(step);
     const oneIn = this.#plan.interruptsOneIn * (FREQUENT[step] ?? 1);
-    const isActive = (): boolean => this.#cluster !== undefined || (this.#awaitsLateSteps && LATE_STEPS.test(step));
-    if (!isActive() || !site.hosts.includes(host!) || oneIn === 0 || !random.oneIn(oneIn)) return;
+    const isActive = (): boolean =>
+      this.#cluster !== undefined || (this.#awaitsLateSteps && (isRare || LATE_STEPS.test(step)));
+    if (!isActive() || !site.hosts.includes(host!) || oneIn === 0 || !random.oneIn(isRare ? 2 : oneIn)) return;
     const { process } = host!.machine;
     const soon = (ms: number, act: () => void): void =>
       void site.scheduler.after(ms, undefined, () => isActive() && !process!.gone && act());

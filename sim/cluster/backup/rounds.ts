@@ -99,7 +99,7 @@ export class Rounds {
     }
     if (this.#stage.plan.interruptsOneIn === 0) return;
     this.#nemesis.awaitLateSteps();
-    await world.pass(losesDisks ? 3 * WATCH_MS : WATCH_MS);
+    await world.pass(losesDisks ? 3 * WATCH_MS : 2 * WATCH_MS);
   }
 
   async #calmLoss(): Promise<void> {

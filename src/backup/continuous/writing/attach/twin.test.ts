@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { answersAs, AT_START, step } from "./ownership.js";
+import { answersAs, AT_START, step } from "../../../service/index.js";
 
 test("a rejected twin does not answer as the owner when the backup has grown past its log", () => {
   const look = { kind: "look", tenure: "t", owner: { clusterId: "c", needsLeader: true }, isLeader: true } as const;

@@ -17,6 +17,7 @@ const FREQUENT: Readonly<Record<string, number>> = {
   "restore, read question": 80,
   "create frame": 8,
   "create probe": 20,
+  "remove frame": 5,
   "read probe": 20,
   "read retention": 8,
   "read frame": 20,
@@ -27,8 +28,8 @@ const FREQUENT: Readonly<Record<string, number>> = {
   "restore, read frame": 12,
   "restore, read timeline": 20,
 };
-/** These come only after many undisturbed seconds: a restore waits for the owner's answer. */
-const LATE_STEPS = /^restore, (?:create|\w+ snapshot|write manifest)/;
+/** These come only after many undisturbed seconds: a restore waits for the owner's answer, and retention counts running time. */
+const LATE_STEPS = /^remove frame|^restore, (?:create|\w+ snapshot|write manifest)/;
 /** These are also late, and so rare that every second one is interrupted. Otherwise a thousand seeds would reach them only by chance. */
 const RARE_STEPS = /^remove (?:merged|snapshot|manifest|timeline)|^create (?:seal|timeline)/;
 

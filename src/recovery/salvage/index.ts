@@ -16,5 +16,5 @@ export type { OnSalvageProgress, SalvagePhase } from "./pace.js";
 export type { Fate, KeyLoss, LostRevisions, SalvageLoss, SalvageReport, TableLoss } from "./report.js";
 export { damageLines, lossLines, lossSummary, salvageJson, salvageLines } from "./report-text.js";
 export { withSalvage, type Salvage, type SalvageDependencies, type SalvageOptions } from "./salvage.js";
-export { readMembership, type StoredMembership } from "./stored-membership.js";
+export { readRemains, type Remains, type StoredMembership } from "./stored-membership.js";
 export type { KnownCluster } from "./tables.js";

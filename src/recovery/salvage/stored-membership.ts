@@ -8,6 +8,9 @@ import { readRoot, type Root } from "./file/state.js";
 /** The IDs of the members in hexadecimal, after an entry. */
 export type StoredMembership = Pick<DatabaseFacts, "members" | "removedMembers" | "consistentIndex">;
 
+/** `records` has the stored form of each member; none if a part of them is lost. */
+export type Remains = StoredMembership & { readonly records: readonly Uint8Array[] };
+
 /** Undefined if a part of it is lost. */
 export function membershipOf({ tables, index }: Pick<Root, "tables" | "index">): StoredMembership | undefined {
   const [members, removed] = [tables.get(BUCKETS.members), tables.get(BUCKETS.membersRemoved)];
@@ -15,15 +18,18 @@ export function membershipOf({ tables, index }: Pick<Root, "tables" | "index">):
   return { members: [...members.rows.keys()], removedMembers: [...removed.rows.keys()], consistentIndex: index };
 }
 
-/** That of the newest transaction whose root is readable. No page with keys is read. @throws DiskError */
-export async function readMembership(disk: Disk, path: string): Promise<StoredMembership | undefined> {
+/** Reads the newest transaction whose root is readable. No page with keys is read. @throws DiskError */
+export async function readRemains(disk: Disk, path: string): Promise<Remains | undefined> {
   const opened = await disk.open(path, "read");
   try {
     const file = new DamagedFile(opened, path, await opened.size());
     for (const meta of file.metas) {
       const root = readRoot(file, meta.root);
-      if ("tables" in root)
-        return membershipOf(root) ?? { members: [], removedMembers: [], consistentIndex: root.index };
+      if (!("tables" in root)) continue;
+      const membership = membershipOf(root);
+      if (membership === undefined)
+        return { members: [], removedMembers: [], consistentIndex: root.index, records: [] };
+      return { ...membership, records: [...root.tables.get(BUCKETS.members)!.rows.values()] };
     }
     return undefined;
   } finally {

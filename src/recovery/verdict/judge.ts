@@ -7,7 +7,7 @@
  */
 import { majorityOf } from "../../base/majority.js";
 import { followConfChange } from "../../storage/membership/logged-members.js";
-import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { decodeMember, memberIdText, type Member } from "../../storage/membership/member.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { reachFrom, reachOfLogAlone, type LogHistory } from "../../storage/wal/history.js";
@@ -22,9 +22,9 @@ import {
   type StartFacts,
   type StartPlan,
 } from "../../server/member/start/start-plan.js";
-import { lossSummary, type StoredMembership } from "../salvage/index.js";
+import { lossSummary, type Remains, type StoredMembership } from "../salvage/index.js";
 import { findConditions, type Condition } from "./conditions.js";
-import type { DatabaseContent, Refusal } from "./read-database.js";
+import { orNothing, type DatabaseContent, type Refusal } from "./read-database.js";
 import { refusalOf, type DirectoryFacts } from "./read-directory.js";
 
 /**
@@ -202,7 +202,7 @@ export function ownContentOf(facts: DirectoryFacts): DatabaseContent | undefined
   return content === undefined || isOfAnotherCluster(facts, content.facts) ? undefined : content;
 }
 
-function ownRemainsOf(facts: DirectoryFacts): StoredMembership | undefined {
+function ownRemainsOf(facts: DirectoryFacts): Remains | undefined {
   return facts.remains === undefined || isOfAnotherCluster(facts, facts.remains) ? undefined : facts.remains;
 }
 
@@ -229,10 +229,6 @@ export function historyOf({ log, start }: DirectoryFacts): LogHistory | undefine
 
 function countMembers(facts: DirectoryFacts): number {
   const history = historyOf(facts);
-  const { members = [], consistentIndex = 0 } = ownRemainsOf(facts) ?? {};
-  // The cluster may have grown in entries that the log has lost.
-  if (members.length > 1 && consistentIndex > reachFrom(history?.ranges ?? [], history?.ranges[0]?.low ?? 0))
-    return members.length;
   const known = storedMembersOf(facts).length;
   if (known > 0) return known;
   if (history !== undefined) return memberCountOf(history);
@@ -245,8 +241,15 @@ export function membersOf(facts: DirectoryFacts): readonly Member[] {
   return stored.length > 0 ? stored : facts.loggedMembers;
 }
 
+/** The members in the remains of `db`, if they may have changed in entries that the log has lost. */
+function membersBeyondLog(facts: DirectoryFacts): Member[] {
+  const { records = [], consistentIndex = 0 } = ownRemainsOf(facts) ?? {};
+  if (consistentIndex <= (historyOf(facts)?.ranges[0]?.high ?? 0)) return [];
+  return records.flatMap((record) => orNothing(() => decodeMember(record)));
+}
+
 function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
-  const inDb = ownContentOf(facts)?.members ?? [];
+  const inDb = ownContentOf(facts)?.members ?? membersBeyondLog(facts);
   if (inDb.length > 0) return inDb;
   const { snapshots = [], unrecorded = [] } = facts.start ?? {};
   const newest = [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0];
@@ -299,7 +302,7 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
     states.push({ from: "previous", index: facts.previous.content.facts.consistentIndex });
   }
   if (start?.received !== undefined) states.push({ from: "received", index: start.received.consistentIndex });
-  if (reachOfLogAlone(history) > 0) states.push({ from: "log", index: 0 });
+  if (reachOfLogAlone(history) > 0 && !losesChangeOfMembers(facts, history!)) states.push({ from: "log", index: 0 });
   // Without a log the ID of the cluster is unknown. Only a cluster of one can do without it.
   if (identityOf(facts).cluster === null && memberCount !== 1) return undefined;
   let best: Recovery | undefined;
@@ -311,14 +314,27 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   return best;
 }
 
-/** A salvage, if it gains more entries over `other` than it loses revisions. With a loss, a member of a larger cluster would differ from the others. */
+/** Whether the log alone would bring back earlier members. The founder of a cluster that has grown would then lead alone. */
+function losesChangeOfMembers(facts: DirectoryFacts, history: LogHistory): boolean {
+  const [reach, members] = [reachOfLogAlone(history), membersOf(facts)];
+  if (reach >= lastKnownIndex(facts) || members.length === 0) return false;
+  const kept = memberIds(
+    undefined,
+    history.changes.filter(({ index }) => index <= reach),
+  );
+  return kept.length !== members.length || members.some(({ id }) => !kept.includes(id));
+}
+
+/** A salvage, if it keeps more entries than `other`. With a loss, a member of a larger cluster would differ from the others. */
 function orSalvage(facts: DirectoryFacts, other: Recovery | undefined, memberCount: number): Recovery | undefined {
   if (facts.salvage === undefined) return other;
   const { index, loss } = facts.salvage.report;
   if (memberCount > 1 && (loss !== null || identityOf(facts).cluster === null)) return other;
   const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
   const lostRevisions = loss?.revisions.reduce((sum, { low, high }) => sum + high - low + 1, 0) ?? 0;
-  if (other !== undefined && other.reach >= reach - lostRevisions) return other;
+  // If only the remains of db show later entries, those may be very few, so they must outnumber the lost revisions.
+  const isNearEnd = other?.reach === lastKnownIndex({ ...facts, remains: undefined, salvage: undefined });
+  if (other !== undefined && other.reach >= reach - (isNearEnd ? lostRevisions : 0)) return other;
   // The log is repaired after db. If it has lost entries, the leader must be changed, as for any other repair.
   const end = lastKnownIndex(facts);
   const log = facts.log.state === "ok" ? facts.log.history : undefined;
@@ -387,7 +403,9 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
 /** It acknowledges a write before a learner has it. */
 function isOnlyVoter(facts: DirectoryFacts): boolean {
   const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);
-  return voters.length === 1 && voters[0] === ownerOf(facts);
+  // Without a log, the remains of db may be those of the voter.
+  const owner = identityOf(facts).member === null && facts.remains !== undefined ? voters[0] : ownerOf(facts);
+  return voters.length === 1 && voters[0]!.id === owner?.id;
 }
 
 /** What a cluster of one loses if it keeps the entries up to `reach`; null for nothing. */

@@ -129,7 +129,7 @@ function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent 
 }
 
 /** A start does not read the members in `db`, so a malformed one is no reason to refuse. */
-function orNothing<Value>(decode: () => Value): Value[] {
+export function orNothing<Value>(decode: () => Value): Value[] {
   try {
     return [decode()];
   } catch (error) {

@@ -17,7 +17,7 @@ import { decodeWalMetadata } from "../../base/proto/wal.js";
 import type { MemberLocation } from "./other-location.js";
 import { readAlarms } from "./read-alarms.js";
 import { withHeldLog } from "../replay/held-log.js";
-import { readMembership, type SalvageReport, type StoredMembership } from "../salvage/index.js";
+import { readRemains, type SalvageReport, type Remains } from "../salvage/index.js";
 import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
 import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
 import { readLoggedMembers } from "./read-members.js";
@@ -74,15 +74,17 @@ export interface DirectoryFacts {
   /** The members according to the log. Read only for a cluster whose members are in no other file. */
   readonly loggedMembers: readonly Member[];
   /** What a `db` that cannot be opened still says. One bad leaf is enough for that, unless the file has a list of its free pages. */
-  readonly remains: StoredMembership | undefined;
+  readonly remains: Remains | undefined;
   /** What a start decides with; undefined when it fails before. */
   readonly start: StartFacts | undefined;
   /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
-  readonly salvage?: {
-    readonly report: SalvageReport;
-    readonly indexMin: number;
-    readonly sources: readonly string[];
-  };
+  readonly salvage?:
+    | {
+        readonly report: SalvageReport;
+        readonly indexMin: number;
+        readonly sources: readonly string[];
+      }
+    | undefined;
   /** The places near the directory that have what it lacks; never empty. Added by `readWithNearbyFolders`. */
   readonly elsewhere?: readonly MemberLocation[];
   /** Whether the user has turned the search for them off. The printed commands then do so, too. */
@@ -129,7 +131,7 @@ export async function readLayout(
   const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
   const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   const isUnopened = db.state === "damaged" && content === undefined && db.refusal.code !== "DATA_DIR_UNUSABLE";
-  const remains = isUnopened ? await readMembership(disk, layout.dbPath) : undefined;
+  const remains = isUnopened ? await readRemains(disk, layout.dbPath) : undefined;
   const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
     readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? []),

@@ -143,11 +143,14 @@ test("a salvage does not give up many keys to gain two entries", async () => {
   assert.deepEqual(waysOf(examined).slice(0, 2), ["fix: entries", "salvage-new-cluster: entries"]);
 });
 
-test("a member is not salvaged in place if only its db shows that the cluster has grown", async () => {
+test("a member is not repaired in place if only its db shows that the cluster has grown", async () => {
   const { facts, verdict } = await withOldLog(60, (page) => page.includes("k20"));
-  const grown = judge({ ...facts, remains: { ...facts.remains!, members: [...facts.remains!.members, "a", "b"] } });
-  assert.deepEqual([verdict.recovery?.from, grown.recovery?.from], ["salvage", "log"]);
-  assert.equal(grown.recovery?.healedAt, facts.remains!.consistentIndex + 1);
+  assert.equal(verdict.recovery?.from, "salvage");
+  for (const isLearner of [false, true]) {
+    const added = Buffer.from(JSON.stringify({ id: 10, peerURLs: ["http://other:2380"], isLearner }));
+    const grown = judge({ ...facts, remains: { ...facts.remains!, records: [...facts.remains!.records, added] } });
+    assert.deepEqual([grown.recovery, grown.kind], [undefined, isLearner ? "lossy" : "rebuildable"]);
+  }
 });
 
 test("the first segment of another member does not outweigh the own second one and db", async () => {

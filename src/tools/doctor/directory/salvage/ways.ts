@@ -35,7 +35,9 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
   const { loss, index } = facts.salvage.report;
   if (loss === null || Math.max(index, facts.salvage.indexMin) <= recovery.reach) return [];
   const title = "Or make a new directory from what is left of db, which has some later writes but is no exact state";
-  return [newClusterWay(facts, title, salvageLoss(facts, loss, recovery.reach))];
+  // It is ranked like the exact state, and so comes after that.
+  const rank = salvageLoss(facts, loss, recovery.reach).loss;
+  return [newClusterWay(facts, title, { ...salvageLoss(facts, loss, index), loss: rank })];
 }
 
 function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): WayOut {

@@ -14,6 +14,7 @@ import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { parseArgs } from "node:util";
 import * as grpc from "@grpc/grpc-js";
+import { NODE_FLAGS } from "../../src/cli/start/role.js";
 import { attack, endsAs } from "../grpc/hostile.js";
 import { HOSTILE_SCRIPTS } from "../grpc/hostile-table.js";
 import { PROJECT } from "../support/binaries.js";
@@ -120,9 +121,13 @@ async function main(): Promise<void> {
   if (values.good !== undefined) return beGood(Number(values.good));
   const total = Number(values.frames);
   const scripts = HOSTILE_SCRIPTS.filter(({ name }) => name.includes(values.only));
-  const child = spawn(process.execPath, ["--expose-gc", join(PROJECT, "dist/test/grpc/hostile-server.js")], {
-    stdio: ["pipe", "pipe", "inherit"],
-  });
+  const child = spawn(
+    process.execPath,
+    [...NODE_FLAGS.server, "--expose-gc", join(PROJECT, "dist/test/grpc/hostile-server.js")],
+    {
+      stdio: ["pipe", "pipe", "inherit"],
+    },
+  );
   const port = Number(String((await once(child.stdout, "data"))[0]));
   const server = new Process(child.pid!);
   const good = new GoodClient(port);

@@ -69,6 +69,15 @@ export function decideSpace(given: SpaceFacts): SpaceDecision | undefined {
   return waitFor("corrupt-alarm", "the database is not compacted or defragmented while the CORRUPT alarm is active");
 }
 
+/** The empty space within pages that a defragmentation is going to free. */
+export function packableBytes(
+  slackBytes: number,
+  facts: Pick<SpaceFacts, "quotaBytes" | "fruitless" | "misjudged">,
+): number {
+  const isGivenUp = Math.max(facts.fruitless, facts.misjudged) >= FRUITLESS_MAX;
+  return isGivenUp || slackBytes < TIGHT_GAIN_SHARE * facts.quotaBytes ? 0 : slackBytes;
+}
+
 /** Work for the whole cluster is left to one member: the one with the lowest ID that can do it. */
 function isInCharge({ selfId, isCurrent, peers }: SpaceFacts): boolean {
   return isCurrent && !peers.some(({ id, space, hasLeader }) => id < selfId && space !== undefined && hasLeader);

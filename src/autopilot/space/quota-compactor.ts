@@ -25,6 +25,7 @@ export class QuotaCompactor implements QuotaGuard {
   readonly #member: Member;
   readonly #space: Space;
   readonly #peers: SpacePeers;
+  readonly #packableBytes: () => number;
   readonly #gate: WriteGate;
   /** The longest time for which a write is delayed, or a compaction waits for a watcher. */
   readonly #delayMsMax: number;
@@ -43,12 +44,13 @@ export class QuotaCompactor implements QuotaGuard {
   /** Size of the file and what the disk has left for it, as last measured; Infinity if that is unknown. */
   capacityBytes = Infinity;
 
-  constructor(run: Run, member: Member, peers: SpacePeers) {
+  constructor(run: Run, member: Member, peers: SpacePeers, packableBytes: () => number) {
     const { space } = member;
     this.#run = run;
     this.#member = member;
     this.#space = space;
     this.#peers = peers;
+    this.#packableBytes = packableBytes;
     this.#delayMsMax = 2 * run.context.options.electionMs;
     this.#quotaBytes = space.quotaBytes;
     this.#levels = levelsOf(this.#quotaBytes, 0);
@@ -94,7 +96,9 @@ export class QuotaCompactor implements QuotaGuard {
   }
 
   #overrunLimit(overdueMs?: number): number {
-    return overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes, overdueMs);
+    // Half-empty pages raise no alarm while they wait for a defragmentation, as long as all their data fits the quota.
+    const liveBytes = Math.min(this.#floorBytes, this.#filledBytes() - this.#packableBytes());
+    return overrunLimitOf(this.#space.quotaBytes, liveBytes, this.capacityBytes, overdueMs);
   }
 
   onCommit(): void {

@@ -7,7 +7,7 @@ import type { SpaceReport } from "../report.js";
 import type { Run } from "../run.js";
 import type { Answer } from "../survey.js";
 import { savedAt } from "./decide-compaction.js";
-import { decideSpace, type SpaceDecision, type SpaceFacts } from "./decide-space.js";
+import { decideSpace, packableBytes, type SpaceDecision, type SpaceFacts } from "./decide-space.js";
 import { LargestPrefixes } from "./largest-prefixes.js";
 import { QuotaCompactor } from "./quota-compactor.js";
 import { RevisionAges } from "./revision-ages.js";
@@ -35,7 +35,9 @@ export class SpacePart implements RunningPart {
     this.#run = run;
     this.#member = member;
     this.#peers = new SpacePeers(run, member);
-    this.#compactor = new QuotaCompactor(run, member, this.#peers);
+    this.#compactor = new QuotaCompactor(run, member, this.#peers, () =>
+      packableBytes(this.#slackBytes(), { ...this.#attempts(), quotaBytes: member.space.quotaBytes }),
+    );
   }
 
   report(): SpaceReport {
@@ -87,18 +89,26 @@ export class SpacePart implements RunningPart {
       quotaBytes: space.quotaBytes,
       fileBytes: space.fileBytes,
       usedBytes,
-      packedBytes: usedBytes - (compactRevision === this.#packedAt ? 0 : this.#compactor.slackBytes),
+      packedBytes: usedBytes - this.#slackBytes(),
       floorBytes: this.#compactor.floorBytes,
       isMakingRoom: this.#compactor.isWorking,
       diskBytes,
       isDefragmenting: space.isDefragmenting,
       hasClaimed: this.#claimsTurn,
       sinceDefragmentationMs: now - this.#defragmentedAt,
-      fruitless: this.#fruitless.count(now),
-      misjudged: this.#misjudged.count(now),
+      ...this.#attempts(),
       hasRetention: options.autoCompaction !== undefined,
       hourOldRevision: this.#ages.onRound(now, revision, compactRevision),
     };
+  }
+
+  #slackBytes(): number {
+    return this.#member.space.compactRevision === this.#packedAt ? 0 : this.#compactor.slackBytes;
+  }
+
+  #attempts(): Pick<SpaceFacts, "fruitless" | "misjudged"> {
+    const now = this.#run.context.platform.clock.now();
+    return { fruitless: this.#fruitless.count(now), misjudged: this.#misjudged.count(now) };
   }
 
   async #diskBytes(): Promise<number> {

@@ -86,6 +86,10 @@ try {
     const ms = await timeOf(page, address, ready);
     if (ms > VIEW_MS_MAX) process.exitCode = 1;
     console.log(`${name}: ${Math.round(ms)} ms, ${processorMs(open.child.pid) - before} ms of them on a processor`);
+    if (name !== "timeline") continue;
+    // The first chart comes while the changes are still being read. Otherwise the rest would count for a later view.
+    const rest = await timeOf(page, "timeline?index=1", "ol.requests");
+    console.log(`rest of the first read of the changes: ${Math.round(rest)} ms`);
   }
   const status = readFileSync(`/proc/${open.child.pid}/status`, "utf8");
   const memory = Number(/VmHWM:\s+(\d+) kB/.exec(status)?.[1]) * 1024;

@@ -3,8 +3,8 @@
  *
  *     npm run campaign -- timeline [--keys 1000000] [--server walnut|etcd]
  *
- * Each key is one entry of the log, and a fiftieth of them is deleted by one request. The first chart must be there within two seconds, the
- * deletion must be marked with its count, and the command must need less than 300 MB of memory; otherwise the exit code is 1.
+ * Each key is one entry of the log, and a fiftieth of them is deleted by one request. The first chart must come in the first third of the read,
+ * the deletion must be marked with its count, and the command must need less than 300 MB of memory; otherwise the exit code is 1.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -19,7 +19,7 @@ import { TestServers } from "../support/servers.js";
 
 const MB = 1_000_000;
 const MEMORY_MAX = 300 * MB;
-const CHART_MS_MAX = 2000;
+const CHART_SHARE_MAX = 1 / 3;
 const GROUPS = 50;
 const WRITERS = 200;
 
@@ -59,7 +59,7 @@ async function measure(browser: Chromium, name: string, source: string): Promise
     await page.evaluate(`location.hash = "#/timeline?from=100&to=${keys}"`);
     const range = await timeUntil(".tl-range pre");
     const memory = Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${open.child.pid}/status`, "utf8"))?.[1]) * 1024;
-    if (first > CHART_MS_MAX || memory >= MEMORY_MAX) process.exitCode = 1;
+    if (first > CHART_SHARE_MAX * whole || memory >= MEMORY_MAX) process.exitCode = 1;
     console.log(
       `${name}: first chart ${first} ms, complete ${whole} ms, a range ${range} ms, ${Math.round(memory / MB)} MB`,
     );

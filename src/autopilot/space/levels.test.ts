@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { overrunLimitOf } from "./levels.js";
+import { excusedBytesOf, overrunLimitOf } from "./levels.js";
 
 /** With a quota of 1,000. */
 const CASES: [title: string, floor: number, capacity: number, limit: number][] = [
@@ -18,4 +18,8 @@ test("for a minute only the disk limits the file, unless live data fills the quo
   assert.equal(overrunLimitOf(1_000, 0, 9_625, 59_999), 9_000);
   assert.equal(overrunLimitOf(1_000, 0, 9_625, 60_000), 2_000);
   assert.equal(overrunLimitOf(1_000, 980, 9_625, 0), 0);
+});
+
+test("half-empty pages are excused only on a disk with room for a defragmentation", () => {
+  assert.deepEqual([excusedBytesOf(300, 1_000, 3_250), excusedBytesOf(300, 1_000, 2_100)], [300, 0]);
 });

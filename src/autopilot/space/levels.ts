@@ -50,6 +50,14 @@ export function overrunLimitOf(
   return Math.min(overdueMs < CATCH_UP_MS ? Infinity : OVERRUN_FACTOR * quotaBytes, capacityBytes - copyBytes);
 }
 
+/**
+ * How much of the empty space within pages raises no alarm. The estimate includes leases, so it is limited. On a small disk, a larger file could
+ * take the room that its defragmentation needs.
+ */
+export function excusedBytesOf(packableBytes: number, quotaBytes: number, capacityBytes: number): number {
+  return capacityBytes < (OVERRUN_FACTOR + COPY_FACTOR) * quotaBytes ? 0 : Math.min(packableBytes, quotaBytes / 2);
+}
+
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */
 export function levelsOf(quotaBytes: number, floorBytes: number): Levels {
   const isFull = floorBytes >= FULL_SHARE * quotaBytes;

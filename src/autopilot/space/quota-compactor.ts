@@ -11,7 +11,7 @@ import { CodedError } from "../../base/errors.js";
 import type { MeasuredHistory, Member, QuotaGuard, Space } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCompaction, queryFor, savedAt, type CompactionDecision } from "./decide-compaction.js";
-import { CLEAR_SHARE, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
+import { CLEAR_SHARE, excusedBytesOf, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
 import type { SpacePeers } from "./space-peers.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -97,7 +97,8 @@ export class QuotaCompactor implements QuotaGuard {
 
   #overrunLimit(overdueMs?: number): number {
     // Half-empty pages raise no alarm while they wait for a defragmentation, as long as all their data fits the quota.
-    const liveBytes = Math.min(this.#floorBytes, this.#filledBytes() - this.#packableBytes());
+    const excusedBytes = excusedBytesOf(this.#packableBytes(), this.#space.quotaBytes, this.capacityBytes);
+    const liveBytes = Math.min(this.#floorBytes, this.#filledBytes() - excusedBytes);
     return overrunLimitOf(this.#space.quotaBytes, liveBytes, this.capacityBytes, overdueMs);
   }
 

@@ -157,21 +157,20 @@ test("a burst of writes raises the alarm at the quota, also if live data had alm
   }
 });
 
-test("half-empty pages raise no alarm during a slow defragmentation, until their data fills the quota", async (t) => {
+test("half-empty pages raise no alarm during a slow defragmentation, up to half of the quota", async (t) => {
   const pilot = await Pilot.start(t, QUOTA);
-  const { maintenance } = pilot.member;
+  const { space, maintenance } = pilot.member;
   t.mock.method(maintenance, "defragment", () => new Promise(() => undefined));
   const value = "v".repeat(400);
-  let keys = 0;
   const writing = async (): Promise<void> => {
-    for (; keys < 2_000; keys++) {
+    for (let keys = 0; keys < 2_000; keys++) {
       for (const key of [`kept/${keys}`, "overwritten"]) await pilot.put(key, value);
       if (keys % 10 === 0) await pilot.pass(250);
     }
   };
   await assert.rejects(writing, { code: "SERVER_NO_SPACE" });
-  const share = (keys * (value.length + 64)) / QUOTA.quotaBytes;
-  assert.ok(share > 0.75 && share < 1, `the alarm came at ${share} of the quota`);
+  const share = space.usedBytes / QUOTA.quotaBytes;
+  assert.ok(share > 1.4 && share < 1.55, `the alarm came at ${share} of the quota`);
 });
 
 test("the alarm stays after few keys are deleted, and while the disk has no room for a copy", async (t) => {

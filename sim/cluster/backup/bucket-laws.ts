@@ -147,7 +147,8 @@ export class BucketLaws {
       );
     const [oldest] = snapshots;
     if (oldest === undefined) return fail("no-gap", "has no snapshot");
-    if (oldest.index !== record.start.index && !this.#isPast(oldest.at))
+    // A process that was paused dates its snapshot late, so a later snapshot may show how old it is.
+    if (oldest.index !== record.start.index && !snapshots.some(({ at }) => this.#isPast(at)))
       fail("retention", `begins with ${oldest.key}, within the time to keep`);
     for (const snapshot of snapshots) {
       if (!snapshot.isWhole) fail("no-gap", `has no file that matches ${snapshot.key}`);

@@ -82,6 +82,7 @@ type Rule<Event> = readonly [
 const always = (): boolean => true;
 const isFree = ({ finding }: View): boolean => finding === "empty" || finding === "granted";
 export const isConflict = (finding: Finding): boolean => finding === "conflict" || finding === "parted";
+const cannotAct = ({ finding, isLeader }: View): boolean => finding === "behind" || !isLeader;
 
 /** Only a backup without new writes is taken back. Against a restore at the same addresses, whose revision clients may know, this log needs writes. */
 function mayTakeBack({ counts, isUnchecked }: View): boolean {
@@ -112,9 +113,11 @@ function isInDoubt(view: View, { held, origin }: Ownership): boolean {
   );
 }
 
-/** A leader that is behind may have another history. If it answered as the owner, the real owner would take itself for a copy. */
-const mustWait = (view: View, state: Ownership): boolean =>
-  view.isLeader ? view.finding === "behind" : isInDoubt(view, state);
+/** A leader that is behind a backup that it does not hold may have another history. Its answer would make the real owner take itself for a copy. */
+function mustWait(view: View, state: Ownership): boolean {
+  const isHolder = state.phase === "owner" && state.held === view.tenure;
+  return cannotAct(view) && (isInDoubt(view, state) || (view.isLeader && !isHolder));
+}
 
 /** Whether the owner's answer still counts. If the backup has grown since and the member is not in doubt, its own cluster wrote those frames. */
 const wasAnswered = (view: View, state: Ownership): boolean =>
@@ -145,11 +148,11 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
     ["The original has writes, and the backup has none.", isWronged, "cleared", "begin"],
     ["Neither the original nor the backup has writes.", isOriginal, "asking", "note-dispute", "ask"],
     ["The owner has answered this member before.", wasAnswered, "rejected", "note-dispute", "reject"],
-    ["A leader is behind, or another member is in doubt.", mustWait, "asking"],
+    ["A member that may not be the owner cannot act.", mustWait, "asking"],
     ["A leader is in doubt.", isInDoubt, "asking", "note-dispute", "ask"],
     ["The log is proven, and the process has led from its start.", isFirstLook, "owner", "continue", "check"],
     ["The log is proven.", (v) => v.finding === "proven", "owner", "continue"],
-    ["The member does not lead.", (v) => !v.isLeader, "owner"],
+    ["The member is behind or does not lead.", cannotAct, "owner"],
     ["The log is unproven.", always, "owner", "begin"],
   ],
   want: [["A member is about to force a cluster or to restore.", always, "asking", "ask"]],

@@ -128,7 +128,7 @@ async function countSinceRestore(d: BackupDependencies, own: OwnLog, newest: New
     const { position } = await newest.timeline.head(succession);
     return { own: await countOwn(d, own, 0), backup: await countBackup(newest, position.index), holder: undefined };
   }
-  if (record.cause !== "restore" || !(await Timeline.numbers(d)).includes(record.number - 1)) return undefined;
+  if (record.cause !== "restore" || record.number === 1) return undefined;
   const former = await Timeline.open(d, record.number - 1);
   if (former.record.clusterId !== own.clusterId) return undefined;
   const { position } = await former.head(await former.end());

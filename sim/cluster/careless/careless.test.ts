@@ -20,6 +20,7 @@ const FOUND = [
   [278, "the first choice counts the writes that a waiting member has not applied"],
   [728, "an owner takes its backup back from a fork right after the oldest snapshot"],
   [1708, "the first choice counts the writes that a forced clone has replaced"],
+  [289788114, "a timeline that has lost its record before a restore is still counted, and kept"],
 ] as const;
 
 for (const [seed, title] of FOUND)

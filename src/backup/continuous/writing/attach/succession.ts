@@ -49,6 +49,10 @@ export async function commitTimeline(
   isForOtherHistory?: boolean,
 ): Promise<boolean> {
   if (previous !== undefined && !(await seal(d, previous, record, isForOtherHistory))) return false;
+  // Without its record, a timeline that is no longer the newest would be removed as a leftover.
+  const former = previous?.timeline;
+  if (former?.fault !== undefined && former.record.clusterId !== UNKNOWN_CLUSTER)
+    await d.store.create(timelineKey(former.number), encodeRecord(former.record));
   if (await d.store.create(timelineKey(record.number), encodeRecord(record))) return true;
   return (await Timeline.open(d, record.number)).record.id === record.id;
 }

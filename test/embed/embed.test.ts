@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
-import test, { type TestContext } from "node:test";
+import test, { after, type TestContext } from "node:test";
 import { HANG_MS } from "../../src/base/testing/until.js";
 import { type ClientTls, Walnut, type WalnutOptions } from "../../src/embedding/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
@@ -16,11 +16,10 @@ import { installPacked } from "../support/packed.js";
 import { readAnswer, connectTls } from "../support/tls-client.js";
 import { fingerprint } from "../support/tree.js";
 
-function folderFor(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-embed-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
+// The hooks of a test run in their order, so its folder would be removed while its member still writes.
+const root = mkdtempSync(join(tmpdir(), "walnut-embed-"));
+after(() => rmSync(root, { recursive: true, force: true }));
+const newFolder = (): string => mkdtempSync(join(root, "test-"));
 
 async function started(t: TestContext, options: WalnutOptions): Promise<Walnut> {
   const walnut = await Walnut.start(options);
@@ -51,7 +50,7 @@ function examples(): Example[] {
 }
 
 test("the package as it is published has every export, its types and its command; the examples run on it", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const { exports, bin } = installPacked(folder, ["@grpc/grpc-js", "@types"]);
   for (const [name, { types, default: code }] of Object.entries(exports)) {
     for (const file of [types, code])
@@ -106,7 +105,7 @@ test("the package as it is published has every export, its types and its command
 // ---- members in this process --------------------------------------------------------------------------------------
 
 test("two members in one process are independent, and can be restarted", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const options = (name: string): WalnutOptions => ({ dataDir: join(folder, name), member: { name } });
   for (const round of [1, 2]) {
     const both = [await started(t, options("one")), await started(t, options("two"))] as const;
@@ -127,8 +126,8 @@ test("two members in one process are independent, and can be restarted", async (
   }
 });
 
-test("a process exits after its member was stopped, and keeps running while a member runs", (t) => {
-  const folder = folderFor(t);
+test("a process exits after its member was stopped, and keeps running while a member runs", () => {
+  const folder = newFolder();
   const main = JSON.stringify(join(PROJECT, "dist/src/embedding/index.js"));
   const program = (end: string): string =>
     `import { Walnut } from ${main}; const walnut = await Walnut.start({ dataDir: ${JSON.stringify(folder)} }); ${end}`;
@@ -141,7 +140,7 @@ test("a process exits after its member was stopped, and keeps running while a me
 });
 
 test("a rejected start leaves no open handles and no files", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const first = await started(t, { dataDir: join(folder, "one") });
   const port = { dataDir: join(folder, "two"), listenClientUrls: ["http://127.0.0.1:0", first.clientUrls[0]!] };
   await assert.rejects(Walnut.start(port), { code: "PORT_IN_USE" });
@@ -162,7 +161,7 @@ test("a rejected start leaves no open handles and no files", async (t) => {
 });
 
 test("a program's member serves clients over TLS, with given certificates or a self-signed one", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const authority = TestAuthority.for(t);
   const { certificate, key } = authority.issue({ hosts: ["localhost", "127.0.0.1"] });
   const walnut = await started(t, {
@@ -208,7 +207,7 @@ test("a program's member serves clients over TLS, with given certificates or a s
 });
 
 test("invalid TLS options are rejected before anything is opened or created", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const { certificate, key } = TestAuthority.for(t).issue();
   const pair: ClientTls = { certFile: certificate.path, keyFile: key.path };
   const start = (clientTls: ClientTls, options: Partial<WalnutOptions> = {}): Promise<Walnut> =>
@@ -255,7 +254,7 @@ test("invalid TLS options are rejected before anything is opened or created", as
 });
 
 test("a disk failure is reported once, and the member acknowledges nothing more", async (t) => {
-  const folder = folderFor(t);
+  const folder = newFolder();
   const real = nodePlatform();
   const state = { broken: false };
   const disk: typeof real.disk = Object.create(real.disk, {

@@ -51,7 +51,7 @@ export function overrunLimitOf(
 }
 
 /**
- * How much of the empty space within pages raises no alarm. The estimate includes leases, so it is limited. On a small disk, a larger file could
+ * How much of the empty space within pages raises no alarm. It is an estimate, so it is limited. On a small disk, a larger file could
  * take the room that its defragmentation needs.
  */
 export function excusedBytesOf(packableBytes: number, quotaBytes: number, capacityBytes: number): number {

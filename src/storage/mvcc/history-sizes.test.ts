@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { BUCKETS } from "./backend.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { storeFixture } from "./testing/fixture.js";
 
@@ -27,6 +28,17 @@ test("a version is freed at the revision that replaces it, and a tombstone one l
   const live: string[] = [];
   await s.during(s.store.visitLiveKeys((key, bytes) => live.push(`${latin1FromBytes(key)} ${bytes}`)));
   assert.deepEqual(live, [`a ${LARGE_BYTES}`, `c ${LARGE_BYTES}`]);
+});
+
+test("leases count as data, and not as space that a defragmentation would free", async (t) => {
+  const s = await storeFixture(t, { engine: makeBoltEngine() });
+  s.backend.createBucket(BUCKETS.lease);
+  for (let i = 0; i < 20_000; i++)
+    s.backend.put(BUCKETS.lease, bytesFromLatin1(`${i}`.padStart(8)), new Uint8Array(13));
+  await s.during(s.backend.defragment());
+  const used = s.backend.dataBytes;
+  const { totalBytes } = await s.during(s.store.measureHistory(EVERYTHING));
+  assert.ok(Math.abs(totalBytes! - used) < 0.06 * used, `${totalBytes} measured, ${used} in use`);
 });
 
 for (const valueBytes of [10, 900, 2_100, 4_100, 30_000]) {

@@ -18,7 +18,7 @@ export interface Saving {
 export interface HistorySizes {
   /** Both numbers ascend. */
   readonly savings: readonly Saving[];
-  /** Size of all revisions; undefined if the scan has ended early, because it had found enough. */
+  /** Size of all revisions and leases; undefined if the scan has ended early, because it had found enough. */
   readonly totalBytes: number | undefined;
 }
 
@@ -66,7 +66,12 @@ export function* measureHistory(store: MeasuredStore, { enoughBytes, stepBytes }
     return true;
   });
   if (freed > (savings.at(-1)?.bytes ?? 0)) savings.push({ revision: freedAt, bytes: freed });
-  return { savings, totalBytes: isComplete ? totalBytes : undefined };
+  if (!isComplete) return { savings, totalBytes: undefined };
+  yield* scanBucket(store.backend.reader(BUCKETS.lease), (_key, start, end, _value, valueStart, valueEnd) => {
+    totalBytes += packedBytesOf(end - start + valueEnd - valueStart);
+    return true;
+  });
+  return { savings, totalBytes };
 }
 
 /** Visits the keys in the order of their last changes. Those that are changed during the scan may be left out. */

@@ -308,6 +308,7 @@ const EXPECTED_FILES = [
   /^member\/snap\/db$/,
   /^member\/backup-lag\.txt$/,
   /^member\/(?:restored-from|backup-in-use|autopilot|events)\.json$/,
+  /^autopilot-offer\.json$/, // of a member that was stopped without a quorum: the commands show what it waited for
   /^fixtures\/(client|peer)\/(cert|key)\.pem$/,
 ];
 

@@ -128,10 +128,10 @@ export const COMPACTION_PAUSE_MS = 10;
 export const COMPACTION_BATCH_BYTES_MAX = mebibytes(2);
 
 /**
- * Revocations of expired leases that may be proposed at the same time: each is an entry, and requests of clients are queued after them. With 1,000 one
- * put in a hundred waited 59 to 78 ms while 100,000 leases expired in ten seconds; with 250 it waits 23 to 38 ms, and no lease ends later.
+ * Revocations of expired leases that may be proposed at the same time: each is an entry, and requests of clients are queued after them.
+ * Fewer would delay the expiry where commits are slow; etcd allows 16. The campaign `leases` checks both the expiry and the latency of puts.
  */
-export const REVOCATIONS_IN_FLIGHT_MAX = 250;
+export const REVOCATIONS_IN_FLIGHT_MAX = 100;
 
 /** Interval between checkpoints of the remaining time of long leases, and leases per checkpoint entry (as in etcd). */
 export const LEASE_CHECKPOINT_MS = 300_000;

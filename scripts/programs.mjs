@@ -12,20 +12,37 @@ export const CAMPAIGNS = {
   mishaps: program(
     "dist/test/campaigns/mishaps.js",
     "damages 1,000 data directories, and checks the verdicts of doctor",
-    "6 min",
+    "14 min",
   ),
   repair: program(
     "--disable-warning=WalnutWarning dist/test/campaigns/repair.js",
     "lets each mishap happen to a member with autopilot",
+    "3 min",
   ),
-  salvage: program("dist/test/campaigns/salvage.js", "salvages 1,200 databases with random damage"),
-  "salvage-large": program("dist/test/campaigns/salvage-large.js", "salvages a db of 2 GB within a limit on memory"),
-  recover: program("dist/test/campaigns/recover.js", "compares replays of the log with the hashes that etcd reported"),
-  "wal-bits": program("dist/test/campaigns/wal-bits.js", "flips every bit of a log, and cuts it at every byte"),
+  salvage: program("dist/test/campaigns/salvage.js", "salvages 1,200 databases with random damage", "5 min"),
+  "salvage-large": program(
+    "dist/test/campaigns/salvage-large.js",
+    "salvages a db of 2 GB within a limit on memory",
+    "2 min",
+  ),
+  recover: program(
+    "dist/test/campaigns/recover.js",
+    "compares replays of the log with the hashes that etcd reported",
+    "40 s",
+  ),
+  "wal-bits": program(
+    "dist/test/campaigns/wal-bits.js",
+    "flips every bit of a log, and cuts it at every byte",
+    "4 min",
+  ),
   "wal-torn": program("dist/test/campaigns/wal-torn.js", "opens every subset of the sectors of a torn save"),
   "wal-crash": program("dist/test/campaigns/wal-crash.js", "cuts the power at each disk operation of the log"),
-  "bolt-crashes": program("dist/test/campaigns/bolt-crashes.js", "cuts the power at each disk operation of db"),
-  "bolt-flips": program("dist/test/campaigns/bolt-flips.js", "flips 200,000 bits of db"),
+  "bolt-crashes": program(
+    "dist/test/campaigns/bolt-crashes.js",
+    "cuts the power at each disk operation of db",
+    "2 min",
+  ),
+  "bolt-flips": program("dist/test/campaigns/bolt-flips.js", "flips 200,000 bits of db", "12 min"),
   strace: program("dist/test/faults/strace.js", "makes system calls on the data directory fail", "5 min"),
   differential: program("dist/test/compat/differential.js", "sends random requests for keys to etcd and Walnut"),
   "watch-differential": program("dist/test/compat/watch-differential.js", "compares random watches with etcd"),
@@ -45,12 +62,12 @@ export const CAMPAIGNS = {
   ownership: program(
     "--max-old-space-size=8192 dist/sim/cluster/ownership/main.js",
     "tries every order of nine events between two clusters and one backup",
-    "6 min",
+    "3 min",
   ),
   neighbours: program(
     "dist/test/campaigns/neighbours.js",
     "floods a prefix that has a quota, while another application writes",
-    "10 min",
+    "5 min",
   ),
   explanations: program(
     "dist/sim/cluster/incidents/main.js",
@@ -64,16 +81,20 @@ export const CAMPAIGNS = {
     "runs an archiver beside etcd, and limits its cost to etcd",
     "over 10 min",
   ),
-  "hostile-clients": program("dist/test/compat/hostile-clients.js", "opens 100,000 hostile connections to a member"),
+  "hostile-clients": program(
+    "dist/test/compat/hostile-clients.js",
+    "opens 100,000 hostile connections to a member",
+    "4 min",
+  ),
   "http2-fuzz": program("dist/test/campaigns/http2-fuzz.js", "feeds random frames to HTTP/2", "1 min"),
   "http2-hostile": program(
     "dist/test/campaigns/http2-hostile.js",
     "sends 10 million hostile frames, with limits on memory and latency",
     "5 to 15 min",
   ),
-  "leader-kill": program("dist/test/cluster/leader-kill.js", "kills the leader under load 100 times"),
-  mixed: program("dist/test/cluster/mixed.js", "makes 100,000 puts in clusters of etcd and Walnut"),
-  rolling: program("dist/test/cluster/rolling.js", "replaces etcd with Walnut and back during 100,000 puts"),
+  "leader-kill": program("dist/test/cluster/leader-kill.js", "kills the leader under load 100 times", "10 min"),
+  mixed: program("dist/test/cluster/mixed.js", "makes 100,000 puts in clusters of etcd and Walnut", "3 min"),
+  rolling: program("dist/test/cluster/rolling.js", "replaces etcd with Walnut and back during 100,000 puts", "3 min"),
   linearizable: program(
     "dist/test/cluster/linearizable.js",
     "checks the history of clients while members are killed and paused",
@@ -84,7 +105,11 @@ export const CAMPAIGNS = {
     "partitions a cluster, and drops and delays its packets; needs root",
     "3 min",
   ),
-  learner: program("dist/test/cluster/learner.js", "sends 80 MB to a learner, with a limit on the latency of puts"),
+  learner: program(
+    "dist/test/cluster/learner.js",
+    "sends 80 MB to a learner, with a limit on the latency of puts",
+    "80 s",
+  ),
   space: program("dist/test/cluster/space.js", "writes 4 GB into a quota of 200 MB, with autopilot"),
   autopilot: program(
     "dist/test/cluster/autopilot/main.js",
@@ -129,6 +154,7 @@ export const CAMPAIGNS = {
   mirror: program(
     "dist/test/campaigns/mirror.js",
     "takes a client's mirror through cut connections, compactions and a kill",
+    "40 s",
   ),
   "watch-hold": program("dist/bench/watch-hold.js", "checks 10,000 watchers beside a client that hangs", "90 s"),
   leases: program("dist/test/campaigns/leases.js", "lets 100,000 leases expire in time under load", "30 s"),
@@ -147,16 +173,23 @@ export const CAMPAIGNS = {
   timeline: program(
     "dist/test/campaigns/timeline.js",
     "limits the times of the timeline on a million requests; needs Chromium",
+    "1 min",
   ),
   kubernetes: program(
     "dist/test/campaigns/kubernetes.js",
     "undoes deleted namespaces; takes the folder of Kubernetes' programs",
+    "4 min",
   ),
   "prefix-quota": program(
     "dist/test/campaigns/prefix-quota.js",
     "floods an API server, with and without a quota; takes the folder of Kubernetes' programs",
+    "1 min",
   ),
-  "bolt-go": program("dist/test/campaigns/bolt-go.js", "lets Go's bbolt and Walnut change one file in turns; needs Go"),
+  "bolt-go": program(
+    "dist/test/campaigns/bolt-go.js",
+    "lets Go's bbolt and Walnut change one file in turns; needs Go",
+    "4 min",
+  ),
   "memory-limit": program(
     "dist/test/campaigns/memory-limit.js",
     "runs members under a limit of 512 MiB; needs root and cgroup v1",
@@ -189,7 +222,7 @@ export const CAMPAIGNS = {
   installs: program(
     "node dist/test/package/installs/main.js",
     "installs the package with each package manager, Bun and Deno",
-    "a few min",
+    "4 min",
   ),
 };
 

@@ -341,3 +341,28 @@ test("a wrong or absent key names the object and the flag, and no point", async 
     );
   }
 });
+
+test("the oldest timeline stays for the time to keep although its record is lost, and is then removed", async () => {
+  const options = { timing: { upkeepMs: 3000, keepMs: 60_000 } };
+  let f = await BackupFixture.start(options);
+  const { objects } = f.store;
+  const restart = async (seconds: number): Promise<void> => {
+    await f.stop();
+    f = await BackupFixture.start({ ...options, machine: f.running, objects });
+    await f.write(seconds);
+  };
+  const oldest = (): string[] => keysOf(objects, /^(log|snapshots)\/000001/);
+  await f.write(3);
+  await f.pass(2);
+  objects.set(f.store.keys("log/").at(-1)!, new Uint8Array(1)); // so the next start begins a timeline
+  await restart(15);
+  assert.equal(f.backup.state.timeline, 2);
+  const before = oldest();
+  assert.ok(objects.delete("timelines/000001.json") && before.length > 0);
+  await restart(7);
+  assert.deepEqual(oldest(), before);
+  await f.pass(70);
+  await restart(7);
+  assert.deepEqual(oldest(), []);
+  await f.stop();
+});

@@ -49,7 +49,7 @@ export async function commitTimeline(
   isForOtherHistory?: boolean,
 ): Promise<boolean> {
   if (previous !== undefined && !(await seal(d, previous, record, isForOtherHistory))) return false;
-  // Without its record, a timeline that is no longer the newest would be removed as a leftover.
+  // Without its record, a timeline that is no longer the newest would not be listed.
   const former = previous?.timeline;
   if (former?.fault !== undefined && former.record.clusterId !== UNKNOWN_CLUSTER)
     await d.store.create(timelineKey(former.number), encodeRecord(former.record));

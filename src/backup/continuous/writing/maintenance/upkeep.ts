@@ -90,14 +90,15 @@ export class Upkeep {
       this.#d.log.info("removing an old timeline from the backup", { timeline: numbers[0] });
       await store.remove([timelineKey(numbers.shift()!)]);
     }
-    if ((numbers[0] ?? 1) === 1) return;
-    for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, numbers[0]!);
+    // A missing record alone does not show that a timeline is old: the record may have been lost.
+    const firstKept = Math.min(numbers[0] ?? 0, firstNeeded);
+    if (firstKept > 1) for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, firstKept);
   }
 
   /** The newest timeline that is known to have begun before the retention time, and still has a snapshot; 0 if there is none. */
   async #firstNeededTimeline(numbers: readonly number[]): Promise<number> {
     const expired = this.#ages?.expired;
-    if (expired === undefined || numbers.indexOf(expired.timeline) < 1) return 0;
+    if (expired === undefined || expired.timeline === 1 || !numbers.includes(expired.timeline)) return 0;
     const timeline = await Timeline.open(this.#d, expired.timeline);
     return timeline.record.id === expired.timelineId && (await timeline.snapshots()).length > 0 ? timeline.number : 0;
   }

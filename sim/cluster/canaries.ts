@@ -520,8 +520,8 @@ export const CANARIES: readonly Canary[] = [
       change("src/server/member/log/proposals.js", 'scope !== "this leader"', "true"),
       change(
         "src/server/member/leases/lease-expirer.js",
-        "await this.#d.consensus.confirmLeadership(); this.#confirmedAt = asked;",
-        "this.#confirmedAt = asked;",
+        "await this.#d.consensus.confirmLeadership(); this.#confirmedAt =",
+        "this.#confirmedAt =",
       ),
     ],
   },

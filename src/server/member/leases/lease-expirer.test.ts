@@ -109,6 +109,18 @@ test("the leader revokes expired leases after a majority has confirmed its leade
   p.end();
 });
 
+for (const roundTripMs of [450, 5_000]) {
+  test(`leases expire if a confirmation takes ${roundTripMs} ms`, async () => {
+    const p = new Fixture();
+    p.expirer.onLeadership(true);
+    p.grant(1, 10);
+    p.confirm = () => new Promise((resolve) => void p.clock.after(roundTripMs, resolve));
+    await p.clock.run(10_400 + roundTripMs);
+    assert.deepEqual(new Set(p.proposed.map(({ id }) => id)), new Set([1n]));
+    p.end();
+  });
+}
+
 test("no lease is revoked while leadership is not confirmed", async () => {
   const p = new Fixture();
   p.grant(1, 10);

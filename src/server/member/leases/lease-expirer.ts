@@ -79,7 +79,7 @@ export class LeaseExpirer {
   /** Checkpoints that were proposed and may not be applied yet. They would undo a renewal that does not follow them in the log. */
   readonly #proposed = new Map<bigint, LeaseCheckpoint>();
   #checkpointAt = 0;
-  /** Start time of the last successful confirmation of leadership. */
+  /** When the last confirmation of leadership arrived. With distant members or a slow disk, it takes longer than it is valid. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
 
   constructor(d: LeaseExpirerDependencies, options: LeaseExpirerOptions) {
@@ -243,9 +243,8 @@ export class LeaseExpirer {
     try {
       this.#loadExpired();
       if (this.#due.length > 0) {
-        const asked = this.#d.clock.now();
         await this.#d.consensus.confirmLeadership();
-        this.#confirmedAt = asked;
+        this.#confirmedAt = this.#d.clock.now();
         this.#proposeRevocations();
       }
       if (this.#options.checkpoints) await this.#checkpoint();

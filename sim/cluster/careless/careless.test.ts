@@ -21,6 +21,7 @@ const FOUND = [
   [728, "an owner takes its backup back from a fork right after the oldest snapshot"],
   [1708, "the first choice counts the writes that a forced clone has replaced"],
   [289788114, "a timeline that has lost its record before a restore is still counted, and kept"],
+  [289789234, "a snapshot is taken again if the store loses the newest frames during its upload"],
 ] as const;
 
 for (const [seed, title] of FOUND)

@@ -288,7 +288,9 @@ export class Writer implements ChainHolder {
     const { log, store, totals } = this.#d;
     const { number: timeline, id, cause } = chain.timeline.record;
     const { index, at } = chain.head.position;
-    if (this.#maintainer?.timeline.record.id !== id) this.#endMaintainer();
+    // Lost frames are written again with other entries, so an unfinished snapshot would name the wrong frame as its next one.
+    const hasLostFrames = index < this.#durable.index;
+    if (hasLostFrames || this.#maintainer?.timeline.record.id !== id) this.#endMaintainer();
     const fields = { url: store.url, timeline, index };
     if (began?.isGap) {
       totals.gaps++;

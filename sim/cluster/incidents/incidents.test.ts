@@ -11,3 +11,15 @@ test("doctor explains most elections of 60 runs with several faults, and nothing
   }
   assert.ok(lead > 0);
 });
+
+for (const [seed, fault] of [
+  [289788326, "a follower that the former leader lost afterwards"],
+  [289788444, "a stall after the former leader's restart"],
+  [289788882, "a pause right after the hand-over"],
+  [289789248, "a disk that hung after a wait for a processor in a container"],
+] as const) {
+  test(`an election is not blamed on ${fault}`, async () => {
+    const { wrong, elections } = await runIncidentSeed(seed);
+    assert.deepEqual({ wrong, elections }, { wrong: [], elections: 1 });
+  });
+}

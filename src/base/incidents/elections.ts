@@ -72,7 +72,7 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
   const reasons = transfersOf(records, election);
   if (reasons.includes("disk")) {
     const text = `${member} handed over because its disk was stalled.`;
-    return maybeStall(records, election, election.former, 0) ?? { cause: "disk", member, text };
+    return maybeStall(records, election, election.former, SLACK_SHARE) ?? { cause: "disk", member, text };
   }
   if (reasons.includes("entries")) {
     const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
@@ -92,7 +92,7 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
 /** The leader ran, but lost its followers: through the network, or through their own faults. */
 function maybeCutOff(records: Records, election: Election): Reason | undefined {
   const { former, formerTerm, span } = election;
-  const silences = records.silencesOf(former, span).filter(({ term }) => term === formerTerm);
+  const silences = records.silencesOf(former, span).filter(({ term, at }) => term === formerTerm && at < election.at);
   // A follower that was lost long before has not ended the leadership.
   const recent = silences.filter(({ at }) => at >= span.at);
   const mutual = silences.filter((silence) => records.isMutual(former, silence));
@@ -123,12 +123,17 @@ const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAI
 /** @param during a period that the stall must reach into */
 function maybeStall(
   records: Records,
-  { span, formerTerm, at: electedAt }: Election,
+  { span, former, formerTerm, at: electedAt }: Election,
   id: string,
   share: number,
   during = span,
 ): Reason | undefined {
+  // After a restart, the former leader had no leadership to lose.
+  const restart = eventsOf(records.of(id), "start").find(
+    ({ term, at }) => id === former && term >= formerTerm && at >= span.at,
+  );
   const [longest] = eventsOf(records.of(id), "stall")
+    .filter((stall) => restart === undefined || stall.at < restart.at)
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);

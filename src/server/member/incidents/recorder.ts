@@ -170,13 +170,14 @@ export class Recorder {
     const client = measured === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
     const cause = measured === "client" && client === undefined ? "unknown" : measured;
     const last = this.#stall;
+    const isSame = cause === last?.cause && lackedCpu === last.lackedCpu;
     if (last === undefined) this.#toldMs = 0;
-    else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && cause !== last.cause) {
+    else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && !isSame) {
       // When the cause changes during a delay, a new stall begins.
       [this.#stall, this.#toldMs] = [undefined, this.#toldMs + last.ms];
       this.#onEnd(last);
     }
-    this.#isSettled = cause === last?.cause && cause !== "unknown";
+    this.#isSettled = isSame && (cause !== "unknown" || lackedCpu === true);
     // A throttled member may have lost seconds since the tick began.
     const at = Math.round(clock.wallNow() - (clock.now() - since) + this.#toldMs);
     const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });

@@ -62,7 +62,7 @@ try {
 } finally {
   await removeGroups(basename(folder));
   await removeSwap(folder); // fails while a group with a memory limit has pages there
-  rmSync(join(folder, "disks"), { recursive: true, force: true });
+  for (const name of ["disks", "swap"]) rmSync(join(folder, name), { recursive: true, force: true });
   if (process.exitCode === 0) rmSync(folder, { recursive: true });
   else console.error(`The logs are in ${folder}.`);
 }

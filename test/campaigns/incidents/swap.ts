@@ -1,7 +1,7 @@
 /** The swap file of a run. Swap belongs to the whole machine, so it is on only during a trial. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sh } from "./shell.js";
 
@@ -21,9 +21,11 @@ export async function addSwap(folder: string): Promise<string> {
   return sh(script, join(folder, "swap"));
 }
 
-/** Removes that file, if there is one. Its pages return to memory, so that no later trial waits for them. */
+/**
+ * Turns that file off, if it is on. Its pages return to memory, so that no later trial waits for them. The file stays, because discarding its
+ * blocks can stall the disk that all members share.
+ */
 export async function removeSwap(folder: string): Promise<void> {
   const file = join(folder, "swap");
   if (readFileSync("/proc/swaps", "utf8").includes(`/${basename(folder)}/swap`)) await sh('swapoff "$1"', file);
-  rmSync(file, { force: true });
 }

@@ -225,6 +225,18 @@ const bad: readonly (readonly [
     [grants("m3", "m1", 1)],
   ],
   [
+    "a request for votes in a term that is not durable",
+    "I6-sync-before-promise",
+    [...running, state("m2", 2, "m2", 2, "candidate")],
+    [{ kind: "sent", member: "m2", message: { type: "voteRequested", term: 2, index: 2, logTerm: 1 } }],
+  ],
+  [
+    "a request for votes with an entry that is not durable",
+    "I6-sync-before-promise",
+    [...running, appended("m2", entry(3, 1)), durable("m2", 2, "m2", 2)],
+    [{ kind: "sent", member: "m2", message: { type: "voteRequested", term: 2, index: 3, logTerm: 1 } }],
+  ],
+  [
     "a leader on votes that are not durable",
     "I6-sync-before-promise",
     [...ALL.map((member) => started(member)), durable("m1", 1, "m1", 0), state("m2", 1, "m1", 0)],

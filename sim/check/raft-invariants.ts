@@ -7,9 +7,8 @@
  * I3  A leader has every entry that was committed in an earlier term.
  * I4  A committed entry never changes, on any member.
  * I5  Term, vote and commit index of a member never go back, including restarts if they were durable; nor does its log. There is one vote per term.
- * I6  A message that promises durability (a vote, an accepted append, a response to a client) is sent after the sync. A leader has a majority of durable
- *     votes, and a committed entry is durable on a majority. (A request for votes promises nothing: the candidate counts its own vote only when it is
- *     durable.)
+ * I6  A message that promises durability (a vote, a request for votes, an accepted append, a response to a client) is sent after the sync. A leader has a
+ *     majority of durable votes, and a committed entry is durable on a majority.
  * I7  A member applies only entries that are committed and durable on its own disk.
  * I9  A snapshot of index N is recorded only when the store has reached N.
  * I11 Equal applied index means equal contents.
@@ -41,6 +40,8 @@ export interface HardState {
 
 /** Messages that contain a promise. Others need not be reported. */
 export type Promising =
+  /** "I stand in this term only once, and my log has this entry." */
+  | { readonly type: "voteRequested"; readonly term: number; readonly index: number; readonly logTerm: number }
   /** "You have my vote in this term." */
   | { readonly type: "voteGranted"; readonly to: MemberName; readonly term: number }
   /** "My log equals yours up to this index", be it by entries or by a snapshot. */
@@ -389,6 +390,16 @@ export class RaftInvariants {
   #sent(member: MemberName, message: Promising): void {
     const record = this.#record(member);
     const broken = (detail: string): void => this.#report("I6-sync-before-promise", member, detail);
+    if (message.type === "voteRequested") {
+      const { term, index, logTerm } = message;
+      // With a later durable term it never leads this one, whatever the responses are.
+      if (record.durable.term > term) return;
+      if (record.durableVotes.get(term) !== member) broken(`asks for votes in term ${term}, which is not durable`);
+      // An entry of this term is the winner's, and may have replaced the promised one.
+      else if (!record.holdsDurably(index, logTerm) && record.termAt(record.lastIndex) !== term)
+        broken(`asks for votes with entry ${index} of term ${logTerm}, which is not durable`);
+      return;
+    }
     if (message.type === "appendAccepted") {
       const { term, index, to } = message;
       // An earlier promise that was still in transit refers to a log that may have been replaced since.

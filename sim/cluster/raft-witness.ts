@@ -184,11 +184,13 @@ export class RaftWitness {
     this.#observe({ kind: "durable", member, lastIndex: life.lastIndex, ...hardStateOf(state) });
   }
 
-  onSend(machine: Machine, { type, reject, term, to, index }: Message): void {
+  onSend(machine: Machine, { type, reject, term, to, index, logTerm }: Message): void {
     if (reject) return;
     const member = this.#lives.get(machine)?.name;
     if (member === undefined) return;
-    if (type === MessageType.voteResponse) {
+    if (type === MessageType.vote) {
+      this.#observe({ kind: "sent", member, message: { type: "voteRequested", term, index, logTerm } });
+    } else if (type === MessageType.voteResponse) {
       this.#observe({ kind: "sent", member, message: { type: "voteGranted", to: nameOf(to), term } });
     } else if (type === MessageType.appendResponse) {
       this.#observe({ kind: "sent", member, message: { type: "appendAccepted", to: nameOf(to), term, index } });

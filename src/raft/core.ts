@@ -11,8 +11,8 @@
  *
  * Invariants:
  * - `term` never decreases; `vote` changes from one member to another only together with the term.
- * - Messages that promise durability (a vote, an acknowledged append) are collected in `messagesAfterAppend` and are sent only when the promised data
- *   is on disk. The member's own vote and acknowledgement take the same path, addressed to itself.
+ * - Messages that promise durability (`promisesDurability`) are collected in `messagesAfterAppend` and are sent only when the promised data is on
+ *   disk. The member's own vote and acknowledgement take the same path, addressed to itself.
  * - All other messages are collected in `messages` and may be sent at once.
  * - The log contains at most one unapplied configuration change: the next one must come after `pendingConfIndex`.
  */
@@ -47,7 +47,7 @@ import { idText, NONE } from "./ids.js";
 import { answerConfirmedReads, stepLeader } from "./leader.js";
 import { RaftLog } from "./log.js";
 import type { RaftLogger } from "./logger.js";
-import { messageTypeName, voteResponseOf } from "./message-kinds.js";
+import { messageTypeName, promisesDurability, voteResponseOf } from "./message-kinds.js";
 import { allVoters, type VoteResult } from "./quorum.js";
 import { ReadQueue, type ReadState } from "./read-index.js";
 import { broadcastAppend, sendPendingAppends } from "./replication.js";
@@ -180,6 +180,8 @@ export class RaftCore implements RaftState {
   }
 
   #tickElection(): void {
+    // Nobody is asked before the candidate's own vote is durable. If that time counted, slow disks would never elect a leader.
+    if (this.role === "candidate" && !this.tracker.votes.has(this.id)) return;
     this.electionElapsed++;
     if (this.electionElapsed < this.electionTimeout || !this.isPromotable()) return;
     this.electionElapsed = 0;
@@ -347,11 +349,7 @@ export class RaftCore implements RaftState {
       from: message.from === NONE ? this.id : message.from,
       term: isVote ? message.term : forwarded ? 0 : this.term,
     };
-    if (
-      type === MessageType.appendResponse ||
-      type === MessageType.voteResponse ||
-      type === MessageType.preVoteResponse
-    ) {
+    if (promisesDurability(type)) {
       this.messagesAfterAppend.push(sent);
     } else {
       invariant(

@@ -55,6 +55,19 @@ export function isResponseMessage(type: MessageType): boolean {
   return RESPONSES.has(type);
 }
 
+/**
+ * Whether the message may leave only when the sender's term, vote and log are durable. A request for votes promises a term and a log: a candidate that
+ * lost them in a crash could lead that term twice, or win by a vote for entries that it no longer has.
+ */
+export function promisesDurability(type: MessageType): boolean {
+  return (
+    type === MessageType.appendResponse ||
+    type === MessageType.vote ||
+    type === MessageType.voteResponse ||
+    type === MessageType.preVoteResponse
+  );
+}
+
 /** The response type for a vote or pre-vote request. */
 export function voteResponseOf(request: typeof MessageType.vote | typeof MessageType.preVote): MessageType {
   return request === MessageType.vote ? MessageType.voteResponse : MessageType.preVoteResponse;

@@ -163,6 +163,20 @@ test("a leader's appends may be sent before the write, a follower's responses an
   assert.deepEqual([typesOf(vote.messages), vote.earlyMessages], [[MessageType.voteResponse], 0]);
 });
 
+test("a request for votes waits for the write, and so does the candidate's election timeout", () => {
+  const candidate = memberOf(3);
+  candidate.node.campaign();
+  const { messages, earlyMessages, mustSync } = candidate.node.ready();
+  assert.deepEqual([typesOf(messages), earlyMessages, mustSync], [[MessageType.vote, MessageType.vote], 0, true]);
+  for (let ticks = 0; ticks < 100; ticks++) candidate.node.tick();
+  candidate.node.advance();
+  assert.deepEqual(candidate.tick(9), []);
+  assert.deepEqual(
+    candidate.tick(1).map(({ term }) => term),
+    [2, 2],
+  );
+});
+
 test("a batch is sent as one message to each follower, and is contiguous in the log", () => {
   const member = memberOf(2);
   member.lead();

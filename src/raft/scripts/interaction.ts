@@ -20,6 +20,7 @@
  *     crash ID [commit=INDEX]    restarts the member from its storage; unsent messages and unfinished work are lost, and so
  *                                is, if given, the commit index after INDEX, which is not synced on its own
  *     json ID     shows the status as JSON
+ *     real-order  from here on, requests for votes wait for the write, as they do outside of scripts (see `recorded-order.ts`)
  *
  * Members are numbered from 1 in the order of their creation. The state of a member is the concatenated data of all entries that it has
  * applied.
@@ -54,6 +55,7 @@ import { isEmptySnapshot } from "../snapshots.js";
 import { MemoryStorage } from "../storage.js";
 import { describeProgressMap } from "../tracker.js";
 import { mustHave, ScriptOutput, ShownError } from "./output.js";
+import { inRecordedOrder } from "./recorded-order.js";
 import { argumentValue, parseBool, parseId, parseUint, ScriptError, type Command } from "./script-file.js";
 
 /** etcd raft's texts for errors that may be part of the output. */
@@ -134,6 +136,7 @@ export class Interaction {
   /** Messages that were sent and neither delivered nor dropped. */
   #network: Message[] = [];
   readonly #output = new ScriptOutput();
+  #hasRealOrder = false;
 
   /** @throws ScriptError */
   run(command: Command): string {
@@ -263,6 +266,9 @@ export class Interaction {
       }
       case "crash":
         this.#crash(this.#first(command), argumentValue(command, "commit"));
+        return;
+      case "real-order":
+        this.#hasRealOrder = true;
         return;
       case "json":
         this.#output.write(describeStatus(this.#first(command).node.status()));
@@ -402,7 +408,7 @@ export class Interaction {
 
   #processReady(member: Member): void {
     const { node, template } = member;
-    const ready = node.ready();
+    const ready = this.#hasRealOrder ? node.ready() : inRecordedOrder(node.ready());
     this.#output.write(describeReady(ready));
     const isAsync = template.asyncStorageWrites === true;
     if (!isAsync) {

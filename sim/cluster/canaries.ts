@@ -392,7 +392,11 @@ export const CANARIES: readonly Canary[] = [
     name: "read-on-a-lease",
     what: "linearizable reads depend on clocks that differ and event loops that stall",
     changes: [
-      change("src/server/member/start/boot.js", 'options.leaseReads ? "lease-based" : "safe"', '"lease-based"'),
+      change(
+        "src/server/member/start/boot.js",
+        "checkQuorum: true,",
+        'checkQuorum: true, readOnlyOption: "lease-based",',
+      ),
     ],
   },
   {

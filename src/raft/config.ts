@@ -36,7 +36,7 @@ export interface RaftConfig {
   readonly checkQuorum?: boolean | undefined;
   /** Run a pre-vote before an election. */
   readonly preVote?: boolean | undefined;
-  /** Default: `safe`. */
+  /** Default: `safe`. With `lease-based`, reads can be stale, even with perfect clocks. */
   readonly readOnlyOption?: ReadOnlyOption | undefined;
   /** A leader confirms the read of a follower at once if the two are a quorum. */
   readonly countsReader?: boolean | undefined;

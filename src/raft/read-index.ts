@@ -2,8 +2,8 @@
  * Linearizable reads without a log entry.
  *
  * The leader records its commit index when it receives the request. Before it answers, it must know that it was still the leader at that time: `safe`
- * confirms this by a quorum with the next heartbeats; `lease-based` relies on the clock (the leader has received messages from a quorum within an
- * election timeout, and members with an active leader do not vote for another).
+ * confirms this by a quorum with the next heartbeats. `lease-based` does not ask, so its reads can be stale: a leader that is cut off steps down
+ * after up to two election timeouts, but the others can elect a new one after one.
  *
  * Requests are numbered in order of arrival, from 1 in each term. A heartbeat contains the number of the newest request; a response confirms that
  * request and all before it. So the confirmed number is computed like a commit index.
@@ -15,7 +15,7 @@ import { EMPTY_BYTES, readUint32LE, readUint64LE, writeUint64LE } from "../base/
 import type { Message } from "../base/proto/raft.js";
 import { jointCommittedIndex, type JointVoters } from "./quorum.js";
 
-/** How a leader confirms that it may answer reads: by a quorum, or by the clock. */
+/** How a leader confirms that it may answer reads: by a quorum, or by the clock, which can give stale reads. */
 export type ReadOnlyOption = "safe" | "lease-based";
 
 /** The answer to `readIndex`: the request with this context may be served when `index` is applied. */

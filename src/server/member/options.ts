@@ -127,10 +127,7 @@ export interface MemberOptions {
   readonly watchScanRowsMax: number;
   /** @deprecated The former name of `watchScanRowsMax`. */
   readonly watchWalkRowsMax?: number;
-  /**
-   * Whether linearizable reads rely on the leader's lease (which needs clocks that run at the same speed) instead of a confirmation by a
-   * majority. etcd never does.
-   */
+  /** @deprecated Accepted and ignored: a majority confirms every linearizable read. */
   readonly leaseReads: boolean;
   /** Replicate the remaining TTL of long leases, so that a new leader does not renew them in full. */
   readonly leaseCheckpoint: boolean;

@@ -17,7 +17,7 @@ export interface EarlyElectionDependencies {
   readonly memberId: bigint;
   readonly clock: Clock;
   readonly log: Log;
-  readonly options: Pick<MemberOptions, "heartbeatMs" | "electionMs" | "preVote" | "leaseReads">;
+  readonly options: Pick<MemberOptions, "heartbeatMs" | "electionMs" | "preVote">;
   readonly node: RawNode;
   readonly current: Pick<CurrentTables, "confState">;
   readonly abstention: Pick<Abstention, "isActive">;
@@ -43,8 +43,8 @@ export class EarlyElection {
   onPeerGone(id: bigint): void {
     const { node, options, clock, log, current, memberId, abstention } = this.#d;
     const { leader, term } = node.basicStatus();
-    // Without a pre-vote, a campaign would depose a working leader. Lease reads rely on the whole timeout.
-    if (id !== leader || !options.preVote || options.leaseReads) return;
+    // Without a pre-vote, a campaign would depose a working leader.
+    if (id !== leader || !options.preVote) return;
     log.info("the leader refuses connections; not waiting for the election timeout", { "leader-id": memberIdText(id) });
     node.forgetLeader();
     this.#regularAt = clock.now() + options.electionMs;

@@ -674,7 +674,6 @@ function makeNode(
     bindsProposals: true,
     yieldsInPreVote: true,
     campaignTermMin,
-    readOnlyOption: options.leaseReads ? "lease-based" : "safe",
     log: raftLogger(platform.log),
     random: platform.random,
   });

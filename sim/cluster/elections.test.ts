@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rangeRequest } from "../../src/server/member/testing/fixture.js";
-import { loadedCluster, memberOf, outcomeOf } from "./testing/loaded-cluster.js";
+import { CALM_DISK } from "./machine.js";
+import { ignore, loadedCluster, memberOf, outcomeOf } from "./testing/loaded-cluster.js";
 
 test("a leader that is cut off answers no linearizable read, even with the option leaseReads", async () => {
   const { network, leader, followers, pass } = await loadedCluster(3, { leaseReads: true });
@@ -10,4 +11,16 @@ test("a leader that is cut off answers no linearizable read, even with the optio
   const read = outcomeOf(memberOf(leader).reads.range(rangeRequest("key")));
   await pass(8_000);
   assert.equal(read.value, "SERVER_TIMEOUT");
+});
+
+test("members whose disks hang while they vote begin no election of their own", async () => {
+  const { cluster, leader, followers, pass, logged } = await loadedCluster(5);
+  const [candidate, ...voters] = followers;
+  const elections = () => voters.map((voter) => logged("is starting a new election", voter));
+  const before = elections();
+  for (const machine of [leader, ...voters]) machine.diskHabits = { ...CALM_DISK, syncMsMin: 5_000, syncMsMax: 5_000 };
+  memberOf(leader).cluster.moveLeader(memberOf(candidate!).memberId).catch(ignore);
+  await pass(4_000);
+  assert.equal(cluster.leader(), undefined);
+  assert.deepEqual(elections(), before);
 });

@@ -62,11 +62,13 @@ export class Ticks {
   }
 
   onTick(): void {
-    const { leadership, abstention, node, options } = this.#d;
+    const { leadership, abstention, node, options, wal } = this.#d;
     const sinceLastMs = leadership.onTick();
     if (sinceLastMs > TICKS_OF_LATE_HEARTBEAT * options.heartbeatMs) this.#logLateHeartbeats(sinceLastMs);
     this.#updateAbstention();
-    if (abstention.isClockRunning) node.tick();
+    // As in etcd, the time that a vote takes to save does not count: the voter would otherwise campaign against the member that it elects.
+    const isSavingVote = !leadership.hasLeader && wal.pendingWrite !== undefined;
+    if (abstention.isClockRunning && !isSavingVote) node.tick();
     this.#maybeAdvance();
     this.#watchDisk();
   }

@@ -14,7 +14,7 @@
  * - Messages that promise durability (`promisesDurability`) are collected in `messagesAfterAppend` and are sent only when the promised data is on
  *   disk. The member's own vote and acknowledgement take the same path, addressed to itself.
  * - All other messages are collected in `messages` and may be sent at once.
- * - The log contains at most one unapplied configuration change: the next one must come after `pendingConfIndex`.
+ * - A leader appends a configuration change only when it has applied `pendingConfIndex`, and a candidate has applied all changes in its log but the last.
  */
 import { EMPTY_BYTES, equalBytes } from "../base/bytes.js";
 import { invariant } from "../base/errors.js";
@@ -279,6 +279,7 @@ export class RaftCore implements RaftState {
       this.logger.warning(`${this.name} is unpromotable and can not campaign`);
       return;
     }
+    this.#commitEarlierConfChanges();
     if (this.#hasUnappliedConfChange()) {
       this.logger.warning(
         `${this.name} cannot campaign at term ${this.term} since there are still pending configuration changes to apply`,
@@ -287,6 +288,17 @@ export class RaftCore implements RaftState {
     }
     this.logger.info(`${this.name} is starting a new election at term ${this.term}`);
     this.campaign(kind);
+  }
+
+  /**
+   * A leader appends a configuration change only when the one before is committed. A crash can keep both and lose that commit index. This member
+   * would then count votes by a configuration that is two changes old, whose majority need not meet that of the present one.
+   */
+  #commitEarlierConfChanges(): void {
+    if (this.config.disableConfChangeValidation) return;
+    const { log } = this;
+    const changes = log.entries(log.committed + 1, Number.POSITIVE_INFINITY)!.filter(isConfChange);
+    if (changes.length > 1) log.commitTo(changes.at(-2)!.index);
   }
 
   #hasUnappliedConfChange(): boolean {

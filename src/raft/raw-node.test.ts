@@ -12,6 +12,7 @@ import {
   type Message,
 } from "../base/proto/raft.js";
 import type { RaftConfig } from "./config.js";
+import { confChangeEntry } from "./configuration.js";
 import type { RaftErrorCode } from "./errors.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD } from "./ids.js";
 import { RawNode } from "./raw-node.js";
@@ -279,6 +280,22 @@ test("a configuration change is proposed and applied, and the new configuration 
   const voided = member.node.applyConfChange(addNode(0n));
   assert.deepEqual(voided.voters, [1n, 2n], "an application that rejects a change cancels it");
 });
+
+for (const commit of [1, 2])
+  test(`a member with two unapplied changes and the commit index ${commit} does not campaign among the former voters`, () => {
+    const storage = storageWith([1n, 2n, 3n]);
+    storage.append([4n, 5n].map((id, at) => ({ ...confChangeEntry(addNode(id)), term: 1, index: 2 + at })));
+    storage.setHardState({ term: 1, vote: 0n, commit });
+    const member = new LoneMember(storage);
+    member.node.campaign();
+    assert.deepEqual(member.work(), []);
+    assert.deepEqual(
+      member.tick(10).map(({ to }) => to),
+      [2n, 3n, 4n],
+    );
+    member.receive({ type: MessageType.voteResponse, from: 2n, term: 2 });
+    assert.equal(member.node.basicStatus().role, "candidate");
+  });
 
 test("an invalid change is rejected when it is applied", () => {
   const member = memberOf(1);

@@ -34,6 +34,7 @@ export const STEPS = [
   simulation("sim-autopilot", "--autopilot", 3000, 6),
   simulation("sim-backup", "--backup", 1000, 6),
   simulation("sim-careless", "--careless", 3000, 6),
+  campaign("schedules", "--from SEED", "--from SEED --schedules 2000"),
   campaign("ownership", "", "--depth 4"),
   campaign("explanations", "--from SEED", "--seeds 20"),
   campaign("mishaps", "--seed SEED", "--seed SEED --mishaps 4"),

@@ -59,6 +59,11 @@ export const CAMPAIGNS = {
     "compares answers and costs with etcd at all sizes, limits and distances; needs nginx",
     "25 min",
   ),
+  schedules: program(
+    "dist/src/raft/testing/schedules/main.js",
+    "searches a million random schedules of raft for a second history or a stale read",
+    "30 min",
+  ),
   ownership: program(
     "--max-old-space-size=8192 dist/sim/cluster/ownership/main.js",
     "tries every order of nine events between two clusters and one backup",

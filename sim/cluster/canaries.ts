@@ -10,6 +10,7 @@ import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
 import { BACKUP_CANARIES } from "./backup/canaries.js";
 import { patched, type Patch } from "./canary-hooks.js";
 import type { Canary } from "./canary.js";
+import { ONLY_OWN_VOTE_AWAITED, VOTES_BEFORE_WRITE } from "./election-canaries.js";
 import { CARELESS_CANARIES } from "./careless/canaries.js";
 
 /** A change in one file. */
@@ -740,6 +741,8 @@ export const CANARIES: readonly Canary[] = [
       ),
     ],
   },
+  VOTES_BEFORE_WRITE,
+  ONLY_OWN_VOTE_AWAITED,
   {
     name: "vote-forgotten-at-restart",
     what: "a vote is forgotten after a restart",

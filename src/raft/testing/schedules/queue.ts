@@ -1,0 +1,24 @@
+/** Work that waits for its turn: the messages of a link, the writes of a disk, or the entries to apply. */
+import type { Message } from "../../../base/proto/raft.js";
+
+export class Queue {
+  readonly name: string;
+  readonly handle: (message: Message) => void;
+  messages: Message[] = [];
+  /** A starved queue gets no turn, for however long. */
+  isStarved = false;
+
+  constructor(name: string, handle: (message: Message) => void) {
+    this.name = name;
+    this.handle = handle;
+  }
+
+  reset(): void {
+    this.messages = [];
+    this.isStarved = false;
+  }
+
+  get canWork(): boolean {
+    return this.messages.length > 0 && !this.isStarved;
+  }
+}

@@ -218,21 +218,30 @@ export class ScriptRun {
 
 export interface Script {
   readonly title: string;
+  /** Set if a call finds the key of its lease. Only Walnut then writes the key again, so revisions and versions differ. */
+  readonly repeatsCall?: true;
   readonly run: (s: ScriptRun) => Promise<void>;
 }
 
 export const SCRIPTS: readonly Script[] = [
   {
-    title: "a free lock is acquired, acquired again with the same lease, released, and released twice",
+    title: "a free lock is acquired, released, and released twice",
     run: async (s) => {
       const lease = await s.lease();
       await s.call("first", "Lock", { name: s.name(), lease });
       await s.noteKeys();
-      await s.call("again", "Lock", { name: s.name(), lease });
       await s.call("unlock", "Unlock", { key: s.key(lease) });
       await s.call("unlock twice", "Unlock", { key: s.key(lease) });
       await s.noteKeys();
       await s.call("once more", "Lock", { name: s.name(), lease });
+    },
+  },
+  {
+    title: "the owner acquires its lock again with the same lease",
+    run: async (s) => {
+      const lease = await s.lease();
+      await s.call("first", "Lock", { name: s.name(), lease });
+      await s.call("again", "Lock", { name: s.name(), lease });
     },
   },
   {
@@ -297,6 +306,7 @@ export const SCRIPTS: readonly Script[] = [
   },
   {
     title: "two calls with one lease wait for the same lock and both get it; a key is deleted from the queue",
+    repeatsCall: true,
     run: async (s) => {
       const [a, b, c] = [await s.lease(), await s.lease(), await s.lease()] as const;
       await s.call("a", "Lock", { name: s.name(), lease: a });
@@ -407,6 +417,7 @@ export const SCRIPTS: readonly Script[] = [
   },
   {
     title: "a leader and a waiting candidate campaign again, with the same value and with another",
+    repeatsCall: true,
     run: async (s) => {
       const [a, b] = [await s.lease(), await s.lease()] as const;
       const again = async (label: string, value: string): Promise<void> => {
@@ -423,6 +434,15 @@ export const SCRIPTS: readonly Script[] = [
       await s.answer("b");
       await s.answer("b, another");
       await s.call("b leads", "Leader", { name: s.name() });
+    },
+  },
+  {
+    title: "a leader that campaigns with another value writes its key once",
+    run: async (s) => {
+      const lease = await s.lease();
+      for (const value of ["one", "uno"])
+        await s.call(value, "Campaign", { name: s.name(), lease, value: bytes(value) });
+      await s.noteKeys();
     },
   },
   {

@@ -35,7 +35,8 @@ async function runScript(script: Script, number: number, server: ScriptServer): 
   } finally {
     run.close();
   }
-  return run.notes.join("\n");
+  const record = run.notes.join("\n");
+  return script.repeatsCall ? record.replaceAll(/(\+|version: )\d+/g, "$1N") : record;
 }
 
 test(

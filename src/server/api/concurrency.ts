@@ -5,7 +5,7 @@
  * etcd's usual texts. When the member stops, etcd only closes the connection; this service also reports the error.
  */
 import { CodedError } from "../../base/errors.js";
-import { Elections, GrantedKeys, type Leadership, Locks, type Requests } from "../concurrency/index.js";
+import { Elections, type Leadership, Locks, type Requests } from "../concurrency/index.js";
 import type { Handler } from "../../net/grpc/handler.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import {
@@ -37,9 +37,8 @@ import { cancelReasonOf } from "./watch.js";
 export function concurrencyHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const requests = checkedRequests(dependencies.member);
   const { access } = dependencies.member;
-  const granted = new GrantedKeys(); // a lock and an election of one name share their keys
-  const locks = new Locks(requests, granted);
-  const elections = new Elections(requests, granted);
+  const locks = new Locks(requests);
+  const elections = new Elections(requests);
   const call = <Request, Response>(
     path: string,
     request: Codec<Request>,

@@ -9,29 +9,45 @@
  * Each candidate waits only for the one directly before it, so that a deletion wakes one waiter. All keys below
  * `name/` count, including those of names that begin with `name/`. The keys have etcd's format: etcd's clients create
  * such keys themselves and compete with those created here.
+ *
+ * Calls with one lease share a key, and a call that was given up may still run at one member while its repeat is
+ * granted the key at another. Two rules keep the first from deleting the key of an owner:
+ *
+ * - A call is granted the key only if the key is first, and this call was the last to write it.
+ * - A call deletes a key that is first only if this call was the last to write it, and wrote it before it was first.
+ *
+ * A key that is first stays first. So after a grant, no other call can meet the second rule.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.js";
 import { CodedError, invariant } from "../../base/errors.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
-import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcdserverpb/kv.js";
-import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import type {
+  Compare,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
 import { AuthError } from "../auth/index.js";
-import type { CallContext } from "../member/contract.js";
+import { type CallContext, isAbandoned } from "../member/contract.js";
+import { canceled } from "../member/errors.js";
 import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
-import type { GrantedKeys } from "./granted-keys.js";
 import {
   deleteOp,
   getKey,
   getNewestUpTo,
   getOldest,
+  hasNoneBefore,
   isCreatedAt,
   isModifiedAt,
   putOp,
   rangeOp,
   type Requests,
   touchOp,
+  txnOp,
   withoutSignal,
 } from "./requests.js";
 
@@ -39,22 +55,16 @@ const SEPARATOR = bytesFromLatin1("/");
 /** The byte after the separator: the end of the range of a name's keys. */
 const AFTER_SEPARATOR = bytesFromLatin1("0");
 
-/** The key of a candidate. */
+/** The key of a call, as that call has written it. */
 export interface Candidate {
   readonly key: Uint8Array;
-  /** Create revision of the key: defines the order and identifies the candidate. */
-  readonly revision: number;
-}
-
-export interface Entry {
-  readonly candidate: Candidate;
-  readonly header: ResponseHeader;
-  /** The existing key; undefined when it has just been created. */
-  readonly before: KeyValue | undefined;
-  /** Whether no other candidate is before it; undefined when this was not requested. */
-  readonly isFirst: boolean | undefined;
-  /** When the key was last written. */
+  /** Defines the order and identifies the candidate. */
+  readonly createRevision: number;
   readonly modRevision: number;
+  /** Whether no older key existed at `modRevision`. The call is then granted the key. */
+  readonly isFirst: boolean;
+  /** Header of the request that created or found the key. */
+  readonly header: ResponseHeader;
 }
 
 export class Candidates {
@@ -75,40 +85,74 @@ export class Candidates {
   }
 
   /**
-   * Creates the key of a lease, or finds the existing one. A request that is already proposed when its caller cancels
-   * still resolves. A key that nobody removes would block all others, so the caller of this method must remove it.
+   * Creates the key of a lease, or writes the existing one again.
+   *
+   * @param value undefined keeps the value of an existing key
    */
-  async enter(lease: bigint, value: Uint8Array, context: CallContext, checksFirst: boolean): Promise<Entry> {
+  async enter(lease: bigint, value: Uint8Array | undefined, context: CallContext): Promise<Candidate> {
     const key = concatBytes([this.#key, bytesFromLatin1(lease.toString(16))]);
-    const more = checksFirst ? [rangeOp(getOldest(this.#key, this.#rangeEnd))] : [];
-    const request = {
-      compare: [isCreatedAt(key, 0)],
-      success: [putOp(key, value, lease), ...more],
-      failure: [rangeOp(getKey(key)), ...more],
-    };
-    const { header, succeeded, responses } = await this.#member.writes.txn(request, context);
-    const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
-    const revision = before?.createRevision ?? header!.revision;
-    const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
-    const modRevision = before?.modRevision ?? revision;
-    return { candidate: { key, revision }, header: header!, before, isFirst, modRevision };
+    const put = putOp(key, value ?? EMPTY_BYTES, lease);
+    const oldest = rangeOp(getOldest(this.#key, this.#rangeEnd));
+    const writeIf = (condition: Compare, write: RequestOp): Promise<TxnResponse> =>
+      this.#member.writes.txn(
+        { compare: [condition], success: [write, oldest], failure: [rangeOp(getKey(key))] },
+        context,
+      );
+
+    const found = await writeIf(isCreatedAt(key, 0), put);
+    const before = found.succeeded ? undefined : rangeOf(found.responses[0]).kvs[0]!;
+    let written = found;
+    if (before !== undefined) {
+      // A second request, with a condition: a call that reaches the log late must not overwrite its repeat.
+      if (isAbandoned(context)) throw canceled();
+      const isUnchanged = isModifiedAt(key, before.modRevision);
+      const write = value === undefined || equalBytes(value, before.value) ? touchOp(key) : put;
+      written = await writeIf(isUnchanged, write).catch(async (error: unknown) => {
+        await this.#cleanUp(this.#deleteIfWaiting(before, isCreatedAt(key, before.createRevision)), context);
+        throw error;
+      });
+      if (!written.succeeded) return this.enter(lease, value, context);
+    }
+    const modRevision = written.header!.revision;
+    const createRevision = before?.createRevision ?? modRevision;
+    const isFirst = rangeOf(written.responses[1]).kvs[0]?.createRevision === createRevision;
+    return { key, createRevision, modRevision, isFirst, header: found.header! };
   }
 
   /**
-   * The last step of a call that succeeds. If an earlier call has created the key, that call may have been given up, at any member, and its `cleanUp` would remove the key
-   * from under its new owner. So the key is written again, unless that call is known to have succeeded.
+   * Resolves when the call is granted its key, or to undefined if the key is gone when its turn comes.
    *
-   * @returns false if the key is gone
+   * @param leavesOn whether an error makes the candidate leave the queue; it always leaves if its caller cancels
    */
-  async takeOver(
-    { candidate: { key, revision }, before }: Entry,
-    granted: GrantedKeys,
+  async waitForTurn(
+    candidate: Candidate,
     context: CallContext,
-  ): Promise<boolean> {
-    if (before === undefined) granted.add(revision);
-    if (granted.has(revision)) return true;
-    const request = { compare: [isCreatedAt(key, revision)], success: [touchOp(key)], failure: [] };
-    return (await this.#member.writes.txn(request, context)).succeeded;
+    leavesOn: (error: unknown) => boolean = () => true,
+  ): Promise<ResponseHeader | undefined> {
+    if (candidate.isFirst) return candidate.header;
+    const { key, createRevision, modRevision } = candidate;
+    const exists = isCreatedAt(key, createRevision);
+    const isUnchanged = isModifiedAt(key, modRevision);
+    if (isAbandoned(context)) {
+      // The caller may have given up long ago. Its repeat may wait by now, or own the key through etcd, which does not write it.
+      await this.#cleanUp(this.#deleteIfWaiting(candidate, isUnchanged), context);
+      throw canceled();
+    }
+    try {
+      await this.#waitUntilFirst(candidate, context);
+      const { header, kvs } = await this.#member.reads.range(getKey(key), context);
+      if (isAbandoned(context)) throw canceled();
+      if (kvs[0]?.createRevision !== createRevision) return undefined;
+      if (kvs[0].modRevision === modRevision) return header;
+      const takeOver = { compare: [exists], success: [touchOp(key)], failure: [] };
+      return (await this.#member.writes.txn(takeOver, context)).succeeded ? header : undefined;
+    } catch (error) {
+      if (isAbandoned(context) || leavesOn(error)) {
+        const failure = [txnOp(this.#deleteIfWaiting(candidate, exists))];
+        await this.#cleanUp({ compare: [isUnchanged], success: [deleteOp(key)], failure }, context);
+      }
+      throw error;
+    }
   }
 
   /** Reads the oldest key, if there is one. */
@@ -116,23 +160,14 @@ export class Candidates {
     return this.#member.reads.range(getOldest(this.#key, this.#rangeEnd), context);
   }
 
-  /**
-   * Resolves when no key older than the candidate's is left. Does not check whether the candidate's own key still
-   * exists.
-   *
-   * @returns whether it had to wait
-   */
-  async waitUntilFirst({ revision }: Candidate, context: CallContext): Promise<boolean> {
-    for (let hasWaited = false; ; hasWaited = true) {
-      const before = getNewestUpTo(revision - 1, this.#key, this.#rangeEnd);
+  /** Resolves when no key older than the candidate's is left. Its own key may be gone too. */
+  async #waitUntilFirst({ createRevision }: Candidate, context: CallContext): Promise<void> {
+    for (;;) {
+      const before = getNewestUpTo(createRevision - 1, this.#key, this.#rangeEnd);
       const { header, kvs } = await this.#member.reads.range(before, context);
-      if (kvs.length === 0) return hasWaited;
+      if (kvs.length === 0) return;
       await this.#waitUntilDeleted(kvs[0]!.key, header!.revision, context);
     }
-  }
-
-  async hasLeft({ key, revision }: Candidate, context: CallContext): Promise<boolean> {
-    return (await this.#member.reads.range(getKey(key), context)).kvs[0]?.createRevision !== revision;
   }
 
   /**
@@ -148,24 +183,25 @@ export class Candidates {
       changes.close();
     }
   }
-}
 
-/**
- * Removes the key of a call that has failed, unless a later call has written it. Also runs for canceled callers, and for those that
- * have lost their token or their permission. Ignores other failures: the caller reports another error, and the key is deleted with its lease.
- */
-export async function cleanUp(
-  member: Requests,
-  key: Uint8Array,
-  modRevision: number,
-  context: CallContext,
-): Promise<void> {
-  const request = { compare: [isModifiedAt(key, modRevision)], success: [deleteOp(key)], failure: [] };
-  try {
-    await member.writes.txn(request, withoutSignal(context));
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    if (isDenial(error) && context.isMember !== true) await cleanUp(member, key, modRevision, { isMember: true });
+  /** Deletes a key if a condition holds and an older key exists, which proves that no call has been granted it. */
+  #deleteIfWaiting({ key, createRevision }: Pick<Candidate, "key" | "createRevision">, condition: Compare): TxnRequest {
+    const isFirst = hasNoneBefore(createRevision, this.#key, this.#rangeEnd);
+    const unlessFirst = txnOp({ compare: [isFirst], success: [], failure: [deleteOp(key)] });
+    return { compare: [condition], success: [unlessFirst], failure: [] };
+  }
+
+  /**
+   * Sends the last request of a failed call, even if its caller has canceled, or has lost its token or its permission.
+   * Ignores other failures: the call reports another error, and the key is deleted with its lease.
+   */
+  async #cleanUp(request: TxnRequest, context: CallContext): Promise<void> {
+    try {
+      await this.#member.writes.txn(request, withoutSignal(context));
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      if (isDenial(error) && context.isMember !== true) await this.#cleanUp(request, { isMember: true });
+    }
   }
 }
 

@@ -6,7 +6,6 @@
  * reported as elected once the candidates before it are gone, so a leader must check its key; and a candidate whose
  * wait fails remains one unless its caller canceled or is no longer permitted.
  */
-import { equalBytes } from "../../base/bytes.js";
 import { CodedError } from "../../base/errors.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { KeySpan } from "../../storage/mvcc/index.js";
@@ -14,12 +13,10 @@ import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/hea
 import type { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { Event, Event_EventType, type KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { LeaderKey } from "../../base/proto/generated/v3electionpb/election.js";
-import type { CallContext } from "../member/contract.js";
-import { Candidates, cleanUp, isDenial } from "./candidates.js";
+import { type CallContext, isAbandoned } from "../member/contract.js";
+import { Candidates, isDenial } from "./candidates.js";
 import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
-import { GrantedKeys } from "./granted-keys.js";
-import { isCanceled } from "./locks.js";
 import { deleteOp, isCreatedAt, putOp, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
 
@@ -38,60 +35,31 @@ export interface Leadership {
 
 export class Elections {
   readonly #member: Requests;
-  readonly #granted: GrantedKeys;
 
-  constructor(member: Requests, granted = new GrantedKeys()) {
-    this.#granted = granted;
+  constructor(member: Requests) {
     this.#member = member;
   }
 
   /**
    * Resolves when the caller leads, with the header of the request that created its key. An existing candidate gets
-   * the new value at once and keeps its place. When the caller cancels or the member stops, the candidate resigns.
+   * the new value at once and keeps its place. When the caller cancels or the member stops, a waiting candidate resigns.
    */
   async campaign(
     { name, lease, value }: CampaignOptions,
     context: CallContext,
   ): Promise<{ header: ResponseHeader; leader: LeaderKey }> {
-    const member = this.#member;
-    const candidates = new Candidates(member, name);
-    const session = await callerLeaseOrNew(member, lease, context);
-    const entry = await candidates.enter(session, value, context, false);
-    const { candidate, header, before } = entry;
-    const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
-    const hasNewValue = before !== undefined && !equalBytes(before.value, value);
-    let { modRevision } = entry;
-    // If the client has repeated this call and the repeat has won the election, this call must not remove the leader's key.
-    const withdraw = async (): Promise<void> => {
-      if (!this.#granted.has(candidate.revision)) await cleanUp(member, candidate.key, modRevision, context);
-    };
-    try {
-      if (hasNewValue) modRevision = (await this.#proclaim(leader, session, value, context)).revision;
-    } catch (error) {
-      await withdraw();
+    const candidates = new Candidates(this.#member, name);
+    const session = await callerLeaseOrNew(this.#member, lease, context);
+    const candidate = await candidates.enter(session, value, context);
+    const { key, createRevision, header } = candidate;
+    const elected = { header, leader: { name, key, rev: createRevision, lease: session } };
+    const turn = await candidates.waitForTurn(candidate, context, (error) => isStopping(error) || isDenial(error));
+    if (turn !== undefined) return elected;
+    // Another call with this lease may have withdrawn the key, and then the next candidate leads. After the lease's end, etcd reports success.
+    return this.campaign({ name, lease: session, value }, context).catch((error: unknown) => {
+      if (error instanceof CodedError && error.code === "LEASE_NOT_FOUND") return elected;
       throw error;
-    }
-    let hasLeft: boolean;
-    try {
-      hasLeft = (await candidates.waitUntilFirst(candidate, context)) && (await candidates.hasLeft(candidate, context));
-    } catch (error) {
-      if (isCanceled(context) || isStopping(error) || isDenial(error)) await withdraw();
-      throw error;
-    }
-    if (before === undefined && isCanceled(context)) {
-      await withdraw();
-      return { header, leader };
-    }
-    if (hasLeft && (before === undefined || hasNewValue)) {
-      // Another call with this lease may have withdrawn the key, and then the next candidate leads. After the lease's end, etcd reports success.
-      return this.campaign({ name, lease: session, value }, context).catch((error: unknown) => {
-        if (error instanceof CodedError && error.code === "LEASE_NOT_FOUND") return { header, leader };
-        throw error;
-      });
-    }
-    if (!hasNewValue && !(await candidates.takeOver(entry, this.#granted, context)))
-      return this.campaign({ name, lease, value }, context);
-    return { header, leader };
+    });
   }
 
   /**
@@ -99,17 +67,8 @@ export class Elections {
    * existed
    */
   async proclaim(leader: LeaderKey | undefined, value: Uint8Array, context: CallContext): Promise<ResponseHeader> {
-    const known = requireLeaderKey(leader);
-    const session = await callerLeaseOrNew(this.#member, known.lease, context);
-    return this.#proclaim(known, session, value, context);
-  }
-
-  async #proclaim(
-    { key, rev }: LeaderKey,
-    session: bigint,
-    value: Uint8Array,
-    context: CallContext,
-  ): Promise<ResponseHeader> {
+    const { key, rev, lease } = requireLeaderKey(leader);
+    const session = await callerLeaseOrNew(this.#member, lease, context);
     const request = { compare: [isCreatedAt(key, rev)], success: [putOp(key, value, session)], failure: [] };
     const { header, succeeded } = await this.#member.writes.txn(request, context);
     if (!succeeded) throw new ConcurrencyError("ELECTION_NOT_LEADER", `the key was not created at revision ${rev}`);
@@ -156,7 +115,7 @@ export class Elections {
         yield* this.#proclamations(leadership, context, requiresLeader);
       }
     } catch (error) {
-      if (isCanceled(context) || endsObserver(error)) throw error;
+      if (isAbandoned(context) || endsObserver(error)) throw error;
       // The user of a certificate needs no new login after a change of users or roles.
       if (context.token === undefined && (error as CodedError<string>).code === "AUTH_OLD_REVISION")
         yield* this.observe(name, context, requiresLeader, onHidden);

@@ -3,4 +3,3 @@ export * from "./errors.js";
 export { Elections, type Leadership } from "./elections.js";
 export { Locks } from "./locks.js";
 export type { Requests } from "./requests.js";
-export { GrantedKeys } from "./granted-keys.js";

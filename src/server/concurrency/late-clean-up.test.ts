@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallContext } from "../member/contract.js";
 import { bytesOf } from "../member/testing/fixture.js";
+import { Elections } from "./elections.js";
 import { type ConcurrencyFixture, concurrencyFixture, PendingCall, withOverrides } from "./testing/fixture.js";
 
 const name = bytesOf("n");
@@ -14,23 +15,23 @@ const CALLS = {
 };
 
 for (const [kind, call] of Object.entries(CALLS)) {
-  test(`a ${kind} that is given up while its key is being created leaves no key, unless it was repeated`, async (t) => {
-    for (const isRepeated of [false, true]) {
-      const fixture: ConcurrencyFixture = await concurrencyFixture(t, (member) =>
-        withOverrides(member, {
-          writes: {
-            deleteRange: (...args) => member.writes.deleteRange(...args),
-            txn: (...args) => member.writes.txn(...args).finally(() => first.cancel()),
-          },
-        }),
-      );
-      await fixture.lease(1n);
-      const first: PendingCall<unknown> = new PendingCall((context) => call(fixture, 1n, context));
-      const second = isRepeated ? new PendingCall((context) => call(fixture, 1n, context)) : undefined;
+  test(`a ${kind} that is given up while its key is being created leaves the queue, unless the key is first`, async (t) => {
+    let pending: PendingCall<unknown>;
+    const fixture = await concurrencyFixture(t, (member) =>
+      withOverrides(member, {
+        writes: {
+          deleteRange: (...args) => member.writes.deleteRange(...args),
+          txn: (...args) => member.writes.txn(...args).finally(() => pending.cancel()),
+        },
+      }),
+    );
+    for (const lease of [1n, 2n]) {
+      await fixture.lease(lease);
+      pending = new PendingCall((context) => call(fixture, lease, context));
       await fixture.settled();
-      assert.equal(second?.state, isRepeated ? "answered" : undefined);
-      assert.deepEqual(await fixture.keys(), isRepeated ? ["n/1="] : []);
     }
+    // A member of etcd may have granted the first key to a repeat, which leaves no trace.
+    assert.deepEqual(await fixture.keys(), ["n/1="]);
   });
 
   test(`a repeated ${kind} that is canceled leaves the queue, although an earlier call has created its key`, async (t) => {
@@ -102,4 +103,34 @@ test("a campaign whose key was withdrawn by its repeat queues again, so that onl
   await fixture.revoke(3n);
   await fixture.settled();
   assert.deepEqual([calls[1]!.state, await fixture.keys()], ["answered", ["n/2="]]);
+});
+
+test("a campaign that reaches the log after its repeat has won at another member leaves key and value alone", async (t) => {
+  for (const lateValue of ["new", "old"]) {
+    const held: (() => void)[] = [];
+    const fixture = await concurrencyFixture(t, (member) =>
+      withOverrides(member, {
+        writes: {
+          deleteRange: (...args) => member.writes.deleteRange(...args),
+          txn: async (request, context) => {
+            if (held.length > 0) return member.writes.txn(request, context);
+            await new Promise<void>((resolve) => held.push(resolve));
+            return member.writes.txn(request, {}); // it was proposed before its caller gave up
+          },
+        },
+      }),
+    );
+    const lease = await fixture.lease(1n);
+    const late = new PendingCall((context) =>
+      fixture.elections.campaign({ name, lease, value: bytesOf(lateValue) }, context),
+    );
+    await fixture.settled();
+    late.cancel();
+    const other = new Elections(fixture.member);
+    const repeat = new PendingCall((context) => other.campaign({ name, lease, value: bytesOf("new") }, context));
+    await fixture.settled();
+    held[0]!();
+    await fixture.settled();
+    assert.deepEqual([repeat.state, await fixture.keys()], ["answered", ["n/1=new"]]);
+  }
 });

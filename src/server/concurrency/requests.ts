@@ -9,6 +9,7 @@ import {
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   type RequestOp,
+  type TxnRequest,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { CallContext } from "../member/contract.js";
 import type { MemberServices } from "../member/services.js";
@@ -47,6 +48,11 @@ export function isModifiedAt(key: Uint8Array, revision: number): Compare {
   return Compare.create({ result: Compare_CompareResult.EQUAL, target: Compare_CompareTarget.MOD, key, targetUnion });
 }
 
+/** True if a range has keys, and none of them was created before this revision. */
+export function hasNoneBefore(revision: number, key: Uint8Array, rangeEnd: Uint8Array): Compare {
+  return { ...isCreatedAt(key, revision - 1), result: Compare_CompareResult.GREATER, rangeEnd };
+}
+
 export const getKey = (key: Uint8Array): RangeRequest => ({ ...RangeRequest.create(), key });
 
 /** Finds the key of a range that was created first. */
@@ -62,6 +68,8 @@ export function getNewestUpTo(revision: number, key: Uint8Array, rangeEnd: Uint8
 }
 
 export const rangeOp = (value: RangeRequest): RequestOp => ({ request: { $case: "requestRange", value } });
+
+export const txnOp = (value: TxnRequest): RequestOp => ({ request: { $case: "requestTxn", value } });
 
 export function putOp(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
   return { request: { $case: "requestPut", value: { ...PutRequest.create(), key, value, lease } } };

@@ -5,7 +5,7 @@ import type { LeaseLife } from "./state-machine.js";
 
 /** Lease 7 of 2 s is created by entry 1 and ended by entry 5; entry i is written at i seconds. */
 const LIFE: LeaseLife = { lease: "7", ttlSeconds: 2, leftSeconds: 0, grantedAt: 1, isAnother: false, revokedAt: 5 };
-const LEADER_PERIOD: LeaderPeriod = { member: "m1", term: 2, fromMs: 0, settledMs: 0, toMs: Infinity };
+const LEADER_PERIOD: LeaderPeriod = { member: "m1", term: 2, fromMs: 0, toMs: Infinity };
 
 function call(
   action: LeaseCall["action"],
@@ -77,7 +77,19 @@ const CASES: readonly (readonly [
   ],
   ["it ends after the time of its renewal", [renewed(2_900)], {}, "valid"],
   ["it ends before the time of its renewal", [renewed(3_100)], {}, "lease-never-early"],
-  ["a renewal by a leader that was just deposed is lost", [renewed(3_100)], deposed, "valid"],
+  ["a renewal by a leader that was just deposed is lost", [renewed(3_100)], deposed, "lease-never-early"],
+  [
+    "a renewal by a deposed leader is lost, with late messages",
+    [renewed(3_100)],
+    { ...deposed, messagesLinger: true },
+    "valid",
+  ],
+  [
+    "it ends before its time, and its ID was used before",
+    [],
+    alone({ revokedAt: 2, isAnother: true }),
+    "lease-never-early",
+  ],
   ["a renewal by a leader that was deposed long ago is lost", [renewed(4_000)], deposed, "lease-never-early"],
   ["a leader that was deposed long ago responds", [time(4_500)], deposed, "lease-response-is-correct"],
   [

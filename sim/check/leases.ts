@@ -7,9 +7,9 @@
  * - correct responses: no member responds as the leader long after another one was elected; a renewal returns the granted time; an existing lease is found,
  *   one that has ended is not, and its attached keys are those of the store.
  *
- * A leader that was deposed and has not noticed it yet responds with its own state, as in etcd; therefore a new one adds an election timeout to every lease.
- * A response from such a leader, or from one that did not know all committed entries, is checked only as far as this allows: a lease may end that much too
- * early, and its existence is not checked. When messages are very late, not even that is guaranteed.
+ * One exemption is visible to clients, and the same in etcd: a leader answers from its memory, so one that was deposed and has not noticed it yet can be
+ * wrong about which leases exist. Its renewals must still hold, because its successor adds time to every lease. Only messages that are late by election
+ * timeouts can make it go on for longer than that (docs/internals/leases.md).
  */
 import type { LeaseLife } from "./state-machine.js";
 
@@ -53,8 +53,6 @@ export interface LeaderPeriod {
   readonly member: string;
   readonly term: number;
   readonly fromMs: number;
-  /** When it had applied an entry of its own term: it then has all entries that were committed before. */
-  settledMs: number;
   toMs: number;
 }
 
@@ -79,12 +77,8 @@ export interface LeaseViolation {
   readonly detail: string;
 }
 
-/** Remaining time of a lease on a leader that has not restarted it yet. */
-const FOR_EVER_SECONDS = 9_000_000_000;
-/** A leader without contact to its followers notices it after two checks, with a slow clock; another half timeout is for the delay of messages. */
-const FOUND_OUT_ELECTIONS = 2.5;
-/** Maximum time that a deposed leader continues, in election timeouts: until two checks of its followers have failed. */
-const WITHOUT_RIGHT_ELECTIONS = 2;
+/** A deposed leader must stop answering within the time that its successor adds to every lease. */
+const FOUND_OUT_ELECTIONS = 1;
 
 export function checkLeases(evidence: LeaseEvidence): LeaseViolation[] {
   const revoked = new Map<string, number>();
@@ -93,8 +87,9 @@ export function checkLeases(evidence: LeaseEvidence): LeaseViolation[] {
   }
   const violations: LeaseViolation[] = [];
   for (const life of evidence.leases.values()) {
-    if (life.revokedAt === undefined || life.isAnother) continue;
+    if (life.revokedAt === undefined) continue;
     const endedMs = evidence.writtenMs(life.revokedAt);
+    // A client that has asked for the end, even without a response, cannot tell it from an expiry.
     if ((revoked.get(life.lease) ?? Infinity) > endedMs) {
       const early = earlyEnd(life, endedMs, evidence);
       if (early !== undefined) violations.push({ rule: "lease-never-early", detail: early });
@@ -118,29 +113,33 @@ export function checkLeases(evidence: LeaseEvidence): LeaseViolation[] {
 
 function earlyEnd(life: LeaseLife, endedMs: number, evidence: LeaseEvidence): string | undefined {
   const { lease, ttlSeconds, grantedAt } = life;
+  // A TTL is measured on the server's clock, so a client must allow for its rate.
   const wholeMs = (ttlSeconds * 1000) / evidence.rateMax;
   const describe = (what: string, sinceMs: number): string =>
     `lease ${lease} of ${ttlSeconds} s expired at ${endedMs.toFixed(0)} ms, ` +
     `${((endedMs - sinceMs) / 1000).toFixed(3)} s after ${what} (at ${sinceMs.toFixed(0)} ms)`;
   const grantedMs = evidence.writtenMs(grantedAt);
   if (endedMs < grantedMs + wholeMs) return describe("its grant", grantedMs);
-  for (const { action, lease: of, answer, calledMs, answeredMs, member } of evidence.calls) {
+  for (const { action, lease: of, answer, calledMs, answeredMs, member, committedBefore } of evidence.calls) {
     if (action !== "renew" || of !== lease || answer?.kind !== "renewed") continue;
-    let dueMs = calledMs + wholeMs;
-    if (isInDoubt(calledMs, answeredMs, evidence)) {
-      if (evidence.messagesLinger) continue;
-      dueMs -= WITHOUT_RIGHT_ELECTIONS * evidence.electionMs;
-    }
-    if (endedMs < dueMs)
+    if (mayMeanEarlierLease(life, committedBefore)) continue;
+    if (evidence.messagesLinger && hasDeposedLeader(calledMs, answeredMs, evidence)) continue;
+    if (endedMs < calledMs + wholeMs)
       return describe(`a renewal that ${member} answered at ${answeredMs.toFixed(0)} ms was requested`, calledMs);
   }
   return undefined;
 }
 
-/** Whether at some time in a span a deposed leader was active, or one that did not know all committed entries. */
-function isInDoubt(fromMs: number, toMs: number, { leaderPeriods }: LeaseEvidence): boolean {
-  const there = leaderPeriods.filter((period) => period.fromMs <= toMs && period.toMs >= fromMs);
-  return there.length !== 1 || there[0]!.settledMs > fromMs;
+/** A call that began before an ID was granted again may be about the earlier lease. Neither the response nor the client can tell. */
+function mayMeanEarlierLease(life: LeaseLife | undefined, committedBefore: number): boolean {
+  return life?.isAnother === true && committedBefore < life.grantedAt;
+}
+
+/** Whether at some time in a span a member considered itself the leader, although a later one had been elected. */
+function hasDeposedLeader(fromMs: number, toMs: number, { leaderPeriods }: LeaseEvidence): boolean {
+  return leaderPeriods
+    .filter((period) => period.fromMs <= toMs && period.toMs >= fromMs)
+    .some((old) => leaderPeriods.some((next) => next.term > old.term && next.fromMs <= Math.min(toMs, old.toMs)));
 }
 
 /** The leader of a later term that had been elected long before a member responded that considered itself the leader all the time. */
@@ -157,7 +156,9 @@ function newerLeader({ member, calledMs, answeredMs }: LeaseCall, evidence: Leas
 function untrueAnswer(call: LeaseCall, evidence: LeaseEvidence): string | undefined {
   const { answer, lease, committedBefore, committedAfter, calledMs, answeredMs } = call;
   const life = evidence.leases.get(lease);
-  if (answer === undefined || life?.isAnother === true) return undefined;
+  if (answer === undefined || mayMeanEarlierLease(life, committedBefore)) return undefined;
+  // A deposed leader may still have the earlier lease.
+  if (life?.isAnother === true && hasDeposedLeader(calledMs, answeredMs, evidence)) return undefined;
   const isThere = life !== undefined && life.grantedAt <= committedBefore;
   const isGone = life?.revokedAt !== undefined && life.revokedAt <= committedBefore;
   if (answer.kind === "revoked") {
@@ -169,16 +170,17 @@ function untrueAnswer(call: LeaseCall, evidence: LeaseEvidence): string | undefi
     return `was renewed with a TTL of ${answer.ttlSeconds} s, but granted with ${life.ttlSeconds} s`;
   if (answer.kind === "time") {
     if (life === undefined) return "has a remaining time, but was never granted";
+    // A new leader adds an election timeout, as in etcd: the client is told the time that the lease really has.
     const most = life.ttlSeconds + Math.ceil(evidence.electionMs / 1000);
     if (answer.grantedSeconds !== life.ttlSeconds)
       return `was reported with a granted TTL of ${answer.grantedSeconds} s, expected ${life.ttlSeconds} s`;
-    if (answer.leftSeconds > most && answer.leftSeconds < FOR_EVER_SECONDS)
+    if (answer.leftSeconds > most)
       return `was reported with ${answer.leftSeconds} s remaining, but granted with ${life.ttlSeconds} s`;
   }
   const other = newerLeader(call, evidence);
   if (other !== undefined)
     return `was answered by a deposed leader: ${other.member} has led in a later term since ${other.fromMs.toFixed(0)} ms`;
-  if (isInDoubt(calledMs, answeredMs, evidence)) return undefined;
+  if (hasDeposedLeader(calledMs, answeredMs, evidence)) return undefined;
   if (answer.kind === "not found") {
     const stays = life?.revokedAt === undefined || life.revokedAt > committedAfter;
     return isThere && stays ? "was reported as not found, but existed during the whole call" : undefined;

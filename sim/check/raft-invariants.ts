@@ -322,6 +322,7 @@ export class RaftInvariants {
     if (mark === undefined) return;
     const committed = this.#committed[mark.index];
     const held = record.termAt(mark.index);
+    // A snapshot has only committed entries (I4).
     if (mark.index <= record.snapshotIndex || committed === undefined || held === committed.term) return;
     this.#report(
       "I3-leader-completeness",
@@ -395,14 +396,15 @@ export class RaftInvariants {
       // With a later durable term it never leads this one, whatever the responses are.
       if (record.durable.term > term) return;
       if (record.durableVotes.get(term) !== member) broken(`asks for votes in term ${term}, which is not durable`);
-      // An entry of this term is the winner's, and may have replaced the promised one.
+      // An entry of this term may have replaced the promised one. Then another member has won, and the request has no effect.
       else if (!record.holdsDurably(index, logTerm) && record.termAt(record.lastIndex) !== term)
         broken(`asks for votes with entry ${index} of term ${logTerm}, which is not durable`);
       return;
     }
     if (message.type === "appendAccepted") {
       const { term, index, to } = message;
-      // An earlier promise that was still in transit refers to a log that may have been replaced since.
+      // A later leader may have replaced these entries in the same write. Then a majority has elected it without them, so they are never committed.
+      // If they were only lost, the check of the commit finds that no majority has them.
       if (record.durable.term > term) return;
       if (record.durable.term < term)
         broken(`accepts entries of term ${term} to ${to}, term ${record.durable.term} is durable`);
@@ -599,7 +601,7 @@ class MemberRecord {
 
   /**
    * The first durable entry that is missing after a restart. Entries that were being replaced may or may not exist: a part of the write that replaces them
-   * may have reached the disk.
+   * may have reached the disk. They were not committed (I4), so no client has seen them.
    */
   lostBy(snapshotIndex: number, entries: readonly LogEntry[]): LogEntry | undefined {
     for (let index = Math.max(snapshotIndex, this.snapshotIndex) + 1; index <= this.#durableIndex; index++) {

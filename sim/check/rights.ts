@@ -47,7 +47,7 @@ export function checkRights(calls: readonly RightsCall[], history: AuthHistory):
 function check(call: RightsCall, history: AuthHistory): RightsViolation | undefined {
   const { verdict, user, request } = call;
   if (verdict === undefined) return undefined;
-  // An entry that is being applied may already be visible.
+  // An entry that is being applied may already be visible. It is committed, so to a client it took effect before the response.
   const to = Math.min(call.appliedAfter + 1, history.index);
   const known = history.authBetween(Math.min(call.appliedBefore, to), to);
   const who = `${call.client}, ${user === "" ? "without a user" : `as user ${user}`}, sent a ${request.kind} request to ${call.member}`;

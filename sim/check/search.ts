@@ -4,7 +4,7 @@
  * check the other checker. For small histories: the number of steps is limited, and the result may be undecided.
  *
  * A request with an unknown outcome may take effect at any time after its call, or never. Serializable reads and checksums are ignored, because they are not
- * linearizable by design.
+ * linearizable by design. Whatever this search ignores, `checkHistory` checks with the other checkers.
  *
  * Revisions are used in one of two ways:
  * - `compared`: the store counts them, and responses must have the right ones, including those of compactions. The counter connects all keys, so this is for

@@ -2,12 +2,13 @@
  * Checks responses that may be outdated but must still be correct: serializable reads, and everything that a member reports about itself.
  *
  * - A serializable read equals the model at the revision in its header.
- * - Within one run of a member's process, the revision of its responses never decreases. (It may after a restart: as in etcd, a member applies its entries
- *   again, and serves reads meanwhile.)
+ * - Within one run of a member's process, the revision of its responses never decreases. (After a restart it may: to a client, that is like moving to a
+ *   slower member, and serializable reads promise no order across members.)
  * - Checksums of the same revision and from the same compaction are equal, regardless of the member.
  * - Headers: one cluster ID, one ID per member, a term that does not decrease.
  *
- * The model is the result of revision-witness.ts; without one the first rule is not checked.
+ * The model is the result of revision-witness.ts; without one the history has failed already, or is undecided. Revisions from before the recording
+ * have no known contents; the simulation records from the first one.
  */
 import { differenceOf } from "./difference.js";
 import {

@@ -116,6 +116,7 @@ class WatcherCheck {
       if (violation !== undefined) return violation;
     }
     const missing = this.#wanted[this.#matched];
+    // A client whose stream has ended knows that, and resumes with a new watcher, which is checked in turn.
     if (!openAtEnd || missing === undefined) return undefined;
     return this.#broken("live", `it never received ${describe(missing)}, which all members had applied`);
   }
@@ -154,7 +155,7 @@ class WatcherCheck {
     if (rest !== undefined && rest.revision === last.revision)
       return this.#broken("atomic", `it received a part of revision ${last.revision}: ${describe(rest)} is missing`);
     this.#next = last.revision + 1;
-    if (revision < last.revision || revision > this.#written.revisionAt(Math.min(applied + 1, this.#written.index)))
+    if (revision < last.revision || revision > this.#written.revisionAt(this.#visibleAt(applied)))
       return this.#broken("bookmarkable", `${describe(last)} was received with revision ${revision}`);
     return undefined;
   }
@@ -164,8 +165,8 @@ class WatcherCheck {
     const found = event.before;
     if (found === undefined) {
       if (expected === undefined) return undefined;
-      // Previous values before a compaction are not included any more.
-      const index = Math.min(applied + 1, this.#written.index);
+      // A client has asked for this compaction, and etcd's API promises no previous pair from before it.
+      const index = this.#visibleAt(applied);
       if (event.revision - 1 < this.#written.compactRevisionAt(index)) return undefined;
       return `no previous pair, expected that of revision ${expected.modRevision}`;
     }
@@ -182,7 +183,7 @@ class WatcherCheck {
         "bookmarkable",
         `it received a progress notification for ${revision} before ${describe(missing)}`,
       );
-    const newest = this.#written.revisionAt(Math.min(applied + 1, this.#written.index));
+    const newest = this.#written.revisionAt(this.#visibleAt(applied));
     if (revision > newest)
       return this.#broken(
         "bookmarkable",
@@ -197,9 +198,9 @@ class WatcherCheck {
     return undefined;
   }
 
-  /** The member may have compacted further than it reported, but never less. */
+  /** The member may have compacted further than it reported: to the client, that is a second compaction just after the response. */
   #onCompacted(compactRevision: number, applied: number): WatchViolation | undefined {
-    const most = this.#written.compactRevisionAt(Math.min(applied + 1, this.#written.index));
+    const most = this.#written.compactRevisionAt(this.#visibleAt(applied));
     if (compactRevision > most)
       return this.#broken(
         "canceled-correctly",
@@ -211,6 +212,11 @@ class WatcherCheck {
         `it had received everything before ${this.#next}, but was cancelled for ${compactRevision}`,
       );
     return undefined;
+  }
+
+  /** Events leave while their entry is applied, before the member counts it. That entry is committed, so the client sees nothing that could be undone. */
+  #visibleAt(applied: number): number {
+    return Math.min(applied + 1, this.#written.index);
   }
 
   #broken(

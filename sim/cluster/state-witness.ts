@@ -183,11 +183,10 @@ export class StateWitness {
     if (!leads) return;
     if (period === undefined) {
       const member = process.machine.name;
-      period = { member, term: seen.term, fromMs: this.#now(), settledMs: Infinity, toMs: Infinity };
+      period = { member, term: seen.term, fromMs: this.#now(), toMs: Infinity };
       this.#currentLeaders.set(process, period);
       this.#leaderPeriods.push(period);
     }
-    if (seen.appliedTerm === seen.term) period.settledMs = Math.min(period.settledMs, this.#now());
   }
 
   onProcessEnded(process: MemberProcess): void {

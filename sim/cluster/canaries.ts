@@ -391,12 +391,12 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     name: "read-on-a-lease",
-    what: "linearizable reads depend on clocks that differ and event loops that stall",
+    what: "the option leaseReads lets a leader answer reads without asking a majority",
     changes: [
       change(
         "src/server/member/start/boot.js",
         "checkQuorum: true,",
-        'checkQuorum: true, readOnlyOption: "lease-based",',
+        'checkQuorum: true, readOnlyOption: options.leaseReads ? "lease-based" : "safe",',
       ),
     ],
   },

@@ -380,6 +380,11 @@ export class Machine implements NetworkMachine {
     for (const part of parts) this.#hungUntil.set(part, Math.max(until, this.#hungUntil.get(part) ?? 0));
   }
 
+  /** Later operations of the disk do not hang. */
+  endHangs(): void {
+    this.#hungUntil.clear();
+  }
+
   /** The end of its last pause. */
   get pausedLast(): number {
     return this.#pausedLast;

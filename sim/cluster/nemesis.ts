@@ -9,6 +9,7 @@ import type { FaultKind } from "./fault-kinds.js";
 import type { Operator } from "./operator.js";
 import { DISK_PARTS, type CrashPoint, type Machine } from "./machine.js";
 import type { FaultTrigger } from "./fault-triggers.js";
+import { Starvation } from "./starvation.js";
 import type { SeedPlan } from "./swarm.js";
 
 /** Injects a fault for only one in so many triggers, less often for frequent ones. */
@@ -28,6 +29,7 @@ const TRIGGER_ONE_IN: Readonly<Record<FaultTrigger, number>> = {
   "snapshot installing": 2,
   "snapshot installed": 2,
   "entries replaced": 1,
+  "campaign begun": 1,
   "leader elected": 4,
   "members changed": 4,
 };
@@ -65,6 +67,7 @@ export class Nemesis {
   readonly #plan: SeedPlan;
   readonly #random: SeededRandom;
   readonly #crowds: Crowds;
+  readonly #starvation: Starvation;
   #stopped = false;
 
   constructor(
@@ -81,15 +84,23 @@ export class Nemesis {
     this.#operator = operator;
     this.#plan = plan;
     this.#random = random;
+    this.#starvation = new Starvation(
+      environment,
+      cluster,
+      plan.options.electionMs ?? 1_000,
+      random.stream("starvation"),
+    );
   }
 
   begin(): void {
     this.#cluster.crashesInBoot = this.#plan.faults.includes("crash-in-boot");
     if (this.#plan.faults.length > 0) this.#later();
+    if (this.#plan.starves) this.#starvation.begin();
   }
 
   stop(): void {
     this.#stopped = true;
+    this.#starvation.stop();
   }
 
   /** Whether the plan allows crashes and partitions beside its own kinds of faults. */
@@ -180,6 +191,7 @@ export class Nemesis {
   /** Called at a moment that this seed selected: injects a fault for that machine, or for the leader, shortly after it. */
   onTrigger(trigger: FaultTrigger, machine: Machine): void {
     const { triggers } = this.#plan;
+    if (trigger === "campaign begun" || trigger === "leader elected") this.#starvation.onNewRole(machine);
     if (this.#stopped || !this.#mayAddFaults) return;
     // While a snapshot takes long, new segments are created, and a disconnected follower gets no entries: the snapshot's record may be the first in a segment.
     if (trigger === "snapshot begun" && this.#random.oneIn(3)) this.#slowBesideLog(machine);

@@ -72,13 +72,16 @@ export async function runSeed(seed: number, options: SwarmOptions = {}): Promise
 }
 
 /** Clock rates differ as the plan says, and more with some faults. */
-function witnessOptionsOf({ options, driftMax, faults, links }: SeedPlan): StateWitnessOptions {
+function witnessOptionsOf({ options, driftMax, faults, links, starves }: SeedPlan): StateWitnessOptions {
   return {
     electionMs: options.electionMs!,
     rateMax: 1 + Math.max(driftMax / 1000, faults.includes("clock-skew") ? 0.05 : 0),
     // A leader notices that it was deposed by heartbeats of another one, or by missing responses to its own.
     messagesLinger:
-      faults.includes("clog") || links.lateOneIn > 0 || links.laggards.includes(MessageType.heartbeatResponse),
+      starves ||
+      faults.includes("clog") ||
+      links.lateOneIn > 0 ||
+      links.laggards.includes(MessageType.heartbeatResponse),
   };
 }
 

@@ -188,6 +188,8 @@ export class Situations {
       if (all.some(({ cutAt }) => this.#environment.scheduler.now - cutAt < AFTER_CUT_MS_MAX))
         this.reached("the leader changed while a log segment was created");
       this.#onTrigger("leader elected", machine);
+    } else if (message.includes(" became candidate at term ")) {
+      this.#onTrigger("campaign begun", machine);
     } else if (message.endsWith(" stepped down to follower since quorum is not active")) {
       this.reached("a leader stepped down without contact to a majority");
     }

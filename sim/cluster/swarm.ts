@@ -32,6 +32,8 @@ export interface SeedPlan {
   /** Duration of the part with client calls and faults. */
   readonly chaosMs: number;
   readonly faults: readonly FaultKind[];
+  /** Whether queues starve around elections (`starvation.ts`). */
+  readonly starves: boolean;
   /** Moments at which a fault is injected immediately. */
   readonly triggers: readonly FaultTrigger[];
   /** Maximum pause between two faults. */
@@ -85,7 +87,8 @@ const STALLS: readonly FaultKind[] = ["slow-disk", "slow-disks", "move-leader"];
 function withStallsOnly(plan: SeedPlan, random: SeededRandom): SeedPlan {
   return {
     ...plan,
-    options: { ...plan.options, syncOnLoop: false },
+    options: { ...plan.options, syncOnLoop: false, leasesPauseInStalls: true },
+    starves: false,
     links: CALM_HABITS,
     auth: undefined,
     faults: ["hung-disk", "freeze", random.pick(STALLS)],
@@ -103,6 +106,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
   const electionMs = random.pick([300, 500, 1000]);
   const keys = random.pick([2, 4, 8, 20]);
   const leaseCheckpoint = random.oneIn(3);
+  const rare = drawRareOptions(random.stream("options"));
   const reads = random.stream("reads");
   const uncachedOneIn = reads.pick([0, 0, 0, 1, 2, 10]);
   return {
@@ -132,6 +136,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       leaseCheckpoint,
       leaseCheckpointPersist: leaseCheckpoint && random.oneIn(2),
       leaseCheckpointMs: random.pick([500, 1_000, 2_000]),
+      ...rare,
     },
     links: drawLinks(random),
     disks: { ...drawDisks(random), uncachedOneIn },
@@ -141,6 +146,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       keys,
       valueBytesMax: random.pick([20, 100, 600]),
       leaseSecondsMax: random.pick([2, 4, 6]),
+      withoutKeysOnly: rare.emulate === "3.7",
       mix: drawMix(random),
     },
     watchers: Array.from({ length: random.pick([0, 1, 2, 3]) }, () => drawWatcher(random, keys)),
@@ -148,10 +154,25 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
     operations,
     chaosMs,
     faults: drawFaults(random),
+    starves: random.stream("starves").oneIn(4),
     triggers: drawTriggers(random),
     faultPauseMsMax: random.pick([300, 1_000, 3_000]),
     driftMax: random.pick([0, 0, 10, 50]),
     heldLeaseSeconds: undefined,
+  };
+}
+
+/** docs/internals/departures.md lists the options that must be drawn. */
+function drawRareOptions(random: SeededRandom): Partial<MemberOptions> {
+  return {
+    emulate: random.pick([undefined, undefined, "3.5", "3.7"] as const),
+    leaseReads: random.oneIn(2),
+    leasesPauseInStalls: !random.oneIn(4),
+    leaseRevocationsPerSecond: random.pick([0, 0, 20]),
+    learnersMax: random.pick([1, 1, 2]),
+    ...(random.oneIn(8) && { applyBacklogMax: 20, prioritizeRevocations: random.oneIn(2) }),
+    ...(random.oneIn(8) && { bootDefragmentBytes: 1 }),
+    ...(random.oneIn(8) && { batchIntervalMs: undefined }),
   };
 }
 

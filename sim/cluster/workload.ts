@@ -44,6 +44,8 @@ export interface WorkloadOptions {
   readonly valueBytesMax: number;
   /** Maximum time to live of leases in seconds, except for the long ones that do not expire in a run. */
   readonly leaseSecondsMax: number;
+  /** etcd 3.7 then omits the leases, and the model has only the responses of earlier versions. */
+  readonly withoutKeysOnly?: boolean;
   readonly mix: Mix;
 }
 
@@ -205,7 +207,7 @@ export class Workload {
       case 1:
         return { countOnly: true };
       case 2:
-        return { keysOnly: true };
+        return this.#options.withoutKeysOnly === true ? {} : { keysOnly: true };
       case 3:
         return { minModRevision: Math.max(1, this.#revision - this.#random.below(10)) };
       default:

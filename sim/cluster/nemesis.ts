@@ -84,12 +84,8 @@ export class Nemesis {
     this.#operator = operator;
     this.#plan = plan;
     this.#random = random;
-    this.#starvation = new Starvation(
-      environment,
-      cluster,
-      plan.options.electionMs ?? 1_000,
-      random.stream("starvation"),
-    );
+    const options = { electionMs: plan.options.electionMs ?? 1_000, onLeaderUnheard: crowds.onLateReads.bind(crowds) };
+    this.#starvation = new Starvation(environment, cluster, options, random.stream("starvation"));
   }
 
   begin(): void {

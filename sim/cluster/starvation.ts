@@ -10,17 +10,23 @@ import { DISK_PARTS, type Machine } from "./machine.js";
 /** A queue starves for up to so many election timeouts, which can outlast an election and a restart. */
 const ELECTIONS_MAX = 6;
 
+export interface StarvationOptions {
+  readonly electionMs: number;
+  /** Until the given time, clients should read at a leader that is being replaced, and write through another member. */
+  readonly onLeaderUnheard: (leader: Machine, other: Machine, until: number) => void;
+}
+
 export class Starvation {
   readonly #environment: ClusterEnvironment;
   readonly #cluster: Cluster;
-  readonly #electionMs: number;
+  readonly #options: StarvationOptions;
   readonly #random: SeededRandom;
   #isRunning = false;
 
-  constructor(environment: ClusterEnvironment, cluster: Cluster, electionMs: number, random: SeededRandom) {
+  constructor(environment: ClusterEnvironment, cluster: Cluster, options: StarvationOptions, random: SeededRandom) {
     this.#environment = environment;
     this.#cluster = cluster;
-    this.#electionMs = electionMs;
+    this.#options = options;
     this.#random = random;
   }
 
@@ -55,14 +61,16 @@ export class Starvation {
   }
 
   #deposeLeader({ memberId }: Machine): void {
+    const { scheduler, counts } = this.#environment;
     const leader = this.#cluster.leader();
     if (leader === undefined || memberId === undefined) return;
     if (this.#random.oneIn(2)) {
       for (const other of this.#cluster.machines) this.#holdBack(leader, other);
+      const { onLeaderUnheard, electionMs } = this.#options;
+      onLeaderUnheard(leader, this.#random.pick(this.#cluster.machines), scheduler.now + 2 * electionMs);
       return;
     }
     const { member } = leader.process!;
-    const { scheduler, counts } = this.#environment;
     scheduler.after(0, leader.process, () => {
       member!.cluster.moveLeader(memberId).catch(() => counts.add("failed transfers to a starved member"));
     });
@@ -100,6 +108,6 @@ export class Starvation {
   }
 
   #upToMs(elections: number): number {
-    return this.#random.between(0, elections * this.#electionMs);
+    return this.#random.between(0, elections * this.#options.electionMs);
   }
 }

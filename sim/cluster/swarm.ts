@@ -166,7 +166,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
 function drawRareOptions(random: SeededRandom): Partial<MemberOptions> {
   return {
     emulate: random.pick([undefined, undefined, "3.5", "3.7"] as const),
-    leaseReads: random.oneIn(2),
+    leaseReads: random.below(4) > 0,
     leasesPauseInStalls: !random.oneIn(4),
     leaseRevocationsPerSecond: random.pick([0, 0, 20]),
     learnersMax: random.pick([1, 1, 2]),

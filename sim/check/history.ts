@@ -86,6 +86,8 @@ export interface PutRequest {
   /** Decimal; omitted for none. */
   readonly lease?: string;
   readonly prevKv?: boolean;
+  /** Writes an existing key again, with its value and its lease. The search does not support this. */
+  readonly isTouch?: true;
 }
 
 export interface RangeRequest extends Span {
@@ -93,6 +95,8 @@ export interface RangeRequest extends Span {
   /** 0 or omitted: the newest. */
   readonly revision?: number;
   readonly limit?: number;
+  /** By create revision; omitted: by key. The search does not support this. */
+  readonly order?: "oldest first" | "newest first";
   readonly serializable?: boolean;
   readonly keysOnly?: boolean;
   readonly countOnly?: boolean;

@@ -60,6 +60,7 @@ export interface RangeMessage {
   readonly limit: number;
   readonly revision: number;
   readonly sortOrder: number;
+  readonly sortTarget?: number;
   readonly serializable: boolean;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
@@ -131,25 +132,30 @@ export interface OperationAnswer {
     | undefined;
 }
 
-/** Converts requests, by kind. @throws HistoryError for unsupported fields: a sort order, `ignoreValue`, `ignoreLease` */
+const SORT_BY_CREATION = 2;
+const ORDERS = [undefined, "oldest first", "newest first"] as const;
+
+/** Converts requests, by kind. @throws HistoryError for a sort order other than by creation, and for only one of `ignoreValue` and `ignoreLease` */
 export const fromRequest = {
   put({ key, value, lease, prevKv, ignoreValue, ignoreLease }: PutMessage): PutRequest {
-    if (ignoreValue || ignoreLease) throw unknownTo("a put that keeps a value or a lease");
+    if (ignoreValue !== ignoreLease) throw unknownTo("a put that keeps only its value or only its lease");
     return {
       kind: "put",
       key: latin1FromBytes(key),
       value: latin1FromBytes(value),
       ...(lease === 0n ? {} : { lease: String(lease) }),
       ...(prevKv ? { prevKv } : {}),
+      ...(ignoreValue ? { isTouch: true } : {}),
     };
   },
 
   range(message: RangeMessage): RangeRequest {
-    if (message.sortOrder !== 0) throw unknownTo("a range in an order");
+    const order = ORDERS[message.sortOrder];
+    if (order !== undefined && message.sortTarget !== SORT_BY_CREATION) throw unknownTo("a range in this order");
     const { limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = message;
     const { serializable, keysOnly, countOnly } = message;
     const numbers = { limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision };
-    const given = Object.entries({ ...numbers, serializable, keysOnly, countOnly }).filter(([, value]) =>
+    const given = Object.entries({ ...numbers, order, serializable, keysOnly, countOnly }).filter(([, value]) =>
       Boolean(value),
     );
     return { kind: "range", ...spanOf(message), ...Object.fromEntries(given) };

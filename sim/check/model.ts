@@ -34,7 +34,7 @@ export type Applied<Answer = KeyValueResponse> =
   | { readonly kind: "refused"; readonly reason: RefusedAs };
 
 /** Why the store rejects a request. */
-export type RefusedAs = "compacted" | "future" | "no such lease";
+export type RefusedAs = "compacted" | "future" | "no such lease" | "no such key";
 
 /** One state of a key: a pair, or a deletion. */
 interface Version {
@@ -184,7 +184,9 @@ export class Model {
   }
 
   #refusalOfPut(request: KeyValueRequest): RefusedAs | undefined {
-    const lease = request.kind === "put" ? request.lease : undefined;
+    if (request.kind !== "put") return undefined;
+    const { key, lease, isTouch } = request;
+    if (isTouch && this.#pairAt(key, this.#revision) === undefined) return "no such key";
     return lease === undefined || this.#hasLease(lease) ? undefined : "no such lease";
   }
 
@@ -216,6 +218,10 @@ export class Model {
     const { revision = 0, limit = 0 } = request;
     const all = this.pairsAt(request, revision > 0 ? revision : current);
     const wanted = request.countOnly === true ? [] : all.filter((kv) => passes(request, kv));
+    if (request.order !== undefined) {
+      const sign = request.order === "oldest first" ? 1 : -1;
+      wanted.sort((a, b) => sign * (a.createRevision - b.createRevision));
+    }
     const more = limit > 0 && wanted.length > limit;
     const shown = more ? wanted.slice(0, limit) : wanted;
     const kvs = request.keysOnly === true ? shown.map((kv) => ({ ...kv, value: "" })) : shown;
@@ -225,13 +231,14 @@ export class Model {
   #put(request: PutRequest, changes: Change[]): KeyValueResponse {
     const revision = this.#revision + 1;
     const previous = this.#pairAt(request.key, revision);
+    const { value, lease } = request.isTouch ? previous! : request;
     const kv: KeyValue = {
       key: request.key,
-      value: request.value,
+      value,
       createRevision: previous?.createRevision ?? revision,
       modRevision: revision,
       version: (previous?.version ?? 0) + 1,
-      ...(request.lease === undefined ? {} : { lease: request.lease }),
+      ...(lease === undefined ? {} : { lease }),
     };
     this.#append(request.key, { revision, kv });
     changes.push({ kind: "put", kv });

@@ -145,8 +145,8 @@ class RandomRun {
       ? this.#model.read(request, this.#applied[member]!)
       : this.#model.apply(request);
     if (applied.kind === "refused") {
-      // No request here uses a lease.
-      flight.end = applied.reason === "no such lease" ? "refused" : applied.reason;
+      // No request here uses a lease or keeps a value.
+      flight.end = applied.reason === "no such lease" || applied.reason === "no such key" ? "refused" : applied.reason;
       return;
     }
     if (!isSerializable(request)) this.#applied[member] = this.#model.revision;

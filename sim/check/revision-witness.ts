@@ -661,7 +661,8 @@ function reachesBefore(request: Request, revision: number): boolean {
 
 /** Whether a branch of the request puts this pair. */
 function mayPut(request: Request, kv: KeyValue): boolean {
-  if (request.kind === "put") return request.key === kv.key && (request.value === kv.value || kv.value === "");
+  if (request.kind === "put")
+    return request.key === kv.key && (request.isTouch === true || request.value === kv.value || kv.value === "");
   if (request.kind !== "txn" || isRead(request)) return false;
   return [...request.success, ...request.failure].some((each) => mayPut(each, kv));
 }

@@ -12,6 +12,7 @@ import { patched, type Patch } from "./canary-hooks.js";
 import type { Canary } from "./canary.js";
 import { ONLY_OWN_VOTE_AWAITED, VOTES_BEFORE_WRITE } from "./election-canaries.js";
 import { CARELESS_CANARIES } from "./careless/canaries.js";
+import { LOCK_CANARIES } from "./lock-canaries.js";
 
 /** A change in one file. */
 function change(file: string, find: string, replace: string): Canary["changes"][number] {
@@ -751,6 +752,7 @@ export const CANARIES: readonly Canary[] = [
   ...AUTOPILOT_CANARIES,
   ...BACKUP_CANARIES,
   ...CARELESS_CANARIES,
+  ...LOCK_CANARIES,
 ];
 
 /** @throws Error when there is no canary with this name */

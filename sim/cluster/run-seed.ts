@@ -16,6 +16,7 @@ import { Client, type ClientEnvironment } from "./clients.js";
 import { Cluster } from "./cluster.js";
 import { Counts, GIVEN_UP } from "./counts.js";
 import { LeaseHolder } from "./lease-holder.js";
+import { LockClients } from "./lock-clients.js";
 import { Machine, MemberProcess } from "./machine.js";
 import { Nemesis } from "./nemesis.js";
 import { Oracle } from "./oracle.js";
@@ -107,6 +108,7 @@ class SeedRun {
   /** Clients that are used when a leader is paused. */
   readonly #renewers: Client[] = [];
   readonly #holders: LeaseHolder[] = [];
+  readonly #lockClients: LockClients;
   readonly #renewals: SeededRandom;
   readonly #workload: Workload;
   readonly #accounts: Accounts | undefined;
@@ -180,6 +182,7 @@ class SeedRun {
       () => this.#operator.changesMembers,
       (trigger, machine) => this.#nemesis.onTrigger(trigger, machine),
     );
+    this.#lockClients = new LockClients(this.#clientEnvironment(), this.#random.stream("locks"), fail);
     this.#storeLog = new StoreLog(this.#recorder, () => this.#witness.isSeeing);
     this.#nemesis = new Nemesis(
       environment,
@@ -225,6 +228,7 @@ class SeedRun {
     await this.#until("the new cluster serves", 60_000, () => this.#cluster.serving.length === this.#plan.members);
     this.#beginClients();
     this.#beginHolders();
+    this.#lockClients.maybeBegin();
     this.#administrator?.begin();
     this.#nemesis.begin();
     const chaosEnd = this.#scheduler.now + this.#plan.chaosMs;
@@ -273,6 +277,7 @@ class SeedRun {
     for (const client of this.#clients) client.stop();
     for (const client of this.#watchClients) client.stop();
     for (const holder of this.#holders) holder.stop();
+    this.#lockClients.stop();
     this.#administrator?.stop();
     const lateUntil = Math.max(
       this.#scheduler.now + LATE_MS,
@@ -287,7 +292,10 @@ class SeedRun {
     await this.#until(
       "all calls end",
       boundMs,
-      () => this.#clients.every((client) => !client.isWaiting) && this.#administrator?.isBusy !== true,
+      () =>
+        this.#clients.every((client) => !client.isWaiting) &&
+        !this.#lockClients.isBusy &&
+        this.#administrator?.isBusy !== true,
     );
     let restingSince = Number.POSITIVE_INFINITY;
     let resting = "";

@@ -1,0 +1,21 @@
+/** Bugs in locks and elections, which the clients of `lock-clients.ts` must detect. */
+import type { Canary } from "./canary.js";
+
+const file = "src/server/concurrency/candidates.js";
+
+export const LOCK_CANARIES: readonly Canary[] = [
+  {
+    name: "late-call-deletes-holder",
+    what: "a call that was given up, and reaches the log after its repeat, deletes the key that it finds",
+    members: 3,
+    changes: [
+      {
+        file,
+        find: "if (before !== undefined) {",
+        replace: `if (before !== undefined) {
+          const late = { compare: [isModifiedAt(key, before.modRevision)], success: [deleteOp(key)], failure: [] };
+          if (isAbandoned(context)) await this.#cleanUp(late, context);`,
+      },
+    ],
+  },
+];

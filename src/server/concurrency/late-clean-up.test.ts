@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallContext } from "../member/contract.js";
+import { RequestError } from "../member/errors.js";
 import { bytesOf } from "../member/testing/fixture.js";
 import { Elections } from "./elections.js";
 import { type ConcurrencyFixture, concurrencyFixture, PendingCall, withOverrides } from "./testing/fixture.js";
@@ -50,6 +51,30 @@ for (const [kind, call] of Object.entries(CALLS)) {
     calls[1]!.cancel();
     await fixture.settled();
     assert.deepEqual(await fixture.keys(), ["n/3="]);
+  });
+
+  test(`a repeated ${kind} that cannot write its key leaves the queue, unless it is the owner`, async (t) => {
+    let writesUntilFailure = 0;
+    const fixture = await concurrencyFixture(t, (member) =>
+      withOverrides(member, {
+        writes: {
+          deleteRange: (...args) => member.writes.deleteRange(...args),
+          txn: (...args) =>
+            --writesUntilFailure === 0
+              ? Promise.reject(new RequestError("SERVER_NO_SPACE", "full"))
+              : member.writes.txn(...args),
+        },
+      }),
+    );
+    for (const lease of [1n, 2n]) {
+      await fixture.lease(lease);
+      void new PendingCall((context) => call(fixture, lease, context));
+      await fixture.settled();
+      writesUntilFailure = 2;
+      const repeat = new PendingCall((context) => call(fixture, lease, context));
+      await fixture.settled();
+      assert.deepEqual([repeat.state, await fixture.keys()], ["SERVER_NO_SPACE", ["n/1="]]);
+    }
   });
 
   for (const isFree of [false, true])

@@ -579,7 +579,6 @@ export async function repairWal(dependencies: WalDependencies, folder: string): 
     const openAt = Number.MAX_SAFE_INTEGER;
     const { end } = await readLog(clock, segments, () => new SummarySink(undefined), { openAt });
     const report = await cutDamagedEnd(disk, folder, segments.at(-1)!, end);
-    await disk.syncFolder(folder);
     log.info("repaired", { ...report });
     return report;
   } catch (error) {

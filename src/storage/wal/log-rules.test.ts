@@ -265,6 +265,15 @@ test("a leader's snapshot that replaces entries of another term also removes tho
   fixture.assertClean();
 });
 
+test("after a crash before a leader's snapshot is committed, the entries up to its index remain", async () => {
+  const fixture = new WalFixture();
+  log().begin().entry(entry(1, "a"), entry(2, "b"), entry(3, "c")).state(state(3, 1)).snapshot(2, 3).onto(fixture.disk);
+  const { writer, contents } = await fixture.open();
+  assert.deepEqual(texts(contents), ["1/1 a", "2/1 b"]);
+  assert.equal(writer.lastIndex, 2);
+  await writer.close();
+});
+
 test("this member's own snapshot keeps the entries after it", async () => {
   const fixture = new WalFixture();
   log()

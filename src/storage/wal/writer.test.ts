@@ -272,6 +272,34 @@ test("an entry after a gap is a bug of the caller, and poisons the log", async (
   await wal.close();
 });
 
+test("an entry of index 0 or term 0 is rejected before it makes the log unreadable", async () => {
+  for (const invalid of [entry(0), entry(2, "x", 0)]) {
+    const fixture = new WalFixture();
+    const wal = await fixture.create();
+    await wal.save(state(1, 0), [entry(1, "kept")]);
+    await assert.rejects(wal.save(undefined, [invalid]), InvariantError);
+    await wal.close();
+    assert.deepEqual(texts(await fixture.read()), ["1/1 kept"]);
+  }
+});
+
+test("an empty state is not written, neither with its entries nor at the head of a segment", async () => {
+  const fixture = new WalFixture();
+  const wal = await fixture.create({ segmentBytes: 512 });
+  await wal.save(state(0, 0, 0n), entries(1, 4, 200));
+  await wal.close();
+  assert.equal((await fixture.read()).entries.length, 3);
+});
+
+test("entries may follow a snapshot that is ahead of the log", async () => {
+  const fixture = new WalFixture();
+  const wal = await fixture.create();
+  await wal.saveSnapshot({ index: 9, term: 1, confState });
+  await wal.save(state(1, 9), [entry(10, "next")]);
+  await wal.close();
+  assert.deepEqual(texts(await fixture.read({ index: 9, term: 1 })), ["10/1 next"]);
+});
+
 test("a closed log rejects saves", async () => {
   const fixture = new WalFixture();
   const wal = await fixture.create();

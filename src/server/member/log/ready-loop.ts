@@ -218,7 +218,6 @@ export class ReadyLoop implements ReadyScheduler {
     const { wal, storage } = this.#dependencies;
     const hardState = hardStateOf(message);
     await wal.save(hardState, message.entries, { alone }); // durable before any member, including this one, counts it
-    if (this.#stopped) return;
     this.#guard(() => {
       if (hardState !== undefined) {
         storage.setHardState(hardState);
@@ -258,7 +257,6 @@ export class ReadyLoop implements ReadyScheduler {
     await this.#allApplied(); //                                  entries handed out before are older than the snapshot
     if (this.#stopped) return;
     await this.#parts.installer.install(snapshot);
-    if (this.#stopped) return;
     this.#guard(() => this.#deliver(message.responses)); //       acknowledges the snapshot to the leader
   }
 

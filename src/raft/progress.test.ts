@@ -50,6 +50,13 @@ test("inflights behave like a queue with two limits", () => {
   );
 });
 
+test("inflights keep the size of each message when their ring grows", () => {
+  const inflights = new Inflights(8, 0);
+  for (let index = 1; index <= 5; index++) inflights.add(index, 10 ** index);
+  inflights.freeTo(2);
+  assert.equal(inflights.bytes, 111_000);
+});
+
 test("a copy of inflights is independent", () => {
   const inflights = new Inflights(4, 0);
   inflights.add(1, 1);

@@ -1,27 +1,28 @@
 /** A disk that completes everything at once hides an operation that nobody waits for. Here one kind is slow, so the others overtake it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, SimDisk } from "../../../sim/index.js";
+import { settle, SimDisk, type FaultKind } from "../../../sim/index.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { mebibytes } from "../../base/units.js";
-import { repairWal } from "./index.js";
+import { openWal, repairWal } from "./index.js";
 import { segmentName } from "./segment-names.js";
-import { entries, entry, FOLDER, state, texts, WalFixture } from "./testing/fixture.js";
+import { entries, entry, FOLDER, ORIGIN, state, texts, WalFixture } from "./testing/fixture.js";
 import { LogBuilder } from "./testing/log-builder.js";
 
 const FIRST = `${FOLDER}/${segmentName(0, 0)}`;
 const confState = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+
+function withSlow(slow: FaultKind): WalFixture {
+  return new WalFixture(new SimDisk({ pace: (kind) => (kind === slow ? settle() : undefined) }));
+}
 
 function afterPowerFailure({ disk }: WalFixture): WalFixture {
   return new WalFixture(disk.crash({ mode: "lost", random: new SeededRandom(1) }).copy({}));
 }
 
 for (const slow of ["write", "datasync", "sync", "sync-folder", "rename", "truncate"] as const) {
-  const slowFixture = (): WalFixture =>
-    new WalFixture(new SimDisk({ pace: (kind) => (kind === slow ? settle() : undefined) }));
-
   test(`with a slow ${slow}, each change of a log is durable when it resolves`, async () => {
-    const fixture = slowFixture();
+    const fixture = withSlow(slow);
     const wal = await fixture.create({ segmentBytes: 1024 });
     assert.deepEqual(texts(await afterPowerFailure(fixture).read()), []);
     for (let index = 1; index <= 8; index++) {
@@ -42,7 +43,7 @@ for (const slow of ["write", "datasync", "sync", "sync-folder", "rename", "trunc
   });
 
   test(`with a slow ${slow}, a repair and its copy are durable when it resolves`, async () => {
-    const fixture = slowFixture();
+    const fixture = withSlow(slow);
     const log = new LogBuilder().begin().entry(entry(1, "kept")).state(state(1, 0));
     const end = log.offset;
     log.raw(new Uint8Array(512)).raw(Uint8Array.of(1)).onto(fixture.disk, 0);
@@ -55,7 +56,7 @@ for (const slow of ["write", "datasync", "sync", "sync-folder", "rename", "trunc
   });
 
   test(`with a slow ${slow}, opening makes a log durable of which nothing was synced`, async () => {
-    const [fixture, model] = [slowFixture(), new SimDisk()];
+    const [fixture, model] = [withSlow(slow), new SimDisk()];
     new LogBuilder().begin().entry(entry(1, "kept")).state(state(1, 0)).onto(model);
     await fixture.disk.makeFolder(FOLDER);
     const file = await fixture.disk.open(FIRST, "create");
@@ -67,10 +68,23 @@ for (const slow of ["write", "datasync", "sync", "sync-folder", "rename", "trunc
   });
 }
 
-test("a save that is written in pieces waits for a slow sync", async () => {
-  const fixture = new WalFixture(new SimDisk({ pace: (kind) => (kind === "datasync" ? settle() : undefined) }));
-  const wal = await fixture.create({ segmentBytes: mebibytes(5), prepareNextSegment: false });
-  await wal.save(state(1, 0), [entry(1, new Uint8Array(mebibytes(4)).fill(3)), entry(2)]);
-  assert.equal((await afterPowerFailure(fixture).read()).entries.length, 2);
-  await wal.close();
+for (const slow of ["write", "datasync"] as const) {
+  test(`a save that is written in pieces waits for a slow ${slow}`, async () => {
+    const fixture = withSlow(slow);
+    const wal = await fixture.create({ segmentBytes: mebibytes(5), prepareNextSegment: false });
+    await wal.save(state(1, 0), [entry(1, new Uint8Array(mebibytes(4)).fill(3)), entry(2)]);
+    assert.equal((await afterPowerFailure(fixture).read()).entries.length, 2);
+    await wal.save(state(1, 2), [entry(3)]);
+    assert.equal((await afterPowerFailure(fixture).read()).entries.length, 3);
+    await wal.close();
+  });
+}
+
+test("a torn end is kept until `beforeChange` has ended, and for good if that fails", async () => {
+  const fixture = new WalFixture();
+  new LogBuilder().begin().raw(new Uint8Array(512)).raw(Uint8Array.of(1)).onto(fixture.disk);
+  const before = fixture.disk.tree();
+  const beforeChange = (): Promise<void> => settle().then(() => Promise.reject(new Error("not recorded")));
+  await assert.rejects(openWal(fixture, FOLDER, ORIGIN, { segmentBytes: 4096, beforeChange }), /not recorded/);
+  assert.deepEqual(fixture.disk.tree(), before);
 });

@@ -75,8 +75,8 @@ class Follower {
     return this.#work();
   }
 
-  receiveSnapshot(): Promise<void> {
-    return this.receive({ type: MessageType.snapshot, term: 2, snapshot: { data: EMPTY_BYTES, metadata: SNAPSHOT } });
+  receiveSnapshot(metadata = SNAPSHOT): Promise<void> {
+    return this.receive({ type: MessageType.snapshot, term: 2, snapshot: { data: EMPTY_BYTES, metadata } });
   }
 
   beginStop(): Promise<void> {
@@ -157,6 +157,17 @@ test("a change of the members is applied only when its commit index is durable",
   assert.equal((await follower.durableLog()).hardState.commit, 2);
 });
 
+test("a change of the members also waits for a commit index that was saved earlier without a sync", async (t) => {
+  const follower = await Follower.start(t);
+  await follower.receive({ entries: [entry(1), { ...entry(2), type: EntryType.confChange }] });
+  const [releaseApply, releaseSync] = [follower.hold("apply"), follower.hold("sync")];
+  await follower.receive({ type: MessageType.heartbeat, commit: 2 });
+  await releaseApply();
+  assert.deepEqual(follower.applied, ["entry 1"]);
+  await releaseSync();
+  assert.deepEqual(follower.applied, ["entry 1", "entry 2"]);
+});
+
 for (const step of ["own snapshot", "snapshot file", "sync", "install"] as const) {
   test(`a leader's snapshot and the entry after it wait for the step "${step}"`, async (t) => {
     const follower = await Follower.start(t);
@@ -179,6 +190,17 @@ test("a new leader's snapshot is logged after a write that is in progress", asyn
   await release();
   assert.deepEqual(follower.acknowledged, [1, 9]);
   assert.deepEqual((await follower.durableLog(SNAPSHOT)).hardState, state(2, 9, 0n));
+});
+
+test("a second snapshot waits for the first one and for the entry between them", async (t) => {
+  const follower = await Follower.start(t);
+  const release = follower.hold("install");
+  await follower.receiveSnapshot();
+  await follower.receive({ term: 2, index: 9, logTerm: 2, entries: [entry(10, "next", 2)] });
+  await follower.receiveSnapshot({ ...SNAPSHOT, index: 20 });
+  await release();
+  assert.deepEqual(follower.acknowledged, [9, 10, 20]);
+  assert.deepEqual(follower.applied, ["snapshot 9", "snapshot 20"]);
 });
 
 test("older entries are applied before a leader's snapshot is installed, never on top of it", async (t) => {

@@ -56,3 +56,13 @@ test("a removal commits what the smaller quorum has, and the followers learn it 
   assert.equal(member.work().find(({ to }) => to === 2n)?.commit, 3);
   assert.deepEqual(textsOf(member.applied), ["", "waiting"]);
 });
+
+test("an idle leader counts itself in every check of its quorum", () => {
+  const member = memberOf(3, [], { checkQuorum: true });
+  member.lead();
+  for (let check = 0; check < 3; check++) {
+    member.receive({ type: MessageType.heartbeatResponse, from: 2n, term: 1 });
+    member.tick(10);
+  }
+  assert.equal(member.node.basicStatus().role, "leader");
+});

@@ -61,8 +61,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/core.js",
-        "if (type === MessageType.appendResponse || type === MessageType.voteResponse ||",
-        "if ((type === MessageType.appendResponse && sent.to === this.id) || type === MessageType.voteResponse ||",
+        "if (promisesDurability(type))",
+        "if (promisesDurability(type) && (type !== MessageType.appendResponse || sent.to === this.id))",
       ),
     ],
   },
@@ -72,8 +72,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/core.js",
-        "type === MessageType.voteResponse || type === MessageType.preVoteResponse) { this.messagesAfterAppend",
-        "(type === MessageType.voteResponse && sent.to === this.id) || type === MessageType.preVoteResponse) { this.messagesAfterAppend",
+        "if (promisesDurability(type))",
+        "if (promisesDurability(type) && (type !== MessageType.voteResponse || sent.to === this.id))",
       ),
     ],
   },

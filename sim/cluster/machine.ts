@@ -186,6 +186,8 @@ export class Machine implements NetworkMachine {
   /** `--wal-dir` of its last process. */
   #walDir: string | undefined;
   #pausedLast = 0;
+  /** When the slowest operation of its disk so far ends. */
+  #busyUntil = 0;
   /** Until when the operations on each part of the disk hang. */
   readonly #hungUntil = new Map<DiskPart | undefined, number>();
 
@@ -392,7 +394,7 @@ export class Machine implements NetworkMachine {
 
   /** Time until which anything that waited for this machine may arrive, for any of its processes. */
   get heldLast(): number {
-    return Math.max(this.#pausedLast, ...this.#hungUntil.values());
+    return Math.max(this.#pausedLast, this.#busyUntil, ...this.#hungUntil.values());
   }
 
   /** Removes all pending faults. A pause, and a disk that hangs, end at their time. */
@@ -480,7 +482,9 @@ export class Machine implements NetworkMachine {
   }
 
   #latency(syncs: boolean, path: string): number {
-    return this.#hangMs(path) + this.#usualLatency(syncs, path);
+    const latencyMs = this.#hangMs(path) + this.#usualLatency(syncs, path);
+    this.#busyUntil = Math.max(this.#busyUntil, this.#environment.scheduler.now + latencyMs);
+    return latencyMs;
   }
 
   #usualLatency(syncs: boolean, path: string): number {

@@ -430,8 +430,7 @@ export class RaftCore implements RaftState {
       `${this.name} [term: ${this.term}] received a ${messageTypeName(type)} message with higher term ` +
         `from ${idText(from)} [term: ${term}]`,
     );
-    const fromLeader = type === MessageType.append || type === MessageType.heartbeat || type === MessageType.snapshot;
-    this.becomeFollower(term, fromLeader ? from : NONE);
+    this.becomeFollower(term, NONE); // as a follower, it then learns the leader from the message
   }
 
   #handleLowerTerm(message: Message): void {
@@ -560,12 +559,7 @@ export class RaftCore implements RaftState {
   restore(snapshot: Snapshot): boolean {
     const { index, term, confState } = snapshot.metadata;
     if (index <= this.log.committed) return false;
-    if (this.role !== "follower") {
-      // Cannot happen as long as there is only one leader per term. A higher term is safe in any case.
-      this.logger.warning(`${this.name} attempted to restore snapshot as leader; should never happen`);
-      this.becomeFollower(this.term + 1, NONE);
-      return false;
-    }
+    invariant(this.role === "follower", "only a follower restores a snapshot");
     if (![confState.voters, confState.learners, confState.votersOutgoing].some((ids) => ids.includes(this.id))) {
       this.logger.warning(
         `${this.name} attempted to restore snapshot but it is not in the ConfState ${protoText(confState)}; ` +

@@ -1,5 +1,6 @@
 /** The configuration of a member, with its defaults. */
 import type { Complete } from "../base/optional.js";
+import type { Entry } from "../base/proto/raft.js";
 import { isLocalTarget, NONE } from "./ids.js";
 import { RaftError } from "./errors.js";
 import type { RaftLogger } from "./logger.js";
@@ -50,6 +51,8 @@ export interface RaftConfig {
   readonly disableProposalForwarding?: boolean | undefined;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
   readonly disableConfChangeValidation?: boolean | undefined;
+  /** Whether a configuration change was written to the log without a leader, so that it proves no commit. @internal */
+  readonly isForcedChange?: ((entry: Entry) => boolean) | undefined;
   /** A leader that is removed or demoted to learner becomes a follower at once. */
   readonly stepDownOnRemoval?: boolean | undefined;
   readonly log: RaftLogger;
@@ -98,6 +101,7 @@ export function completeConfig(config: RaftConfig): CompleteConfig {
     readOnlyOption,
     disableProposalForwarding: config.disableProposalForwarding ?? false,
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,
+    isForcedChange: config.isForcedChange ?? ((): boolean => false),
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
     bindsProposals: config.bindsProposals ?? false,
     yieldsInPreVote: config.yieldsInPreVote ?? false,

@@ -298,7 +298,8 @@ export class RaftCore implements RaftState {
     if (this.config.disableConfChangeValidation) return;
     const { log } = this;
     const changes = log.entries(log.committed + 1, Number.POSITIVE_INFINITY)!.filter(isConfChange);
-    if (changes.length > 1) log.commitTo(changes.at(-2)!.index);
+    const lastProposed = changes.findLastIndex((entry) => !this.config.isForcedChange(entry));
+    if (lastProposed > 0) log.commitTo(changes[lastProposed - 1]!.index);
   }
 
   #hasUnappliedConfChange(): boolean {

@@ -297,6 +297,15 @@ for (const commit of [1, 2])
     assert.equal(member.node.basicStatus().role, "candidate");
   });
 
+test("changes that a forced start has left uncommitted stay so", () => {
+  const storage = storageWith([1n, 2n, 3n]);
+  const removals = [2n, 3n].map((id) => confChangeEntry({ ...addNode(id), type: ConfChangeType.removeNode }));
+  storage.append(removals.map((removal, at) => ({ ...removal, term: 1, index: 2 + at })));
+  storage.setHardState({ term: 1, vote: 0n, commit: 1 });
+  const member = new LoneMember(storage, { isForcedChange: () => true });
+  assert.deepEqual([member.tick(10).map(({ to }) => to), member.applied], [[2n, 3n], []]);
+});
+
 test("an invalid change is rejected when it is applied", () => {
   const member = memberOf(1);
   const leave = { transition: ConfChangeTransition.auto, changes: [], context: new Uint8Array(0) };

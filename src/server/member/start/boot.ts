@@ -45,7 +45,7 @@ import { START_CHUNK_BYTES } from "../../../storage/wal/segment-stream.js";
 import { logReceivedSnapshot } from "../log/received-snapshot.js";
 import { MemberError } from "../errors.js";
 import { readDamagedEnd, removeMarker, writeDamagedEnd, type DamagedEnd } from "./damaged-end.js";
-import { forceNewCluster, withSimpleConfiguration, type ForcedLog } from "./force-new-cluster.js";
+import { forceNewCluster, isForcedChange, withSimpleConfiguration, type ForcedLog } from "./force-new-cluster.js";
 import { checkNotBootstrapped, findCluster } from "./join.js";
 import { checkInitialCluster, checkOptions, type MemberOptions } from "../options.js";
 import { resolvePeerUrls, type Resolved } from "../../../storage/membership/peer-addresses.js";
@@ -674,6 +674,7 @@ function makeNode(
     bindsProposals: true,
     yieldsInPreVote: true,
     campaignTermMin,
+    isForcedChange,
     log: raftLogger(platform.log),
     random: platform.random,
   });

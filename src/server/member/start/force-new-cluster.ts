@@ -79,6 +79,11 @@ export function forceNewCluster(
   };
 }
 
+/** Whether a start has written this configuration change. In etcd, too, only a proposed one has a request ID. */
+export function isForcedChange({ type, data }: Entry): boolean {
+  return type === EntryType.confChange && decodeConfChange(data).id === 0n;
+}
+
 /** The configuration changes of a log, with the outcomes that they will have when the member applies them. */
 class PastChanges {
   readonly #membership: Membership;

@@ -3,7 +3,7 @@ import type { Canary } from "./canary.js";
 
 const EARLY_REQUESTS: Canary["changes"] = [
   { file: "src/raft/message-kinds.js", find: "type === MessageType.vote ||", replace: "" },
-  { file: "src/raft/core.js", find: 'this.role === "candidate" && !this.tracker.votes.has(this.id)', replace: "false" },
+  { file: "src/raft/core.js", find: "isCandidate && !this.tracker.votes.has(this.id)", replace: "false" },
 ];
 
 export const VOTES_BEFORE_WRITE: Canary = {

@@ -24,3 +24,15 @@ test("members whose disks hang while they vote begin no election of their own", 
   assert.equal(cluster.leader(), undefined);
   assert.deepEqual(elections(), before);
 });
+
+for (const slow of [[0], [1], [0, 1]])
+  test(`the two survivors elect a leader although a sync takes 2.5 s on follower ${slow.join(" and ")}`, async () => {
+    const { cluster, leader, followers, pass } = await loadedCluster(3);
+    for (const at of slow)
+      followers[at]!.diskHabits = { ...CALM_DISK, waitOneIn: 0, syncMsMin: 2_500, syncMsMax: 2_500 };
+    await pass(500);
+    cluster.giveUp(leader);
+    cluster.crash(leader, "kill");
+    await pass(40_000);
+    assert.ok(followers.includes(cluster.leader()!));
+  });

@@ -56,6 +56,8 @@ import { Tracker } from "./tracker.js";
 
 /** Marks a vote request as part of a leadership transfer, for which the leader's lease is ignored. The bytes are defined by the protocol. */
 const TRANSFER_CONTEXT = bytesFromLatin1("CampaignTransfer");
+/** Enough for a sync that takes as long as a request may. */
+const VOTE_TIMEOUTS_MAX = 8;
 
 export class RaftCore implements RaftState {
   readonly config: CompleteConfig;
@@ -93,6 +95,8 @@ export class RaftCore implements RaftState {
   heartbeatElapsed = 0;
   /** Ticks after which this member campaigns; a new random value at each change of role, so that candidates do not stay synchronized. */
   electionTimeout = 0;
+  /** A candidate waits so many election timeouts for its votes. */
+  #voteTimeouts = 1;
 
   /** @throws RaftError `RAFT_CONFIG`, or `RAFT_LOG_LOST` if entries are missing in the storage according to its hard state */
   constructor(config: RaftConfig) {
@@ -175,15 +179,20 @@ export class RaftCore implements RaftState {
   // ---- ticks -------------------------------------------------------------------------------------------------------
 
   tick(): void {
+    if (this.leader !== NONE) this.#voteTimeouts = 1;
     if (this.role === "leader") this.#tickLeader();
     else this.#tickElection();
   }
 
   #tickElection(): void {
+    const isCandidate = this.role === "candidate";
     // Nobody is asked before the candidate's own vote is durable. If that time counted, slow disks would never elect a leader.
-    if (this.role === "candidate" && !this.tracker.votes.has(this.id)) return;
+    if (isCandidate && !this.tracker.votes.has(this.id)) return;
     this.electionElapsed++;
-    if (this.electionElapsed < this.electionTimeout || !this.isPromotable()) return;
+    if (this.electionElapsed < this.electionTimeout * (isCandidate ? this.#voteTimeouts : 1) || !this.isPromotable())
+      return;
+    // A majority has answered the pre-vote, so its votes may only be slow to save. With the same timeout, they would come too late for ever.
+    if (isCandidate && this.config.preVote) this.#voteTimeouts = Math.min(2 * this.#voteTimeouts, VOTE_TIMEOUTS_MAX);
     this.electionElapsed = 0;
     this.step(makeMessage({ type: MessageType.hup, from: this.id }));
   }

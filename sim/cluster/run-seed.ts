@@ -53,6 +53,8 @@ const HEAL_ELECTIONS = 60;
 const HEAL_MS = 30_000;
 /** Time after which all messages of a clogged link have arrived. */
 const LATE_MS = 6_000;
+/** Time in which a machine works off what has waited for it, such as a change of the members. */
+const BACKLOG_MS = 500;
 /** Additional time until an expired lease ends when there are no faults. */
 const LEASES_MS = 5_000;
 /** Time in which slow watchers must catch up. */
@@ -281,7 +283,7 @@ class SeedRun {
     this.#administrator?.stop();
     const lateUntil = Math.max(
       this.#scheduler.now + LATE_MS,
-      ...this.#cluster.everyMachine.map((each) => each.heldLast),
+      ...this.#cluster.everyMachine.map((each) => each.heldLast + BACKLOG_MS),
     );
     await this.#passUntil((next) => next > lateUntil);
     const boundMs = this.#healMs;

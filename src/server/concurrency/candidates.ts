@@ -54,6 +54,8 @@ import {
 const SEPARATOR = bytesFromLatin1("/");
 /** The byte after the separator: the end of the range of a name's keys. */
 const AFTER_SEPARATOR = bytesFromLatin1("0");
+/** For a request whose only write is nested. etcd before 3.5.28 does not check its permission, so a denial would make the members diverge. */
+const AS_MEMBER: CallContext = { isMember: true };
 
 /** The key of a call, as that call has written it. */
 export interface Candidate {
@@ -103,12 +105,12 @@ export class Candidates {
     const before = found.succeeded ? undefined : rangeOf(found.responses[0]).kvs[0]!;
     let written = found;
     if (before !== undefined) {
-      // A second request, with a condition: a call that reaches the log late must not overwrite its repeat.
+      // A second request, so that a call that reaches the log late does not overwrite its repeat.
       if (isAbandoned(context)) throw canceled();
-      const isUnchanged = isModifiedAt(key, before.modRevision);
+      const exists = isCreatedAt(key, before.createRevision);
       const write = value === undefined || equalBytes(value, before.value) ? touchOp(key) : put;
-      written = await writeIf(isUnchanged, write).catch(async (error: unknown) => {
-        await this.#cleanUp(this.#deleteIfWaiting(before, isCreatedAt(key, before.createRevision)), context);
+      written = await writeIf(exists, write).catch(async (error: unknown) => {
+        await this.#cleanUp(this.#deleteIfWaiting(before, exists), AS_MEMBER);
         throw error;
       });
       if (!written.succeeded) return this.enter(lease, value, context);
@@ -135,7 +137,7 @@ export class Candidates {
     const isUnchanged = isModifiedAt(key, modRevision);
     if (isAbandoned(context)) {
       // The caller may have given up long ago. Its repeat may wait by now, or own the key through etcd, which does not write it.
-      await this.#cleanUp(this.#deleteIfWaiting(candidate, isUnchanged), context);
+      await this.#cleanUp(this.#deleteIfWaiting(candidate, isUnchanged), AS_MEMBER);
       throw canceled();
     }
     try {
@@ -200,7 +202,7 @@ export class Candidates {
       await this.#member.writes.txn(request, withoutSignal(context));
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      if (isDenial(error) && context.isMember !== true) await this.#cleanUp(request, { isMember: true });
+      if (isDenial(error) && context.isMember !== true) await this.#cleanUp(request, AS_MEMBER);
     }
   }
 }

@@ -10,7 +10,7 @@ import { CodedError } from "../../base/errors.js";
 import { bytesFromLatin1 } from "../../base/text.js";
 import type { CallContext } from "../member/contract.js";
 import { Elections, Locks } from "./index.js";
-import { type Pending, SteppedLog } from "./testing/stepped-log.js";
+import { type Pending, runningCall, SteppedLog } from "./testing/stepped-log.js";
 
 const name = bytesFromLatin1("n");
 
@@ -115,7 +115,7 @@ class Run {
     } = call;
     this.#calls.push(call);
     try {
-      const release = await acquire(services, caller.lease, { signal, token: label });
+      const release = await runningCall.run(label, acquire, services, caller.lease, { signal });
       if (!signal.aborted && caller.state === "asks") Object.assign(caller, { state: "holds", release });
     } catch (error) {
       if (!(error instanceof CodedError)) this.#fault = String(error);
@@ -143,7 +143,7 @@ class Run {
   /** Takes effect at once: a caller that holds the name until then is the harder case. */
   #release(caller: Caller): void {
     caller.state = "has released";
-    void caller.release!({ token: "release" });
+    void runningCall.run("release", caller.release!, {});
     [...this.#log.pending].find(({ call }) => call === "release")!.finish();
   }
 

@@ -18,11 +18,15 @@ const CALLS = {
 for (const [kind, call] of Object.entries(CALLS)) {
   test(`a ${kind} that is given up while its key is being created leaves the queue, unless the key is first`, async (t) => {
     let pending: PendingCall<unknown>;
+    const asMember: boolean[] = [];
     const fixture = await concurrencyFixture(t, (member) =>
       withOverrides(member, {
         writes: {
           deleteRange: (...args) => member.writes.deleteRange(...args),
-          txn: (...args) => member.writes.txn(...args).finally(() => pending.cancel()),
+          txn: (request, context) => {
+            asMember.push(context?.isMember === true);
+            return member.writes.txn(request, context).finally(() => pending.cancel());
+          },
         },
       }),
     );
@@ -33,6 +37,7 @@ for (const [kind, call] of Object.entries(CALLS)) {
     }
     // A member of etcd may have granted the first key to a repeat, which leaves no trace.
     assert.deepEqual(await fixture.keys(), ["n/1="]);
+    assert.deepEqual(asMember, [false, false, true], "no version of etcd may deny the nested deletion");
   });
 
   test(`a repeated ${kind} that is canceled leaves the queue, although an earlier call has created its key`, async (t) => {
@@ -51,6 +56,27 @@ for (const [kind, call] of Object.entries(CALLS)) {
     calls[1]!.cancel();
     await fixture.settled();
     assert.deepEqual(await fixture.keys(), ["n/3="]);
+  });
+
+  test(`thirty ${kind}s at once with one lease each add one revision, and at most two entries`, async (t) => {
+    const revisions: number[] = [];
+    const fixture = await concurrencyFixture(t, (member) =>
+      withOverrides(member, {
+        writes: {
+          deleteRange: (...args) => member.writes.deleteRange(...args),
+          txn: async (...args) => {
+            const response = await member.writes.txn(...args);
+            revisions.push(response.header!.revision);
+            return response;
+          },
+        },
+      }),
+    );
+    await fixture.lease(1n);
+    const calls = Array.from({ length: 30 }, () => new PendingCall((context) => call(fixture, 1n, context)));
+    await fixture.settled();
+    assert.ok(calls.every(({ state }) => state === "answered"));
+    assert.deepEqual([new Set(revisions).size, revisions.length], [30, 59]);
   });
 
   test(`a repeated ${kind} that cannot write its key leaves the queue, unless it is the owner`, async (t) => {

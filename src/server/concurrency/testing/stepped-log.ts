@@ -1,5 +1,6 @@
 /** A log for any number of members, in which a request takes effect only when the test says so. The store is the simulation's model. */
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import {
   EMPTY_START,
   fromRequest,
@@ -14,9 +15,11 @@ import { canceled } from "../../member/errors.js";
 import type { WatchStream, WatchStreamReceiver } from "../../member/watches/watch-contract.js";
 import type { Requests } from "../requests.js";
 
+/** The name of the call that sends a request. */
+export const runningCall = new AsyncLocalStorage<string>();
+
 /** A request or a watch that has not ended. */
 export interface Pending {
-  /** The token of its context, which names the call. */
   readonly call: string;
   readonly kind: KeyValueRequest["kind"] | "watch";
   readonly isReady: () => boolean;
@@ -45,7 +48,7 @@ export class SteppedLog {
         txn: (request, context) => this.#send(fromRequest.txn(request), context!),
         deleteRange: (request, context) => this.#send(fromRequest.delete(request), context!),
       },
-      watches: { open: (receiver, _options, context) => this.#watchDeletion(receiver, context!) as WatchStream },
+      watches: { open: (receiver) => this.#watchDeletion(receiver) as WatchStream },
     };
     return parts as Requests;
   }
@@ -60,7 +63,7 @@ export class SteppedLog {
         resolve(messageOf(response) as Answer);
         return response;
       };
-      const pending: Pending = { call: context.token!, kind: request.kind, isReady: () => true, finish };
+      const pending: Pending = { call: runningCall.getStore()!, kind: request.kind, isReady: () => true, finish };
       this.pending.add(pending);
     });
   }
@@ -73,12 +76,12 @@ export class SteppedLog {
     return applied.response;
   }
 
-  #watchDeletion(receiver: WatchStreamReceiver, { token }: CallContext): Pick<WatchStream, "create" | "close"> {
+  #watchDeletion(receiver: WatchStreamReceiver): Pick<WatchStream, "create" | "close"> {
     let pending: Pending;
     return {
       create: ({ span, startRevision }) => {
         pending = {
-          call: token!,
+          call: runningCall.getStore()!,
           kind: "watch",
           isReady: () => (this.#deletedAt.get(span.key) ?? 0) >= startRevision,
           // A waiting call does not look at the events.

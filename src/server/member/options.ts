@@ -127,7 +127,7 @@ export interface MemberOptions {
   readonly watchScanRowsMax: number;
   /** @deprecated The former name of `watchScanRowsMax`. */
   readonly watchWalkRowsMax?: number;
-  /** @deprecated Accepted and ignored: a majority confirms every linearizable read. */
+  /** Accepted and ignored: a majority confirms every linearizable read. */
   readonly leaseReads: boolean;
   /** Replicate the remaining TTL of long leases, so that a new leader does not renew them in full. */
   readonly leaseCheckpoint: boolean;

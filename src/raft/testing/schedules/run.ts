@@ -17,7 +17,7 @@ export interface ScheduleOptions {
 }
 
 const RECOVERY_TICKS_MAX = 1_000;
-const TICKS_PER_TURN = 150;
+const TICKS_PER_TURN = 100;
 const TURNS_PER_TICK_MAX = 100_000;
 
 /** Adds its events to `seen`. @returns the broken law, if there is one */
@@ -58,13 +58,11 @@ function recover(cluster: Cluster): void {
   for (let tick = 0; !hasWriteAfter(before, cluster); tick++) {
     if (tick === RECOVERY_TICKS_MAX && isBlockedByFormerVoter(cluster)) return;
     invariant(tick < RECOVERY_TICKS_MAX, "no write is applied after the faults have ended");
-    // Without a pre-vote, a member that does not know the best candidate can stay terms ahead of it, until chance favours that one. So each gets a turn.
-    const favoured = cluster.plan.config.preVote === true ? undefined : members[Math.floor(tick / TICKS_PER_TURN) - 1];
+    if (tick > 0 && tick % TICKS_PER_TURN === 0) overtake(members[(tick / TICKS_PER_TURN) % members.length]!, cluster);
     for (const member of members) {
       if (tick % 10 === 5) EVENTS.report(member, cluster);
       // A leader that is no voter any more goes on until its application stops it.
       if (tick % 20 === 19 && !member.confState.voters.includes(member.id)) member.node.stepDown();
-      if (member === favoured) overtake(member, cluster);
       member.node.tick();
       if (member.isLeader) EVENTS.put(member, cluster);
     }
@@ -72,13 +70,14 @@ function recover(cluster: Cluster): void {
   }
 }
 
-function overtake({ node }: Member, { members }: Cluster): void {
-  const { term } = node.basicStatus();
-  if (
-    members.some((other) => other.node !== node && other.node.basicStatus().term >= term) &&
-    !members.some(({ isLeader }) => isLeader)
-  )
-    node.campaign();
+/**
+ * Without a pre-vote, a member that does not know the best candidate can stay terms ahead of it. As in etcd, only the random timeouts end that race.
+ * So each member in turn has the luck to time out until it is ahead.
+ */
+function overtake({ node }: Member, { plan, members }: Cluster): void {
+  if (plan.config.preVote === true) return;
+  const highest = Math.max(...members.map((member) => member.node.basicStatus().term));
+  for (let left = highest + 2 - node.basicStatus().term; left > 0; left--) node.campaign();
 }
 
 function hasWriteAfter(request: number, { members, clients }: Cluster): boolean {

@@ -76,6 +76,8 @@ function recover(cluster: Cluster): void {
  */
 function overtake({ node }: Member, { plan, members }: Cluster): void {
   if (plan.config.preVote === true) return;
+  // Without `checkQuorum`, too, nothing tells a leader that such a member has left its term.
+  if (plan.config.checkQuorum !== true) for (const member of members) member.node.stepDown();
   const highest = Math.max(...members.map((member) => member.node.basicStatus().term));
   for (let left = highest + 2 - node.basicStatus().term; left > 0; left--) node.campaign();
 }

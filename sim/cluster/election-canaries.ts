@@ -2,7 +2,11 @@
 import type { Canary } from "./canary.js";
 
 const EARLY_REQUESTS: Canary["changes"] = [
-  { file: "src/raft/message-kinds.js", find: "type === MessageType.vote ||", replace: "" },
+  {
+    file: "src/raft/message-kinds.js",
+    find: "type === MessageType.vote || type === MessageType.preVote ||",
+    replace: "",
+  },
   { file: "src/raft/core.js", find: "isCandidate && !this.tracker.votes.has(this.id)", replace: "false" },
 ];
 

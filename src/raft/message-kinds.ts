@@ -57,12 +57,14 @@ export function isResponseMessage(type: MessageType): boolean {
 
 /**
  * Whether the message may leave only when the sender's term, vote and log are durable. A request for votes promises a term and a log: a candidate that
- * lost them in a crash could lead that term twice, or win by a vote for entries that it no longer has.
+ * lost them in a crash could lead that term twice, or win by a vote for entries that it no longer has. A pre-vote promises a working disk: its
+ * winner ignores the leader until the new term is saved.
  */
 export function promisesDurability(type: MessageType): boolean {
   return (
     type === MessageType.appendResponse ||
     type === MessageType.vote ||
+    type === MessageType.preVote ||
     type === MessageType.voteResponse ||
     type === MessageType.preVoteResponse
   );

@@ -178,6 +178,15 @@ test("a request for votes waits for the write, and so does the candidate's elect
   );
 });
 
+test("a member whose disk hangs asks for no pre-votes, and follows its leader again", () => {
+  const { node } = memberOf(3, [], { preVote: true, asyncStorageWrites: true });
+  node.step(makeMessage({ type: MessageType.append, from: 2n, term: 1, index: 1, entries: [entry(1, 2)] }));
+  node.campaign();
+  assert.deepEqual(typesOf(node.ready().messages), [MessageType.storageAppend]);
+  node.step(makeMessage({ type: MessageType.heartbeat, from: 2n, term: 1 }));
+  assert.equal(node.basicStatus().leader, 2n);
+});
+
 test("a batch is sent as one message to each follower, and is contiguous in the log", () => {
   const member = memberOf(2);
   member.lead();

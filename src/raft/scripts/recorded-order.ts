@@ -6,7 +6,7 @@ import { MessageType, type Message } from "../../base/proto/raft.js";
 import { isLocalTarget } from "../ids.js";
 import type { Ready } from "../ready.js";
 
-const isRequest = ({ type }: Message): boolean => type === MessageType.vote;
+const isRequest = ({ type }: Message): boolean => type === MessageType.vote || type === MessageType.preVote;
 const withoutRequests = (messages: readonly Message[]): Message[] => messages.filter((each) => !isRequest(each));
 
 /** Moves the requests for votes before the write, and before the messages that wait for it. */

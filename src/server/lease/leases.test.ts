@@ -175,6 +175,15 @@ test("a later leader uses the remaining TTL of a checkpoint, also after a restar
   assert.deepEqual(p.leases.timeToLive(1n), { ttlSeconds: 1_000, leftMs: 1_000_000 });
 });
 
+test("a renewal that a new leader applies only after its election still counts", () => {
+  const p = new LeasesFixture();
+  p.leases.grant(1n, 1_000);
+  p.leases.checkpoint(1n, 600);
+  p.promote();
+  p.leases.checkpoint(1n, 0);
+  assert.equal(p.leases.timeToLive(1n)!.leftMs, 1_000_000);
+});
+
 const noPause = (): Promise<void> => Promise.resolve();
 
 test("leases are listed by ascending expiry", async () => {

@@ -168,6 +168,8 @@ export class Leases implements LeaseAttacher {
     const row = this.#rows.find(id);
     if (row === NONE) return;
     this.#rows.setRemaining(row, remainingSeconds);
+    // 0 records a renewal. The previous leader may have confirmed it, while this one began with the time of the checkpoint before.
+    if (remainingSeconds === 0 && this.isPrimary && this.#leftMs(row, id, this.clock.now()) > 0) this.renew(id);
     if (this.#options.keepsCheckpoints) this.#store(row);
   }
 

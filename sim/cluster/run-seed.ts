@@ -2,7 +2,7 @@
  * Runs one seed: creates a cluster, runs clients while faults are injected, then ends all faults, after which the cluster must recover: a leader, an
  * end of every call, equal contents everywhere. The invariants are checked all the time, the clients' history at the end.
  */
-import { describeError } from "../../src/base/errors.js";
+import { CodedError, describeError } from "../../src/base/errors.js";
 import { checkHistory } from "../check/check-history.js";
 import type { LogFields } from "../../src/base/platform/index.js";
 import { HistoryRecorder, type History, type Request, type Response } from "../check/history.js";
@@ -386,9 +386,17 @@ class SeedRun {
 
   /** Root's token for this member; none when authentication is disabled. */
   async #rootOn(member: Member): Promise<CallContext> {
-    if (this.#accounts === undefined || !this.#witness.state.auth.isEnabled) return {};
+    const { isSeeing, state } = this.#witness;
+    if (this.#accounts === undefined || (isSeeing && !state.auth.isEnabled)) return {};
     const login = member.auth.authenticate({ name: ROOT, password: this.#accounts.passwordOf(ROOT) });
-    return { token: (await this.#ends("root gets a token", login)).token };
+    const context = login.then(
+      ({ token }) => ({ token }),
+      (error: unknown) => {
+        if (!isSeeing && error instanceof CodedError && error.code === "AUTH_NOT_ENABLED") return {};
+        throw error;
+      },
+    );
+    return this.#ends("root gets a token", context);
   }
 
   /** Checks that watchers received all events that the members have applied. */

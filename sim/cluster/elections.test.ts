@@ -36,3 +36,14 @@ for (const slow of [[0], [1], [0, 1]])
     await pass(40_000);
     assert.ok(followers.includes(cluster.leader()!));
   });
+
+test("no lease is lost at a candidate whose disk hangs before it has asked for votes", async () => {
+  const { cluster, leader, followers, until, logged, holdLeases } = await loadedCluster(3);
+  const candidate = followers[0]!;
+  const assertLeasesLive = await holdLeases([candidate]);
+  memberOf(leader).cluster.moveLeader(memberOf(candidate).memberId).catch(ignore);
+  await until(() => logged("MsgTimeoutNow", leader) > 0);
+  candidate.hang(["log"], 20_000);
+  await assertLeasesLive();
+  assert.deepEqual([cluster.leader()?.name, memberOf(candidate).observe().role], [leader.name, "candidate"]);
+});

@@ -25,6 +25,8 @@ export class Leadership {
   #leader = NONE;
   #since = Number.NEGATIVE_INFINITY;
   #silentTicks = 0;
+  /** The last heartbeat that arrived while no leader was known. */
+  #heartbeat = { from: NONE, at: Number.NEGATIVE_INFINITY };
 
   constructor(d: LeadershipDependencies) {
     this.#d = d;
@@ -53,6 +55,17 @@ export class Leadership {
 
   onLeaderMessage(): void {
     this.#silentTicks = 0;
+  }
+
+  onHeartbeat(from: bigint): void {
+    if (!this.hasLeader) this.#heartbeat = { from, at: this.#d.clock.now() };
+  }
+
+  /** Like `leader`, but also one that raft ignores: while a candidate's disk hangs, nobody hears of its term, and the old leader goes on. */
+  get actingLeader(): bigint {
+    if (this.hasLeader) return this.#leader;
+    const { from, at } = this.#heartbeat;
+    return this.#d.clock.now() - at < this.#d.options.electionMs ? from : NONE;
   }
 
   get hasLeader(): boolean {

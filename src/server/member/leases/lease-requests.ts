@@ -198,7 +198,7 @@ export class LeaseRequests {
     for (;;) {
       lifecycle.assertRunning();
       if (isAbandoned(context)) throw canceled();
-      const leader = leadership.isLeader ? undefined : membership.member(leadership.leader);
+      const leader = leadership.isLeader ? undefined : membership.member(leadership.actingLeader);
       try {
         if (leadership.isLeader) return await own();
         const answer =

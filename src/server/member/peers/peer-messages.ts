@@ -91,6 +91,7 @@ export class PeerMessages implements PeerReceiver {
       abstention.onLeaderMessage();
       leadership.onLeaderMessage();
     }
+    if (message.type === MessageType.heartbeat) leadership.onHeartbeat(message.from);
     if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
       handover.onHeartbeatResponse(message);
       this.#d.steering.onHeartbeatResponse(message.from);

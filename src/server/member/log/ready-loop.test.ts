@@ -237,3 +237,15 @@ test("a stop waits for a snapshot's file, and logs no entry that needs the aband
   // Entry 10 would commit the entries of term 1, which the snapshot replaces.
   assert.deepEqual(texts(await follower.durableLog()), before);
 });
+
+test("a snapshot from the leader waits for a local one that earlier entries begin", async (t) => {
+  const follower = await Follower.start(t);
+  const endApply = follower.hold("apply");
+  await follower.receive({ entries: [entry(1)], commit: 1 });
+  await follower.receiveSnapshot();
+  const endOwnSnapshot = follower.hold("own snapshot");
+  await endApply();
+  assert.deepEqual(follower.applied, ["entry 1"]);
+  await endOwnSnapshot();
+  assert.deepEqual(follower.applied, ["entry 1", "snapshot 9"]);
+});

@@ -239,6 +239,8 @@ export class ReadyLoop implements ReadyScheduler {
     const { metadata } = snapshot;
     const hardState = hardStateOf(message);
     await before; //                                              earlier writes first
+    if (this.#stopped) return;
+    await this.#allApplied(); //                                  entries handed out before are older, and may begin a local snapshot
     await this.#parts.snapshotter.idle(); //                      a local snapshot needs the log that is about to be replaced
     if (this.#stopped) return;
     await snapshots.save(snapshot); //                            the file, before the record that refers to it
@@ -254,8 +256,6 @@ export class ReadyLoop implements ReadyScheduler {
     }
     storage.append(message.entries);
     wal.releaseTo(metadata.index); //                             only now may older segments be deleted
-    await this.#allApplied(); //                                  entries handed out before are older than the snapshot
-    if (this.#stopped) return;
     await this.#parts.installer.install(snapshot);
     this.#guard(() => this.#deliver(message.responses)); //       acknowledges the snapshot to the leader
   }

@@ -183,7 +183,7 @@ export class Autopilot {
       if (await this.#prepare(run, plan)) this.#forced = run;
       member = await this.#startMember(run);
       run.ports.serve(member);
-      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#returns.factsFor(this.#notes)));
+      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#notes?.content));
       this.#hasServed = true;
       this.#served = run;
       onServing();

@@ -22,6 +22,8 @@ export interface Wait {
   readonly needsPerson: boolean;
   /** The commands that end the wait, ordered so that the one that loses least comes first. */
   readonly choices?: readonly Choice[] | undefined;
+  /** When the backup last got entries that the member lacks, in milliseconds since 1970. An earlier order is obsolete. */
+  readonly changedAt?: number;
   /** Set if a choice settles a conflict for all members: `sideOf` the two histories, and for how long the decision is told to the others. */
   readonly sides?: { readonly own: string; readonly other: string; readonly toldMs: number } | undefined;
 }

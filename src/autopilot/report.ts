@@ -116,6 +116,9 @@ export interface BackupReport {
   readonly url: string;
   /** `BackupService.keyIds`. */
   readonly keyIds: readonly string[];
+  /** The end of the backup that the member finds there, or `none` or `unknown`, and the time of its last entry. Releases before 0.5.0 omit both. */
+  readonly end?: string | undefined;
+  readonly at?: number | undefined;
 }
 
 /** Identifies the member whose files a person has set aside. */
@@ -236,7 +239,7 @@ const report = object<Report>({
     }),
   ),
   listedUrls: optional(list(text)),
-  backup: optional(object<BackupReport>({ url: text, keyIds: list(text) })),
+  backup: optional(object<BackupReport>({ url: text, keyIds: list(text), end: optional(text), at: optional(count) })),
   givenUp: optional(givenUp),
   writes: optional(object<NonNullable<Report["writes"]>>({ count: optional(count) })),
   decision: optional(object<Decision>({ kept: text, lost: text })),

@@ -7,6 +7,7 @@ import type { PilotContext } from "./part.js";
 import {
   decodeQuestion,
   encode,
+  type BackupReport,
   type Question,
   type RepairReport,
   type Report,
@@ -14,7 +15,6 @@ import {
   type SpaceReport,
   type ProcessState,
 } from "./report.js";
-import { backupReportOf } from "./restore/agreement.js";
 import { runningOf, type Answer } from "./survey.js";
 
 export class Responder {
@@ -25,6 +25,7 @@ export class Responder {
   /** Set once the member has read its files. */
   files: (() => Pick<Report, "history" | "listedUrls">) | undefined;
   givenUp: Report["givenUp"];
+  backupEnd: Pick<BackupReport, "end" | "at"> | undefined;
   /** Set while the part `members` runs. */
   countWrites: CountWrites | undefined;
   readonly #context: PilotContext;
@@ -84,6 +85,7 @@ export class Responder {
     const standing = state.kind === "running" ? await this.#running(state.member, state.admissions, question) : state;
     const { parts, leaderPriority } = settings;
     const { writesAfter } = question;
+    const { url = "", keyIds = [] } = this.#context.backup ?? {};
     return encode({
       process: this.#process,
       name: options.name,
@@ -93,7 +95,7 @@ export class Responder {
       standing,
       givenUp: this.givenUp,
       ...this.files?.(),
-      backup: state.kind === "empty" ? backupReportOf(this.#context.backup) : undefined,
+      backup: state.kind === "empty" ? { url, keyIds, ...this.backupEnd } : undefined,
       writes:
         writesAfter === undefined ? undefined : this.countWrites && { count: await this.countWrites(writesAfter) },
       decision: orders.decision,

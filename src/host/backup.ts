@@ -89,7 +89,7 @@ function backupEndpoints(backup: BackupService, member: Member, clock: Clock): R
 
 /** It has ages, so that the reader's clock does not matter. What is unknown is left out. */
 function contentOf({ url, state }: BackupService, mayRead: boolean, now: number): object {
-  const { role, isConditional, timeline, durableIndex, rehearsal, restore } = state;
+  const { role, isConditional, timeline, durableIndex, rehearsal, restore, seen } = state;
   const age = (at: number): number | undefined => (at === 0 ? undefined : Math.max(0, now - at) / 1000);
   return {
     url: mayRead ? url : undefined,
@@ -106,6 +106,7 @@ function contentOf({ url, state }: BackupService, mayRead: boolean, now: number)
     rehearsalOutcome: rehearsal?.outcome,
     rehearsalOverdueSeconds: age(state.rehearsalDueAt),
     gapAgeSeconds: age(state.gapAt ?? 0),
+    seen: seen && { ...seen, at: undefined, ageSeconds: age(seen.at) },
     restore: restore && Math.abs(now - restore.at) < RESTORE_SHOWN_MS ? restore : undefined,
     problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
   };

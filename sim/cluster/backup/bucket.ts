@@ -18,7 +18,7 @@ const TIMEOUT_MS = 3_000;
 export const LATE_MS_MAX = 6_000;
 
 export type Outage = "refuses" | "hangs";
-export type Fate = "answered" | "failed" | "without a response" | "late";
+export type Fate = "answered" | "slow" | "failed" | "without a response" | "late";
 
 export interface Request {
   /** Undefined for a person's command. */
@@ -44,6 +44,8 @@ export class Bucket {
   readonly objects = new Map<string, Uint8Array>();
   /** For all machines under the key `undefined`. */
   readonly outages = new Map<Host | undefined, Outage>();
+  /** Without conditional writes, `create` replaces an object. */
+  isConditional = true;
   /** One of so many requests fails; 0 for none. */
   failsOneIn = 0;
   latencyMsMax = CALM_LATENCY_MS_MAX;
@@ -74,10 +76,10 @@ export class Bucket {
     let fate = this.#drawFate(outage);
     for (const listener of this.onRequest) fate = listener(request) ?? fate;
     if (fate !== "answered") counts.add(`requests: ${fate}`);
-    const delayMs = fate === "late" ? this.#random.below(LATE_MS_MAX) : this.#latencyMs();
+    const delayMs = fate === "late" || fate === "slow" ? this.#random.below(LATE_MS_MAX) : this.#latencyMs();
     if (fate !== "failed") this.settledAt = Math.max(this.settledAt, scheduler.now + delayMs);
     return new Promise((resolve, reject) => {
-      if (fate === "answered") {
+      if (fate === "answered" || fate === "slow") {
         scheduler.after(delayMs, undefined, () => {
           const result = effect(true);
           scheduler.after(this.#latencyMs(), process, () => resolve(result));
@@ -156,7 +158,7 @@ export class BucketClient implements ObjectStore {
 
   create(key: string, bytes: Uint8Array): Promise<boolean> {
     return this.#send("create", key, bytes, (request) => {
-      if (this.#bucket.objects.has(key)) return false;
+      if (this.#bucket.isConditional && this.#bucket.objects.has(key)) return false;
       this.#bucket.set(request, key, bytes);
       return true;
     });

@@ -1,4 +1,5 @@
 /** Checks that the backup keeps its history, and that a person can restore its newest state and an earlier moment. */
+import { equalBytes } from "../../../src/base/bytes.js";
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { BackupError } from "../../../src/backup/service/index.js";
@@ -14,6 +15,7 @@ import type { Host } from "../autopilot/host.js";
 import type { Change } from "../backup/bucket.js";
 import { timelinesOf } from "../backup/objects.js";
 import { sha256 } from "../backup/site.js";
+import { kindOf } from "../backup/steps.js";
 import { MachineClock } from "../machine-clock.js";
 import type { Site, Stage } from "./site.js";
 import { codecFor } from "./store.js";
@@ -39,6 +41,7 @@ export class BackupChecks {
     this.#random = random;
     this.#clock = new MachineClock(stage.world.scheduler, random);
     stage.store.onChange.add((change) => this.#checkRemoval(change));
+    stage.store.onChange.add((change) => this.#noteReplacement(change));
   }
 
   /** The dependencies for a person's command, with the encryption keys from `oldestKey` on. */
@@ -128,6 +131,14 @@ export class BackupChecks {
     const [lacking, extra] = [[...keys].filter((key) => !found.has(key)), [...found].filter((key) => !keys.has(key))];
     if (lacking.length + extra.length === 0) return undefined;
     return `the restored database lacks [${lacking.join(", ")}], and should not have [${extra.join(", ")}]`;
+  }
+
+  /** A store without conditional writes can lose a frame in this way. The newest state must still become restorable. */
+  #noteReplacement({ key, before, after }: Change): void {
+    if (this.#stage.plan.isConditional || kindOf(key) !== "frame" || !before || !after || equalBytes(before, after))
+      return;
+    this.#stage.world.counts.add("frames that were replaced");
+    this.onObjectsLost();
   }
 
   /** A run is far shorter than the retention, so only objects that add nothing to a timeline may go. */

@@ -93,6 +93,16 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "backupsWait(answers)",
     "undefined",
   ]),
+  canary("local-store-restores", "one member restores a backup that only it sees", "unshared-store", [
+    `${MEMBERS}/decide-arrival`,
+    "storesWait(self.name, answers)",
+    "undefined",
+  ]),
+  canary("gap-is-ignored", "a frame that a late upload has replaced starts no snapshot", "late-uploads", [
+    "backup/continuous/writing/maintenance/timeline-maintainer",
+    "snapshot && this.snapshot === snapshot",
+    "false",
+  ]),
   canary("backup-skips-entry", "the backup has an empty entry in place of a write", "wrong-clock", [
     "backup/continuous/format/entries",
     "function encodeEntries(timelineId, entries) {",

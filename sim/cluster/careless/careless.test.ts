@@ -13,7 +13,7 @@ test("seeds with a careless operator have no violation, and the same trace when 
     counts.addAll(report.counts);
     if (seed === 1) assert.deepEqual(await runCarelessSeed(seed), report);
   }
-  for (const name of ["actions: catch-up", "restores to a time"]) assert.ok(counts.get(name) > 0, name);
+  for (const name of ["commands: set-aside", "restores to a time"]) assert.ok(counts.get(name) > 0, name);
 });
 
 const FOUND = [

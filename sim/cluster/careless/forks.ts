@@ -174,7 +174,7 @@ export async function cloneDisks(operator: Operator): Promise<void> {
   }
   const isForced = staging.hosts.length < site.hosts.length;
   if (isForced) staging.hosts[0]!.flags = { forceNewCluster: true };
-  await runBeside(operator, staging, isForced ? "forced" : "whole");
+  await runBeside(operator, staging, "clone");
 }
 
 /** A second site beside production. It has its own network, usually with other addresses. */
@@ -187,13 +187,13 @@ function siteBeside({ site, stage, random }: Operator, name: string, members: nu
 }
 
 /** Now and then production is down meanwhile. If it has kept running, it must get its backup back by itself, unless the copy has put writes there. */
-async function runBeside(operator: Operator, copy: Site, kind: "drill" | "forced" | "whole"): Promise<void> {
+async function runBeside(operator: Operator, copy: Site, kind: "drill" | "clone"): Promise<void> {
   const { site, stage, random, advice, clients } = operator;
   const witnesses = site.hosts.map(({ member }) => member);
   if (random.oneIn(5)) site.stop();
-  // At production's addresses, a whole copy looks like a restart, and a drill like the restore after a disaster.
+  // At production's addresses, a drill looks like the restore after a disaster.
   const isInPlace = copy.network.port === site.network.port && copy.hosts.length === site.hosts.length;
-  const watch = new OwnerWatch(stage, site.hosts, copy.hosts, !(isInPlace && kind === "whole"));
+  const watch = new OwnerWatch(stage, site.hosts, copy.hosts);
   copy.start();
   await operator.wait(COPY_MS, () => watch.isTaken || copy.needsPerson);
   const writes = random.pick([0, 0, 1, 6]);

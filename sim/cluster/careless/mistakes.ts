@@ -12,6 +12,7 @@ import {
 import type { Operator } from "./operator.js";
 import type { Mistake } from "./plan.js";
 import { Site } from "./site.js";
+import { unshareStore, uploadLate } from "./store-mistakes.js";
 import { Store } from "./store.js";
 import { foldersOf } from "./traces.js";
 
@@ -38,6 +39,8 @@ export const MAKE_MISTAKE: Readonly<Record<Mistake, (operator: Operator) => Prom
   "restore-drill": drillRestore,
   "cloned-disks": cloneDisks,
   "stale-folder": useStaleFolder,
+  "late-uploads": uploadLate,
+  "unshared-store": unshareStore,
   "continue-without-store": continueWithoutStore,
   "restart-in-conflict": restartInConflict,
 };
@@ -192,8 +195,8 @@ async function mountOldCopies(operator: Operator): Promise<void> {
   );
   site.start(hosts);
   await operator.wait(ACT_MS, () => site.isWhole || site.needsPerson);
-  // After an earlier mistake, the copy may have another history, or the backup may not reach back to it.
-  operator.advice.isFollowed = hosts.length > 1 || operator.copies.length > 1;
+  // A majority that is behind the backup needs a person. After an earlier mistake, the copy may also have another history.
+  operator.advice.isFollowed = hosts.length >= majorityOf(site) || operator.copies.length > 1;
 }
 
 /** A majority is lost while a survivor is behind the backup. After the recovery, the flag may stay, or the lost volumes may turn up. */
@@ -242,6 +245,7 @@ async function destroyFiles(operator: Operator): Promise<void> {
   operator.oracle.onFilesChanged([host], "none");
   site.start([host]);
   await operator.wait(RESTORE_MS, () => host.isServing);
+  operator.advice.isFollowed = site.hosts.length === 1; // such files cannot prove that the backup has all their writes
 }
 
 // ---- the backup ----------------------------------------------------------------------------------------------------

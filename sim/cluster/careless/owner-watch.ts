@@ -14,15 +14,13 @@ export class OwnerWatch {
   readonly #owners: readonly Host[];
   readonly #others: readonly Host[];
   readonly #listener = (change: Change): void => this.#onChange(change);
-  #hasBeenAway: boolean;
+  #hasBeenAway = false;
   #nextLook: ScheduledEvent | undefined;
 
-  /** @param isPromised false if the others cannot know that they are not the owner */
-  constructor(stage: Stage, owners: readonly Host[], others: readonly Host[], isPromised = true) {
+  constructor(stage: Stage, owners: readonly Host[], others: readonly Host[]) {
     this.#stage = stage;
     this.#owners = owners;
     this.#others = others;
-    this.#hasBeenAway = !isPromised;
     stage.store.onChange.add(this.#listener);
     this.#look();
   }
@@ -31,7 +29,7 @@ export class OwnerWatch {
     const { world, store } = this.#stage;
     store.onChange.delete(this.#listener);
     world.scheduler.cancel(this.#nextLook!);
-    if (this.isTaken) world.counts.add("backups taken from an absent owner or a twin");
+    if (this.isTaken) world.counts.add("backups taken from an absent owner");
   }
 
   #look(): void {

@@ -7,7 +7,7 @@ import type { Counts } from "../counts.js";
 
 const SEEDS_FOR_ALL = 1_000;
 
-/** How often each mistake is drawn for one member, and for several. `mistakes.ts` and `forks.ts` say what they are. */
+/** How often each mistake is drawn for one member, and for several. `mistakes.ts`, `forks.ts` and `store-mistakes.ts` say what they are. */
 const WEIGHTS = {
   "left-over-force": [1, 3],
   "wrong-list": [0, 3],
@@ -26,6 +26,8 @@ const WEIGHTS = {
   "restore-drill": [3, 2],
   "cloned-disks": [3, 2],
   "stale-folder": [0, 2],
+  "late-uploads": [0, 3],
+  "unshared-store": [0, 2],
 } as const;
 const MISTAKES = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[];
 /** Some runs end with one of these mistakes. Each causes its own outage of the store, so none of `TROUBLES` is added. */
@@ -45,6 +47,7 @@ export interface Round {
 
 export interface CarelessPlan extends Pick<PilotPlan, "members" | "parts" | "options" | "hasSeparateLog"> {
   readonly hasMembersFile: boolean;
+  readonly isConditional: boolean;
   readonly timing: BackupTiming;
   readonly rounds: readonly Round[];
 }
@@ -83,6 +86,7 @@ export function carelessPlanOf(seed: number): CarelessPlan {
       ...(!random.oneIn(4) && { rehearsalMs: undefined }),
     },
     rounds: random.oneIn(8) ? [...rounds, lastRound(random, members)] : rounds,
+    isConditional: rounds.some(({ mistake }) => mistake === "late-uploads") ? random.oneIn(4) : !random.oneIn(6),
   };
 }
 
@@ -95,6 +99,8 @@ const EXPECTED = [
   ...TROUBLES.map((trouble) => `troubles: ${trouble}`),
   ...["continue", "set-aside", "--force-new-cluster"].map((command) => `commands: ${command}`),
   "actions: restore",
+  "actions: catch-up",
+  "frames that were replaced",
   "restores to a time",
   "partitions with two leaders",
   "choices that were weighed",

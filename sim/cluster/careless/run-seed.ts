@@ -28,6 +28,7 @@ export async function runCarelessSeed(seed: number): Promise<PilotReport> {
   const notes: Line[] = [];
   const note = (text: string): void => void notes.push({ at: scheduler.now, text: `== ${text}` });
   const stage: Stage = { plan: carelessPlanOf(seed), world, store, sites: [], note };
+  store.isConditional = stage.plan.isConditional;
   const operator = new Operator(stage, random.stream("operator"));
   store.onChange.add(({ request: { host, step }, key }) => note(`store: ${host?.name} ${step} ${key}`));
   await play(operator).catch((error: unknown) => {

@@ -13,6 +13,7 @@ import type { TimelineRecord } from "../../../src/backup/continuous/format/recor
 import { answersAs, AT_START, isConflict, OWNER_SILENT_MS } from "../../../src/backup/service/index.js";
 import type { Addressee, Effect, OwnerReply, OwnershipEvent } from "../../../src/backup/service/index.js";
 import type { Random } from "../../../src/base/platform/index.js";
+import { takesEntries } from "./behind.js";
 import {
   countsOf,
   ELSEWHERE,
@@ -51,27 +52,28 @@ export class Actor {
 
   /** A member that has only followed so far becomes the leader. It lacks the files that only its predecessor has. */
   elect(): void {
+    const { startIndex } = this.c;
     this.stop();
-    Object.assign(this.c, { mode: "serving", refusal: undefined, uncheckedAfter: undefined });
+    Object.assign(this.c, { mode: "serving", startIndex, refusal: undefined, uncheckedAfter: undefined });
     this.#step({ kind: "role", isFollower: true });
     this.append("e");
   }
 
   stop(): void {
-    const lost = { chain: undefined, isChecking: undefined, isCopy: undefined, isCut: undefined };
+    const lost = { chain: undefined, startIndex: undefined, isCut: undefined };
     Object.assign(this.c, { mode: "down", process: AT_START, ...lost });
   }
 
   start(hasStore: boolean, isForced = false): void {
     const { c, world } = this;
-    if (hasStore && !this.#mayStart()) return void (c.mode = "held");
+    if (hasStore && !this.#mayStart(isForced)) return void (c.mode = "held");
     const isOwn = hasStore && isPrefix(world.backup.log, c.log);
     if (isOwn) c.uncheckedAfter = undefined;
     if (isForced && isOwn && !this.#isCleared({ clusterId: c.clusterId, needsLeader: true })) return;
     if (isForced) c.voters = c.voters.slice(0, 1);
     if (!hasStore && c.voters.length === 1) c.uncheckedAfter ??= c.log.length;
     this.append(isForced ? "fep" : "ep");
-    c.mode = "serving";
+    [c.mode, c.startIndex] = ["serving", c.log.length];
   }
 
   /** `walnut autopilot continue`. */
@@ -111,10 +113,7 @@ export class Actor {
     c.chain = undefined;
     for (const effect of effects) {
       if (effect === "note-answer") c.refusal = { ...note, timelineId: view.tenure };
-      if (effect === "note-copy") world.copyEnd = { ...note, markIndex: world.backup.head.position.mark!.index };
       if (effect === "reject") c.rejectedAt = world.handOvers;
-      if (effect === "check") c.isChecking = true;
-
       if (effect === "begin") this.#begin(c, causeOf(facts));
       if (effect !== "begin" && effect !== "continue") continue;
       this.#step({ kind: "attached", tenure: tenureOf(world.backup) });
@@ -122,13 +121,6 @@ export class Actor {
       this.#appendFrame();
     }
     c.conflict = c.process.conflict ?? c.conflict;
-  }
-
-  endCheck(): void {
-    const { c } = this;
-    const reply = this.#reply({ clusterId: c.clusterId, needsLeader: true });
-    if (this.#step({ kind: "checked", ...reply, isOnlyVoter: false }).includes("detach")) c.chain = undefined;
-    c.isChecking = undefined;
   }
 
   clone(voters: Cluster["voters"]): void {
@@ -165,15 +157,14 @@ export class Actor {
     return effects;
   }
 
-  #mayStart(): boolean {
+  #mayStart(isForced: boolean): boolean {
     const { c, world } = this;
     const [{ backup }, tenure] = [world, tenureOf(world.backup)];
-    let relation = relationToBackup(factsOf(this.#rules, world, c));
+    const relation = relationToBackup(factsOf(this.#rules, world, c));
     const canRead = relation === "behind" && c.log.length >= backup.timeline.record.start.index;
-    if (canRead && !isPrefix(c.log, backup.log)) relation = "forked";
-    else if (canRead && backup.head.position.voters.length === c.voters.length) {
-      [c.log, c.isCopy] = [backup.log, c.voters.length === 1];
-      return this.#mayStart();
+    if (canRead && isPrefix(c.log, backup.log) && takesEntries(this.#rules, backup, c, isForced)) {
+      c.log = backup.log;
+      return this.#mayStart(isForced);
     }
     const isParted = viewOf(factsOf(this.#rules, world, c)).finding === "parted";
     const event = { kind: "start", relation, isKnown: c.conflict === tenure, isParted } as const;
@@ -230,7 +221,6 @@ export const MOVES: readonly (readonly [name: string, isPossible: Condition, mak
   ["writes", serves, (a) => a.append("w")],
   ["elects", (c) => c.mode === "serving" && c.voters.length > 1 && !c.isCut, (a) => a.elect()],
   ["uploads", (c) => c.mode === "serving" && !c.isCut, (a) => a.upload()],
-  ["ends its check", (c) => c.isChecking && !c.isCut, (a) => a.endCheck()],
   ["loses or regains the store", serves, ({ c }) => (c.isCut = c.isCut ? undefined : true)],
   ["stops", (c) => c.mode !== "down", (a) => a.stop()],
   ["starts", (c) => c.mode !== "serving", (a) => a.start(true)],

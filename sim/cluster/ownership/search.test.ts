@@ -14,6 +14,7 @@ const forgetsConflict: Rules["step"] = (before, event) => {
   const { state, effects } = step(before, event);
   return { state: { ...state, conflict: undefined }, effects };
 };
+const catchesUp: Rules["decideReturn"] = () => ({ kind: "catch-up" });
 const lastRequestAlone: Rules["matchOf"] = (position, own) => {
   if (matchOf(position, own) === "differs") return "differs";
   return own.at(-1)?.index === position.index ? "proven" : "behind";
@@ -23,7 +24,13 @@ for (const [rule, change, law] of [
   ["only the last request is compared", { matchOf: lastRequestAlone }, "a timeline is a prefix of one history"],
   ["each conflict holds a start back", { step: forgetsConflict }, "a restart changes nothing"],
   ["an order counts only with its seal", without({ isOrdered: false }), "the hand-over follows a decision"],
-  ["a moved cluster does not ask", without({ hasMoved: false }), "a living owner keeps its backup"],
+  ["a cluster that starts does not ask", without({ reachesStart: true }), "a possible copy asks first"],
+  ["the owner's answer is ignored", without({ answeredBy: undefined }), "a living owner keeps its backup"],
+  [
+    "a member catches up by itself",
+    { decideReturn: catchesUp },
+    "only a person gives the backup's entries to a member",
+  ],
 ] as const) {
   test(`the search finds a broken law if ${rule}`, () => {
     assert.deepEqual(Object.keys(search({ ...RULES_OF_PRODUCT, ...change }, 8).broken), [law]);

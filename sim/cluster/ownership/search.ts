@@ -18,7 +18,10 @@ export function search(rules: Rules, depth: number, onLevel?: (level: number, st
     for (const before of level) {
       for (const [name, world] of successors(rules, before.world)) {
         const isNew = seen.size < seen.add(hash("md5", JSON.stringify(world), "base64")).size;
-        const law = maybeWrongUpload(before.world, world) ?? (isNew ? maybeOutage(rules, world) : undefined);
+        const law =
+          maybeWrongUpload(before.world, world) ??
+          maybeUnasked(before.world, world, name) ??
+          (isNew ? maybeOutage(rules, world) : undefined);
         if (law !== undefined) broken[law] ??= `${before.way}, ${name}`;
         else if (isNew && reached < depth) next.push({ world, way: `${before.way}, ${name}` });
       }
@@ -45,6 +48,8 @@ function maybeWrongUpload(before: World, { backup, clusters }: World): string | 
   if (!isPrefix(backup.log, writer.log)) return "a timeline is a prefix of one history";
   const { log, head, timeline } = before.backup;
   if (backup.writer === before.backup.writer || head.successor !== undefined) return undefined; // a person has made that seal
+  const { held, question } = before.clusters.find(({ name }) => name === writer.name)?.process ?? {};
+  if (writer.mode === "serving" && held === undefined && question === undefined) return "a possible copy asks first";
   const dropped =
     timeline.record.clusterId === "a" && writer.clusterId === "b" ? [] : log.slice(commonLength(log, writer.log));
   const seen = before.clusters.find(({ name }) => name === writer.name)?.orderedBeside ?? [];
@@ -55,8 +60,15 @@ function maybeWrongUpload(before: World, { backup, clusters }: World): string | 
   // Neither of two clusters with one ID can answer the other while both ask.
   if (owner.process.phase === "asking" && owner.clusterId === writer.clusterId) return undefined;
   const isTakenBack = dropped.length > 0 && writesIn(writer.log.slice(commonLength(writer.log, log))) > 0;
-  const isLikeRestart = isPrefix(log, writer.log) && writer.voters.join() === head.position.voters.join();
-  return isTakenBack || isLikeRestart ? undefined : "a living owner keeps its backup";
+  return isTakenBack ? undefined : "a living owner keeps its backup";
+}
+
+/** The ID of a request shows which cluster has made it. A forced start is a person's command, whose text names the backup's entries. */
+function maybeUnasked(before: World, { clusters }: World, move: string): string | undefined {
+  const hasTaken = before.clusters.some(({ log }, at) =>
+    clusters[at]!.log.slice(log.length).some((word) => /[wp]/.test(word) && before.backup.log.includes(word)),
+  );
+  return hasTaken && !move.endsWith("is forced") ? "only a person gives the backup's entries to a member" : undefined;
 }
 
 function maybeOutage(rules: Rules, world: World): string | undefined {

@@ -1,9 +1,10 @@
 /**
  * Two clusters and one store, reduced to what decides who owns the backup. A cluster is its log, its notes and its leading process.
- * The proof, the view and `step` are the product's. The store, the counting of writes and the catch-up are models.
+ * The proof, the view, `step` and `decideReturn` are the product's. The store, the counting of writes and the catch-up are models.
  */
+import { decideReturn } from "../../../src/autopilot/members/decide-return.js";
 import { matchOf, proofAfter } from "../../../src/backup/continuous/format/proof.js";
-import type { CopyEnd, Position, Succession, TimelineRecord } from "../../../src/backup/continuous/format/records.js";
+import type { Position, Succession, TimelineRecord } from "../../../src/backup/continuous/format/records.js";
 import type { Head } from "../../../src/backup/continuous/reading/timeline.js";
 import { hasMoved, isAtSameUrls } from "../../../src/backup/continuous/writing/attach/addresses.js";
 import { positionOf, type AttachFacts } from "../../../src/backup/continuous/writing/attach/finding.js";
@@ -11,7 +12,7 @@ import { AT_START, step, type Ownership, type WriteCounts } from "../../../src/b
 import { entryOf } from "./entries.js";
 
 /** The rules under test. */
-export const RULES_OF_PRODUCT = { matchOf, step };
+export const RULES_OF_PRODUCT = { matchOf, step, decideReturn };
 export type Rules = typeof RULES_OF_PRODUCT;
 
 export interface Cluster {
@@ -23,10 +24,10 @@ export interface Cluster {
   mode: "down" | "held" | "serving";
   isCut?: boolean | undefined;
   process: Ownership;
-  /** The end of the backup as the writer has left it, and whether the effect `check` is under way. */
+  /** The end of the backup as the writer has left it. */
   chain?: string | undefined;
-  isChecking?: boolean | undefined;
-  isCopy?: boolean | undefined;
+  /** The length of the log when the members began to serve. */
+  startIndex?: number | undefined;
   succession?: Succession | undefined;
   refusal?: Succession | undefined;
   conflict?: string | undefined;
@@ -55,14 +56,13 @@ export interface World {
   backup: Backup;
   /** The timeline before a restore. */
   former?: Backup | undefined;
-  copyEnd?: CopyEnd;
   /** How often a person or a cluster has ended an owner's timeline. */
   handOvers: number;
 }
 
 /** Sets each optional field to undefined, which fixes the order of the fields: equal states must have the same JSON. */
 export const NO_NOTES: Partial<Cluster> = Object.fromEntries(
-  "isCut chain isChecking isCopy succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
+  "isCut chain startIndex succession refusal conflict takesOver uncheckedAfter rejectedAt orderedAt orderedBeside"
     .split(" ")
     .map((name) => [name, undefined]),
 );
@@ -96,7 +96,7 @@ export function timelineOf(c: Cluster, record: TimelineRecord): Backup {
 /** Cluster A has made the backup. @param isOld whether it has done so with a release that wrote no proof, and has been stopped for an upgrade */
 export function firstWorld(isOld: boolean): World {
   const id = timelineId(1);
-  const process: Ownership = isOld ? AT_START : { ...AT_START, origin: "known", held: id };
+  const process: Ownership = isOld ? AT_START : { ...AT_START, held: id };
   const a: Cluster = {
     ...NO_NOTES,
     name: "A",
@@ -111,12 +111,12 @@ export function firstWorld(isOld: boolean): World {
   return { clusters: [a], backup, handOvers: 0 };
 }
 
-export function factsOf(rules: Rules, { backup, copyEnd }: World, c: Cluster): AttachFacts {
+export function factsOf(rules: Rules, { backup }: World, c: Cluster): AttachFacts {
   const [{ record }, position] = [backup.timeline, positionOf(backup)];
-  const { clusterId, voters, isCopy, uncheckedAfter, takesOver } = c;
+  const { clusterId, voters, uncheckedAfter, takesOver } = c;
   const own = entriesOf(c.log.slice(0, position.index), position.mark!.index - 1);
   return {
-    status: { clusterId, voters, isCopy, uncheckedAfter, takesOver, role: "leader", appliedIndex: c.log.length },
+    status: { clusterId, voters, uncheckedAfter, takesOver, role: "leader", appliedIndex: c.log.length },
     newest: {
       timeline: backup.timeline,
       head: backup.head,
@@ -125,7 +125,7 @@ export function factsOf(rules: Rules, { backup, copyEnd }: World, c: Cluster): A
     comparison: record.clusterId === c.clusterId ? rules.matchOf(position, own) : undefined,
     succession: c.succession,
     refusal: c.refusal,
-    copyEnd,
+    startIndex: c.startIndex ?? 0,
     isLongBehind: true,
   };
 }

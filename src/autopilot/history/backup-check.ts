@@ -44,11 +44,10 @@ export interface BackupFacts extends BackupComparison {
   readonly failure?: Failure | undefined;
   /** Whether the check has timed out but still runs, and the previous check has not failed. */
   readonly isSlow?: boolean;
-  /** Set by `catchUp`: a client's write at the end of the log, not known to be committed, in whose place the backup has other entries. */
-  readonly replacedWrite?: LogPoint | undefined;
-  /** Set by `investigate`, if each side has entries that the other one lacks. */
+  /** These two are set by `weigh`. `lacksKey`: no key in the settings opens the backup's last entry. */
   readonly counts?: WriteCounts | undefined;
-  /** Set by `investigate`, before a forced start. `unasked`: `failure` has prevented the question. */
+  readonly lacksKey?: boolean;
+  /** Set by `beforeForce`. `unasked`: `failure` has prevented the question. */
   readonly owner?: Ownership["phase"] | "unasked" | undefined;
 }
 
@@ -80,22 +79,18 @@ export class BackupCheck {
     return facts ?? { ...this.#unknown(failure), isSlow: !this.#hasFailed };
   }
 
-  /**
-   * Adds `counts` and `owner`, where they matter.
-   *
-   * @param wouldForce whether the member is about to go on without the other voters
-   * @throws the cause of the run's end
-   */
-  async investigate(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
-    const { relation, end } = facts;
-    if (end === undefined) return facts;
-    // A forced copy removes members, and may have replaced the end of this log with entries of the same term.
-    const isMissing = ({ id }: { readonly id: bigint }): boolean => end.memberIds?.includes(memberIdText(id)) === false;
-    const mayBeCopy = relation === "behind" && this.#member.steering.logged().members.some(isMissing);
-    if (relation === "forked" || relation === "replaced" || facts.replacedWrite !== undefined || mayBeCopy)
-      return { ...facts, counts: await this.#countWrites() };
-    const isOwn = end.clusterId === memberIdText(this.#member.clusterId);
-    if (!wouldForce || !isOwn || (relation !== "same" && relation !== "ahead")) return facts;
+  /** Adds what a person needs to choose between the log and the backup. It may read many megabytes. @throws the cause of the run's end */
+  async weigh(facts: BackupFacts): Promise<BackupFacts> {
+    const counts = await this.#countWrites();
+    if (counts.backup !== undefined) return { ...facts, counts };
+    const last = await this.#orFailure(this.#service.entriesAfter(facts.end!.clusterId, facts.end!.index - 1));
+    return { ...facts, counts, lacksKey: "code" in last && last.code === "BACKUP_WRONG_KEY" };
+  }
+
+  /** Asks the owner for a member that is about to go on without the other voters. @throws the cause of the run's end */
+  async beforeForce(facts: BackupFacts): Promise<BackupFacts> {
+    const isOwn = facts.end?.clusterId === memberIdText(this.#member.clusterId);
+    if (!isOwn || (facts.relation !== "same" && facts.relation !== "ahead")) return facts;
     const owner = await this.#askOwner();
     return typeof owner === "string" ? { ...facts, owner } : { ...this.#unknown(owner), owner: "unasked" };
   }
@@ -111,8 +106,7 @@ export class BackupCheck {
   }
 
   /**
-   * Appends the entries up to the end in `facts`. If it has appended any, this start must end. It replaces a client's write only if
-   * `facts` already names that write.
+   * Appends the entries up to the end in `facts`. If it has appended any, this start must end.
    *
    * @returns the last index of the log, or the facts that have prevented any change
    * @throws WalError, DiskError; the cause of the run's end
@@ -123,12 +117,7 @@ export class BackupCheck {
     const decision = decideCatchUp(log, final.index, entries);
     if (decision.kind === "forked") return { ...facts, relation: "forked" };
     if (decision.kind === "gap") return { ...facts, failure: NOT_REACHED };
-    if (decision.entries.length === 0)
-      return failure === undefined
-        ? { ...facts, relation: "same" }
-        : { ...facts, failure: await this.#explain(failure, facts) };
-    if (decision.replacedWrite !== undefined && facts.replacedWrite === undefined)
-      return { ...facts, replacedWrite: decision.replacedWrite };
+    if (decision.entries.length === 0) return failure ? { ...facts, failure } : { ...facts, relation: "same" };
     await log.appendCommitted(decision.entries);
     return decision.entries.at(-1)!.index;
   }
@@ -158,37 +147,24 @@ export class BackupCheck {
     return { entries: [], failure: TOO_MANY };
   }
 
-  /** If only earlier entries have another key, the key in the settings is right, and a restore is still a way out. */
-  async #explain(error: Failure, { end }: BackupFacts): Promise<BackupFacts["failure"]> {
-    if (error.code !== "BACKUP_WRONG_KEY") return error;
-    try {
-      await this.#run.race(this.#service.entriesAfter(end!.clusterId, end!.index - 1));
-      return { code: "BACKUP_NOT_FOUND", detail: `${error.detail}; add the earlier key to --backup-identity-file` };
-    } catch (other) {
-      if (other instanceof BackupError) return error;
-      throw other;
-    }
-  }
-
   async #countWrites(): Promise<WriteCounts> {
     const { clock } = this.#run.context.platform;
     const last = this.#counted;
     if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX) return last.counts;
-    try {
-      const counts = await this.#run.race(this.#service.countWrites(this.#files()));
-      if (counts.backup !== 0) this.#counted = { counts, at: clock.now() };
-      return counts;
-    } catch (error) {
-      this.#run.throwIfAborted();
-      if (!(error instanceof CodedError)) throw error;
-      return UNCOUNTED;
-    }
+    const counts = await this.#orFailure(this.#service.countWrites(this.#files()));
+    if ("code" in counts) return UNCOUNTED;
+    if (counts.backup !== 0) this.#counted = { counts, at: clock.now() };
+    return counts;
   }
 
-  async #askOwner(): Promise<Ownership["phase"] | Failure> {
+  #askOwner(): Promise<Ownership["phase"] | Failure> {
     const owner = { clusterId: memberIdText(this.#member.clusterId), needsLeader: true };
+    return this.#orFailure(this.#question.poll(this.#service, owner));
+  }
+
+  async #orFailure<Result>(work: Promise<Result>): Promise<Result | Failure> {
     try {
-      return await this.#run.race(this.#question.poll(this.#service, owner));
+      return await this.#run.race(work);
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;

@@ -1,15 +1,13 @@
-/** Decides which entries of the backup a member appends to its log. They are committed, so they count like those of a leader. */
+/** Decides which entries of the backup a member appends to its log on a person's order. They are committed, so they count like those of a leader. */
 import { equalBytes } from "../../base/bytes.js";
 import { decodeConfChange, encodeConfChange, EntryType, type Entry } from "../../base/proto/raft.js";
-import type { LogPoint } from "../../storage/membership/forks.js";
-import { isClientWrite } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 
 const COMPARED_ENTRIES_MAX = 16;
 
 export type CatchUp =
-  /** `entries` may be empty. `replacedWrite` is the first write of a client that they would remove from the end of the log. */
-  | { readonly kind: "append"; readonly entries: readonly Entry[]; readonly replacedWrite?: LogPoint | undefined }
+  /** `entries` may be empty. */
+  | { readonly kind: "append"; readonly entries: readonly Entry[] }
   /** The log has a different entry, which may have been acknowledged. */
   | { readonly kind: "forked" }
   /** Entries are missing between the end of the log and the first entry of the backup. */
@@ -44,17 +42,9 @@ export function decideCatchUp(
     }
     if (entry.index <= finalIndex) return { kind: "forked" };
     if (at === 0 && entry.index > finalIndex + 1) return { kind: "gap" };
-    return { kind: "append", entries: entries.slice(at), replacedWrite: maybeFirstWrite(log, entry.index) };
+    return { kind: "append", entries: entries.slice(at) };
   }
   return { kind: "append", entries: [] };
-}
-
-function maybeFirstWrite(log: Pick<Member["log"], "maybeEntry">, from: number): LogPoint | undefined {
-  for (let index = from; ; index++) {
-    const { term, type, data } = log.maybeEntry(index) ?? {};
-    if (term === undefined) return undefined;
-    if (type !== undefined && data !== undefined && isClientWrite({ type, data })) return { index, term };
-  }
 }
 
 /** Founders of different versions encode the same first entries differently. */

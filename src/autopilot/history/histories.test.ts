@@ -78,16 +78,6 @@ for (const [title, backup, outcome] of CATCH_UPS) {
   });
 }
 
-test("a catch-up names the first write that it would replace, and passes over the entry of an election", () => {
-  const replacedIn = (log: Entry[]): unknown => {
-    const decided = decideCatchUp({ maybeEntry: (index) => log[index - 4] }, 4, entriesOf(4, "2b 4x"));
-    return decided.kind === "append" ? decided.replacedWrite : decided.kind;
-  };
-  const [committed, election, write] = entriesOf(4, "2b 3c 3d") as [Entry, Entry, Entry];
-  const log = [committed, { ...election, data: new Uint8Array(0) }];
-  assert.deepEqual([replacedIn(log), replacedIn([...log, write])], [undefined, { index: 6, term: 3 }]);
-});
-
 test("the first entries of a founder of 3.7 and of an older one are the same history", () => {
   const logOf = (id: bigint, omitsId: boolean): Entry[] =>
     foundingEntries([{ id, context: Uint8Array.of(1) }], omitsId);
@@ -113,8 +103,10 @@ test("the comparison with the backup begins at the last request, or where the lo
 });
 
 const LAST_RESORTS: [title: string, facts: Partial<LastResortFacts>, outcome: string][] = [
-  ["the backup has all their entries", {}, "restore"],
-  ["nothing can be read", { own: historyOf(0, 0, { clusterId: "0" }) }, "restore"],
+  ["their whole log ends like the backup", { isProven: true }, "restore"],
+  ["the backup has all that can be read of them", {}, "wait would-lose! set-aside"],
+  ["the backup has later entries", { own: historyOf(1, 9) }, "wait would-lose! set-aside"],
+  ["nothing can be read", { own: historyOf(0, 0, { clusterId: "0" }) }, "wait would-lose! set-aside"],
   ["they have a later entry", { own: historyOf(1, 11) }, "wait would-lose! set-aside"],
   ["they are another cluster's", { own: historyOf(1, 5, { clusterId: "5" }) }, "wait would-lose! set-aside"],
   ["there is no backup", { found: { kind: "empty" } }, "exit"],
@@ -138,6 +130,7 @@ for (const [title, facts, outcome] of LAST_RESORTS) {
       doctor: "",
       url: "s3://b",
       found,
+      isProven: false,
       repeats: undefined,
     };
     assert.equal(outcomeOf(decideLastResort({ ...usual, ...facts })), outcome);

@@ -41,6 +41,7 @@ async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<
   run.responder.onEmpty(0n);
   for (;;) {
     await restorer?.look(areAllEmpty(run, answers));
+    run.responder.backupEnd = restorer?.seen;
     const list = await lists.refresh();
     const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.addresses);
     // While there is a backup, the member withdraws its agreement. It still founds a cluster that the others have begun on that agreement.

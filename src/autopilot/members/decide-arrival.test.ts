@@ -47,6 +47,8 @@ const RESTORE = { backup: { kind: "restore" } } as const;
 const told = (backups: (BackupReport | undefined)[]): Answer[] =>
   backups.map((backup, i) => empty(i + 1, 0n, { backup }));
 
+const finding = (...ends: string[]) => told(ends.map((end) => ({ ...NEW, end })));
+
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
   ["its files are one level down", EMPTY, "wait files-nearby!", { nearbyFolder: "/data/etcd/member", ...RESTORE }],
   ["the cluster should exist", EMPTY, "wait state-existing!", { mayFound: false }],
@@ -70,6 +72,11 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["none has a backup URL", told([NONE, NONE, NONE]), "agree"],
   ["one has another key", told([NEW, withKeys("b"), NEW]), "wait backups-differ!", RESTORE],
   ["one does not encrypt", told([NEW, withKeys(), NEW]), "wait backups-differ!", RESTORE],
+  ["all find the same backup", finding("a 7", "a 7", "a 7"), "restore", RESTORE],
+  ["one finds another backup", finding("b 7", "a 7", "a 7"), "wait backups-differ!", RESTORE],
+  ["one finds a later end", finding("a 8", "a 7", "a 7"), "wait backups-differ!", RESTORE],
+  ["only another one finds a backup", finding("a 7", "none", "none"), "wait backups-differ!"],
+  ["one cannot read the backup", finding("unknown", "a 7", "a 7"), "wait restore", RESTORE],
   ["a key is being added", told([NEW, withKeys("a", "b"), NEW]), "restore", RESTORE],
   ["a key is being removed", told([withKeys("b"), withKeys("a", "b"), withKeys("b")]), "restore", RESTORE],
   ["an earlier release tells no backup URL", told([NEW, undefined, NEW]), "restore", RESTORE],

@@ -10,7 +10,7 @@ import { computeClusterId, initialMembers, memberIdText, type Member } from "../
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { maybeOtherHistory } from "../history/other-history.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
-import { backupsWait } from "../restore/agreement.js";
+import { backupsWait, storesWait } from "../restore/agreement.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
@@ -147,7 +147,7 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
     );
   }
   if (backup === undefined) return { kind: "look" };
-  const disagreement = backupsWait(answers);
+  const disagreement = backupsWait(answers) ?? (backup.kind === "wait" ? undefined : storesWait(self.name, answers));
   if (disagreement !== undefined) return disagreement;
   if (backup.kind !== "no-backup") return backup;
   const objection = objectionToFounding(facts);

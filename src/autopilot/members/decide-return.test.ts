@@ -33,7 +33,7 @@ const END = { clusterId: "4d", index: 20, at: 0, voters: [] };
 const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
   backup: { url: "s3://b", relation, end: END, replaced: [], ...more },
 });
-const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
+const unreadable = (code: string) => ({ ...order, ...backup("behind", { failure: { code, detail: "no" } }) });
 const counted = (own: number, other: number, owner?: BackupFacts["owner"]) =>
   backup("forked", {
     end: { ...END, voters: [["m1"]], memberIds: ["1"] },
@@ -47,13 +47,7 @@ const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
 const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clusterId: "5", replaced: ["4d"] }) });
 
-const replacing = backup("behind", {
-  replacedWrite: { index: 10, term: 2 },
-  counts: { own: 1, backup: 0, holder: "copied-here" },
-});
 const listing = (relation: Relation, ...memberIds: string[]) => backup(relation, { end: { ...END, memberIds } });
-const listedUrls = gone.flatMap(({ peerUrls }) => peerUrls);
-const aloneBeside = (relation: Relation, ...ids: string[]) => ({ ...alone, listedUrls, ...listing(relation, ...ids) });
 const forcedFromIt = listing("behind", "3");
 const UNUSED = { last: { index: 3, term: 1 }, revision: 9 };
 const unused = { own: historyOf(3, 3, UNUSED), ...backup("behind") };
@@ -77,12 +71,10 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["its ID was removed in another cluster", [running(1, { isRemoved: true, clusterId: 5n }), starting(3)], "start"],
   ["a clone runs at its URL", [hasSeen(11), silent(2), running(3, {}, { process: 9n })], "wait duplicate!"],
   ["the only voter, and the new members are empty", [empty(1), empty(2), starting(3)], "start", alone],
-  ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer", alone],
-  ["the only voter, also by the backup", gone, "start", aloneBeside("same", "3")],
-  ["the same, from before its list grew", gone, "wait no-answer", { ...aloneBeside("same", "3"), listedUrls: [] }],
-  ["the only voter, but not by the backup", gone, "wait no-answer", aloneBeside("behind", "1", "3")],
-  ["the only voter by the backup, and another has files", [returning(1)], "wait no-answer", aloneBeside("same", "3")],
-  ["the only voter, and the store is down", gone, "wait no-answer", { ...alone, ...backup("unknown") }],
+  ["the only voter, and one may be booting", [empty(1), silent(2)], "wait no-answer", { ...alone, waitedMs: 0 }],
+  ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer! continue", alone],
+  ["the only voter, also by the backup", gone, "wait no-answer! continue", { ...alone, ...listing("same", "3") }],
+  ["the only voter, and a person lets it serve", gone, "start", { ...alone, mayServeAlone: true }],
   ["the only voter by force", [silent(1), silent(2), starting(3)], "start", { ...alone, hasRemovedAny: true }],
   [
     "the only voter, and another is ahead",
@@ -132,8 +124,20 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["it was replaced by a restore", [], "wait replaced! set-aside continue", { ...alone, ...backup("replaced") }],
   ["the backup has another history", gone, KEEP_BACKUP, backup("forked")],
   ["a majority was restored again", [returning(1, 3, UNUSED)], "wait behind-backup! continue set-aside", unused],
-  ["only it has not run since the restore", [returning(1)], "catch-up", unused],
-  ["it is behind the backup", gone, "catch-up", backup("behind")],
+  ["only it has not run since the restore", [returning(1)], BEHIND, unused],
+  ["the only voter is behind the backup", [], BEHIND, { ...alone, ...backup("behind") }],
+  [
+    "it is behind the backup, and others may be booting",
+    gone,
+    "wait behind-backup",
+    { ...backup("behind"), waitedMs: 0 },
+  ],
+  ["it is behind the backup, and the others are gone", gone, "wait no-quorum! continue", backup("behind")],
+  ["the same, and another one was set aside", [gaveUp(1), silent(2)], BEHIND, backup("behind")],
+  ["it is behind the backup, and another one is not", [leaderless(1, 20), silent(2)], "start", backup("behind")],
+  ["a majority is behind the backup", [leaderless(1, 20), returning(2)], BEHIND, backup("behind")],
+  ["the same, and one of them runs", [leaderless(1, 20), leaderless(2)], BEHIND, backup("behind")],
+  ["the flag, and it is behind the backup", gone, BEHIND, { ...flag, ...backup("behind") }],
   ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
   ["the backup has gone on without it", gone, BEHIND, listing("behind", "1")],
   [
@@ -143,9 +147,12 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { own: historyOf(3, 10, { revision: 9 }), ...backup("behind", { end: { ...END, memberIds: ["1"], revision: 8 } }) },
   ],
   ["the missing entries are gone", gone, BEHIND, unreadable("BACKUP_NOT_FOUND")],
-  ["it lacks the key of the missing entries", gone, "wait behind-backup! continue", unreadable("BACKUP_WRONG_KEY")],
-  ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],
-  ["it is cut off, and the backup grows", gone, "start", { ...backup("behind"), caughtUpTo: 10 }],
+  [
+    "it lacks the backup's key",
+    [],
+    "wait behind-backup! continue",
+    { ...alone, ...backup("behind", { lacksKey: true }) },
+  ],
   ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
   ["an order, and the owner may answer", gone, "wait before-force", forcing("same", "asking")],
   ["an order, and a leader answers through the store", gone, "skip-force", forcing("same", "rejected")],
@@ -173,28 +180,8 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ],
   ["the backup has more writes, and its side was set aside", [gaveUp(1), silent(2)], KEEP_OWN, counted(1, 20)],
   ["it has more writes, and a fellow member was set aside", [silent(1), gaveUp(2)], KEEP_BACKUP, counted(20, 1)],
-  ["the backup replaces a write that a majority has", [returning(1), silent(2)], KEEP_OWN, replacing],
-  [
-    "the backup replaces a write that only it has",
-    [returning(1, 9), empty(2)],
-    "catch-up",
-    { ...replacing, waitedMs: 0 },
-  ],
-  [
-    "the backup replaces a write, and a voter is late",
-    [returning(1, 9), silent(2)],
-    "wait behind-backup",
-    { ...replacing, waitedMs: 0 },
-  ],
-  ["the backup replaces a write, and a voter stays down", [leaderless(1, 9), silent(2)], "catch-up", replacing],
   ["the backup was forced from it, and a voter has its files", [returning(1), empty(2)], BEHIND, forcedFromIt],
   ["the backup was forced from it, and the voters are silent", gone, BEHIND, forcedFromIt],
-  [
-    "the backup was forced from it, and the voters have lost their files",
-    [empty(1), returning(2, 20, { memberId: "7" })],
-    "catch-up",
-    forcedFromIt,
-  ],
   [
     "the backup has more writes from a copy of a member that was set aside",
     [empty(1, 0n, { givenUp: { clusterId: "4d", memberId: "1", forkCount: 0 } }), silent(2)],

@@ -15,7 +15,7 @@ import type { Orders } from "../orders/orders.js";
 import type { MemberHistory } from "../report.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
-import { isOfCluster, objectionToForce, silentVoters, type QuorumFacts } from "./decide-quorum.js";
+import { decideLeaderless, isOfCluster, objectionToForce, silentVoters, type QuorumFacts } from "./decide-quorum.js";
 import { duplicateWait, hasLeader, noAnswerWait, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
 
 export interface ReturnFacts extends QuorumFacts {
@@ -23,12 +23,12 @@ export interface ReturnFacts extends QuorumFacts {
   readonly isOnlyVoter: boolean;
   /** Whether its cluster has ever removed a member, as `--force-new-cluster` does. */
   readonly hasRemovedAny: boolean;
+  /** Whether a person has told the only voter not to wait for the listed members. */
+  readonly mayServeAlone?: boolean;
   /** One answer for each address of the list, including this member's own, and for each member with other URLs. */
   readonly answers: readonly Answer[];
   /** The name under which the directory was last used; undefined if the directory does not record it. */
   readonly formerName: string | undefined;
-  /** The peer URLs that were on this member's list when it last ran. */
-  readonly listedUrls?: readonly string[];
   readonly force: Orders["force"];
   /** Undefined until the backup was checked. */
   readonly backup: BackupFacts | "none" | undefined;
@@ -50,6 +50,7 @@ export type Return =
 export const BACKUP_UNREAD = "backup-unread";
 
 const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
+const AWAITS_NEWER = waitFor("behind-backup", "this member is behind the backup, and waits for a member that is not");
 const FORKED = "has another history than this member";
 const RESTORED_AGAIN = {
   kind: "continue",
@@ -209,23 +210,25 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   if (foreign.length > 0) return twoClustersWait([self, ...foreign]);
   const isSilent = (answer: Answer): boolean =>
     !hasAnswered(answer) && facts.list.addresses.some((address) => sharesUrl(address, answer));
-  const silent = facts.hasRemovedAny || force !== undefined ? [] : answers.filter(isSilent);
+  const silent = facts.hasRemovedAny || facts.mayServeAlone || force !== undefined ? [] : answers.filter(isSilent);
   if (silent.length === 0) return undefined;
-  return tlsWait(silent) ?? severalClustersWait(facts, silent) ?? whenListIsLonger(facts, silent);
+  return tlsWait(silent) ?? severalClustersWait(facts, silent) ?? longerListWait(facts, silent);
 }
 
-/** The only voter waits for silent members, as its directory may be a copy from before they joined, unless its notes and the backup rule that out. */
-function whenListIsLonger({ own, backup, listedUrls }: ReturnFacts, silent: readonly Answer[]): Return | undefined {
-  if (backup !== "none" && silent.every(({ report, peerUrls }) => !report && listedUrls?.includes(peerUrls[0]!))) {
-    if (backup === undefined) return { kind: "look" };
-    if (backup.end?.clusterId === own.clusterId && backup.end.memberIds?.join() === own.memberId) return undefined;
-  }
-  return noAnswerWait(
+/** The only voter waits for silent members, as its directory may be a copy from before they joined. */
+function longerListWait(facts: ReturnFacts, silent: readonly Answer[]): Wait {
+  const wait = noAnswerWait(
     silent,
     ". If they have never run, take them off the list of members: this member then serves, and nothing is lost. Otherwise start them, " +
       "because this directory could be a copy from before they joined",
   );
+  if (isEarly(facts)) return wait;
+  const effect = "serves this member's data without them. If they have ever run, their writes are no longer served";
+  return offer(facts, wait.cause, wait.reason, { continue: effect });
 }
+
+/** Whether the other members may only be slower to boot. */
+const isEarly = ({ waitedMs, timing }: ReturnFacts): boolean => waitedMs < timing.givenUpMs / 2;
 
 function byBackup(facts: ReturnFacts): Return | undefined {
   const { backup } = facts;
@@ -278,80 +281,54 @@ function withoutAnswer(facts: ReturnFacts, { url, failure, owner, isSlow }: Back
   return { ...offer(facts, BACKUP_UNREAD, situation, { continue: effect }), storeError: failure?.detail };
 }
 
+/** A copy of the cluster may have written the newer entries, so the member takes them only from another member, or on a person's order. */
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
   const { own, members, answers, isOnlyVoter, force, caughtUpTo } = facts;
-  const { failure, end } = backup;
+  const [{ failure }, end] = [backup, backup.end!];
   const wait = (clause: string): Wait => backupWait(facts, backup, "behind-backup", clause);
   if (isRestoredAgain(facts, backup)) return wait(FORKED);
   const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
-  if (isMember && end!.memberIds?.includes(own.memberId) === false)
+  if (isMember && end.memberIds?.includes(own.memberId) === false)
     return wait("shows that the cluster has gone on without this member");
-  if (mayBeForcedCopy(facts, end!.memberIds))
+  // A member that runs has passed this check. If a majority lacks the entries, it could elect a leader without them.
+  const holders = fellowsOf(own, answers.filter(runningOf)).filter(({ last }) => last.index >= end.index);
+  const others = fellowsOf(own, answers).filter(({ memberId }) => !holders.some((each) => each.memberId === memberId));
+  const isLagging = force === undefined && !isOnlyVoter && !isMajority(facts, idsOf([own, ...others]));
+  if (isLagging && holders.length > 0) return undefined;
+  if (isMember && end.memberIds !== undefined && !isMajority(facts, end.memberIds))
     return wait("shows that the cluster has gone on without a majority of its voters");
-  if (caughtUpTo === undefined && failure === undefined)
-    return replacedWriteWait(facts, backup) ?? { kind: "catch-up" };
-  const hasGrown = caughtUpTo !== undefined && end!.index > caughtUpTo;
-  if (hasGrown && force !== undefined) return cutOff(`still writes to the backup at ${backup.url}`);
-  // A member that runs has passed this check, so it has the entries.
-  const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
-  if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
-  const why = hasGrown ? "another process is writing to it" : (failure?.detail ?? "a part of them cannot be read");
+  if (isLagging && !answers.some((each) => isEmpty(each) && each.report!.givenUp?.clusterId === own.clusterId))
+    return isEarly(facts) ? AWAITS_NEWER : { ...decideLeaderless(facts, backup), changedAt: end.at };
+  if (force !== "order") return wait("has entries that this member lacks");
+  if (caughtUpTo === undefined && failure === undefined) return { kind: "catch-up" };
+  if (end.index > (caughtUpTo ?? Infinity)) return cutOff(`still writes to the backup at ${backup.url}`);
+  const why = failure?.detail ?? "a part of them cannot be read";
   return { ...wait(`has newer entries, which this member cannot take (${why})`), storeError: failure?.detail };
 }
 
-/**
- * Whether the backup lacks a majority of this member's voters, and one of those may still have its files. Either this directory is a copy from
- * before a forced start, or a copy of it was forced while the cluster was down. The entries of such a copy would remove working voters.
- */
-function mayBeForcedCopy(facts: ReturnFacts, memberIds: readonly string[] | undefined): boolean {
-  const voters = facts.members.filter(({ isLearner }) => !isLearner);
-  const dropped = voters.filter(({ id }) => memberIds?.includes(memberIdText(id)) === false);
-  const isReplacedBy = (answer: Answer, id: bigint): boolean =>
-    isEmpty(answer) || (maybeHistoryOf(answer)?.memberId ?? memberIdText(id)) !== memberIdText(id);
-  return (
-    voters.length - dropped.length < majorityOf(voters.length) &&
-    dropped.some((voter) => !facts.answers.some((each) => sharesUrl(voter, each) && isReplacedBy(each, voter.id)))
-  );
-}
+const fellowsOf = ({ clusterId }: MemberHistory, answers: readonly Answer[]): MemberHistory[] =>
+  answers.flatMap((answer) => maybeHistoryOf(answer) ?? []).filter((each) => each.clusterId === clusterId);
 
-/**
- * Returns a wait if the backup would replace a write that a majority has. Only a deposed leader's entries are replaced within one history, so
- * the backup then comes from a copy of the cluster, and the write may have been acknowledged.
- */
-function replacedWriteWait(facts: ReturnFacts, backup: BackupFacts): Wait | undefined {
-  const { waitedMs, timing } = facts;
-  const write = backup.replacedWrite;
-  if (write === undefined) return undefined;
-  const lacking = shortOfMajority(facts, ({ last }) => last.term === write.term && last.index >= write.index);
-  if (lacking <= 0) return backupWait(facts, backup, "forked", FORKED);
-  if (silentVoters(facts).length < lacking || waitedMs >= timing.givenUpMs / 2) return undefined;
-  return waitFor(
-    "behind-backup",
-    `the backup at ${backup.url} replaces this member's write at entry ${write.index}. This member is asking the other members whether they have that write`,
-  );
-}
+const idsOf = (histories: readonly MemberHistory[]): string[] => histories.map(({ memberId }) => memberId);
 
-/** How many voters are missing for a majority whose histories satisfy `fits`; 0 or less if there is such a majority. */
-function shortOfMajority({ own, members, answers }: ReturnFacts, fits: (history: MemberHistory) => boolean): number {
+function isMajority({ members }: ReturnFacts, ids: readonly string[]): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const histories = [own, ...answers.flatMap((answer) => maybeHistoryOf(answer) ?? [])];
-  const ids = histories.filter((each) => each.clusterId === own.clusterId && fits(each)).map((each) => each.memberId);
-  return majorityOf(voters.length) - voters.filter(({ id }) => ids.includes(memberIdText(id))).length;
+  return voters.filter(({ id }) => ids.includes(memberIdText(id))).length >= majorityOf(voters.length);
 }
 
 /** Whether a majority was just restored, and the backup belongs to an earlier restore. Only a restored member has keys before its first election. */
 function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
   const isUnused = ({ last, revision }: MemberHistory): boolean => last.term === 1 && revision > 1;
-  return end!.clusterId === facts.own.clusterId && isUnused(facts.own) && shortOfMajority(facts, isUnused) <= 0;
+  const unused = [facts.own, ...fellowsOf(facts.own, facts.answers)].filter(isUnused);
+  return end!.clusterId === facts.own.clusterId && isUnused(facts.own) && isMajority(facts, idsOf(unused));
 }
 
 function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"], clause: string): Wait {
-  const { url, end, failure, counts } = backup;
-  const { own, members, answers, waitedMs, timing } = facts;
+  const { url, end, counts, lacksKey } = backup;
+  const { own, members, answers } = facts;
   const finding = `the backup at ${url} ${clause}`;
-  if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
+  if (!answers.every(isEmpty) && isEarly(facts))
     return waitFor(cause, `${finding}. This member is asking the other members for their state`);
-  const mayRestore = failure?.code !== "BACKUP_WRONG_KEY";
   const decided = isRestoredAgain(facts, backup) ? RESTORED_AGAIN : maybeDecided(facts, end!, cause);
   const situation = [
     `${finding}. This member does not serve, and changes nothing`,
@@ -362,9 +339,9 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
   const choices = [
     {
       kind: "set-aside",
-      effect: mayRestore
-        ? setAsideEffect("joins the others, or restores the backup once all members are empty")
-        : undefined,
+      effect: lacksKey
+        ? undefined
+        : setAsideEffect("joins the others, or restores the backup once all members are empty"),
       lostWrites: counts?.own,
     },
     {
@@ -383,8 +360,8 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
   return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
 }
 
-function losslessWay({ failure }: BackupFacts): string {
-  if (failure?.code === "BACKUP_WRONG_KEY")
+function losslessWay({ failure, lacksKey }: BackupFacts): string {
+  if (lacksKey || failure?.code === "BACKUP_WRONG_KEY")
     return "Nothing is lost if you bring the key: copy the newest cluster directory to this machine, or add the key to --backup-identity-file";
   if (failure?.code === "BACKUP_UNREACHABLE" || failure?.code === "BACKUP_DENIED")
     return "Nothing is lost if you repair the access to the store: this member then catches up by itself";

@@ -1,5 +1,5 @@
 /** Asks the other members and the backup until a member with data may start: carries out `decideReturn`. One object for the whole process. */
-import { AT_START, BackupError, step, type StartFacts } from "../../backup/service/index.js";
+import { AT_START, BackupError, step } from "../../backup/service/index.js";
 import { MemberError, type Member } from "../../server/member/index.js";
 import { AutopilotError } from "../errors.js";
 import { BackupCheck, STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
@@ -13,22 +13,15 @@ import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { maybeHistoryOf, withUnlisted } from "../survey.js";
 import { obeyDecision, waitWithCounts } from "./conflicts.js";
+import { NO_QUORUM } from "./decide-quorum.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 const CLUSTER_ALIVE =
   "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them";
 
 export class Returns {
-  /** See `SourceStatus`. */
-  #isCopy = false;
   /** See `ReturnFacts`. */
   #caughtUpTo: number | undefined;
-
-  /** What the backup's writer must know of this member's start. */
-  factsFor(notes: Notes | undefined): StartFacts | undefined {
-    const { uncheckedAfter, takesOver } = notes?.content ?? {};
-    return notes && { uncheckedAfter, takesOver, isCopy: this.#isCopy };
-  }
 
   /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
@@ -42,12 +35,13 @@ export class Returns {
     const began = platform.clock.now();
     let seen: BackupFacts | undefined;
     let usesBackup = service !== undefined;
+    let mayServeAlone = false;
     this.#caughtUpTo = undefined;
     for (;;) {
       const list = await lists.refresh();
       const answers = await run.ask(withUnlisted(list.addresses, members), () => ({ id: member.memberId }));
       obeyDecision(run, own, answers);
-      const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
+      const now = { list, answers, force: orders.force, mayServeAlone, waitedMs: platform.clock.now() - began };
       let verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
       if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen)) {
         verdict = decideReturn({ ...known, ...now, backup: "none" });
@@ -60,25 +54,15 @@ export class Returns {
         case "outdated":
           throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
         case "look":
-          seen = await check!.investigate(await check!.look(final), wouldForce);
-          break;
         case "catch-up": {
-          const result = await check!.catchUp(seen!, final);
+          const result = await (verdict.kind === "look" ? check!.look(final) : check!.catchUp(seen!, final));
           if (typeof result !== "number") {
-            seen = await check!.investigate(result, wouldForce);
+            seen = wouldForce ? await check!.beforeForce(result) : result;
             break;
           }
-          journal.onAction(
-            "members",
-            "catch-up",
-            `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}. ${backupSide(seen!.end!)}` +
-              (isOnlyVoter
-                ? ". This disk was an old copy. Any later writes are lost and their revisions are used again, so restart the clients"
-                : ""),
-          );
-          this.#isCopy = isOnlyVoter;
+          const taken = `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}`;
+          journal.onAction("members", "catch-up", `${taken}. ${backupSide(seen!.end!)}`);
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
-          await orders.onCaughtUp(own, result, seen!.end!.at);
           return run.startAgain();
         }
         case "skip-force":
@@ -87,14 +71,23 @@ export class Returns {
           await notes.save({ isForceFlagSpent: options.forceNewCluster });
           break;
         case "wait": {
-          const other = verdict.cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
+          const { cause, choices = [] } = verdict;
+          if (choices.length > 1 && seen?.end !== undefined && seen.counts === undefined) {
+            seen = await check!.weigh(seen);
+            break;
+          }
+          const other = cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
           const wait = other === undefined ? verdict : await waitWithCounts(run, known, other, countWrites);
           const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
-          if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
-          else if (chosen === "continue" && verdict.cause === "behind-backup" && (await check!.isClusterAlive()))
-            journal.onAction("members", "drop-order", CLUSTER_ALIVE);
-          else if (chosen === "continue") await handOver(run, notes, own.clusterId, seen);
+          if (chosen === "continue") {
+            if (cause === BACKUP_UNREAD) usesBackup = false;
+            else if (cause === NO_QUORUM) orders.force = "order";
+            else if ((cause === "behind-backup" || cause === "no-answer") && (await check?.isClusterAlive()))
+              journal.onAction("members", "drop-order", CLUSTER_ALIVE);
+            else if (cause === "no-answer") mayServeAlone = true;
+            else await handOver(run, notes, own.clusterId, seen);
+          }
           if (usesBackup) seen = undefined;
           break;
         }
@@ -124,17 +117,8 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
   const voters = members.filter(({ isLearner }) => !isLearner);
   const isOnlyVoter = voters.length === 1 && voters[0]!.id === member.memberId;
   const formerName = notes.content.name ?? members.find(({ id }) => id === member.memberId)?.name;
-  return {
-    self,
-    formerName,
-    listedUrls: notes.content.listedUrls,
-    dataDir: context.options.dataDir,
-    timing: context.timing,
-    own,
-    members,
-    hasRemovedAny,
-    isOnlyVoter,
-  };
+  const { options, timing } = context;
+  return { self, formerName, dataDir: options.dataDir, timing, own, members, hasRemovedAny, isOnlyVoter };
 }
 
 /** @param aloneAfter the last log entry, if the member can commit without any other member */

@@ -16,9 +16,6 @@ export interface Offerer {
 
 export const commandOf = (kind: OrderKind, dataDir: string): string => `walnut autopilot ${kind} ${shellPath(dataDir)}`;
 
-/** The end of `Order.state`. */
-export const stateSuffix = (memberId: string, lastIndex: number): string => `-${memberId}-${lastIndex}`;
-
 /** @param effects the effect of each kind of order, beginning with the one that loses least @param topic begins the `state` of each choice */
 export function offer(
   { dataDir, own }: Offerer,
@@ -27,7 +24,7 @@ export function offer(
   effects: Partial<Record<OrderKind, string | undefined>>,
   topic: string = cause,
 ): Wait {
-  const state = topic + stateSuffix(own.memberId, own.last.index);
+  const state = `${topic}-${own.memberId}-${own.last.index}`;
   const choices = (Object.keys(effects) as OrderKind[]).flatMap((kind) => {
     const effect = effects[kind];
     return effect === undefined ? [] : [{ kind, state, effect, command: commandOf(kind, dataDir) }];

@@ -24,8 +24,9 @@ const CASES: [
   ["the log has grown", { index: 11 }, false],
   ["the member waits for something else", { cause: "forked" }, false],
   ["it was forgotten for an hour", { ms: 3_600_000 }, false],
-  ["the backup had earlier writes", { index: 11, backupMs: -1000 }, true],
-  ["the backup has later writes", { index: 11, backupMs: 1000 }, false],
+  ["the backup had earlier writes", { ms: 2000, backupMs: -1000 }, true],
+  ["the backup is dated in the future", { backupMs: 1000 }, true],
+  ["the backup has later writes", { ms: 2000, backupMs: 1000 }, false],
 ];
 
 for (const [title, { index = 10, cause, ms = 0, backupMs }, isTaken] of CASES) {
@@ -36,8 +37,8 @@ for (const [title, { index = 10, cause, ms = 0, backupMs }, isTaken] of CASES) {
     await platform.disk.makeFolder("/m1");
     await giveOrder(platform.disk, "/m1", { ...waitAt(10).choices![0]!, at });
     clock.jumpWall(ms);
-    if (backupMs !== undefined) await orders.onCaughtUp(historyOf(1), index, at + backupMs);
-    assert.equal((await orders.onWait("members", waitAt(index, cause)))?.kind, isTaken ? "continue" : undefined);
+    const wait = { ...waitAt(index, cause), ...(backupMs !== undefined && { changedAt: at + backupMs }) };
+    assert.equal((await orders.onWait("members", wait))?.kind, isTaken ? "continue" : undefined);
     assert.equal(await orders.onWait("members", waitAt(index, cause)), undefined);
     assert.deepEqual(
       journal.content().actions.map(({ name }) => name),

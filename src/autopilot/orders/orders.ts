@@ -1,11 +1,11 @@
 /** Shows a person what the member waits for, and takes the answer. One object for the whole process. */
 import { DiskError, type Platform } from "../../base/platform/index.js";
 import type { Journal, Wait } from "../journal.js";
-import type { Decision, MemberHistory } from "../report.js";
+import type { Decision } from "../report.js";
 import type { AutopilotPart } from "../settings.js";
-import { commandOf, stateSuffix } from "./choices.js";
+import { commandOf } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.js";
-import { giveOrder, takeOrders, writeOffer } from "./order-files.js";
+import { takeOrders, writeOffer } from "./order-files.js";
 
 /** The other history may still take writes. Its counts in the offer are refreshed only at this interval. */
 const REFRESH_MS = 60_000;
@@ -48,7 +48,7 @@ export class Orders {
       if (!isShown) await writeOffer(disk, this.#dataDir, wait.needsPerson ? wait : undefined);
       if (!isShown) this.#shown = { wait, at: clock.now() };
       // An order for a stopped member is kept until the start reaches a wait that needs a person.
-      return wait.needsPerson ? this.#take(wait.choices) : undefined;
+      return wait.needsPerson ? this.#take(wait) : undefined;
     });
     this.#journal.onWait(part, isShown && wait.choices !== undefined ? last.wait : wait);
     if (chosen === undefined) return undefined;
@@ -71,23 +71,14 @@ export class Orders {
     });
   }
 
-  /** Entries from the backup make an order obsolete only if they were written after it. @param writtenAt the time of the last one */
-  async onCaughtUp({ memberId, last }: MemberHistory, lastIndex: number, writtenAt: number): Promise<void> {
-    const { disk } = this.#platform;
-    const before = new RegExp(`${stateSuffix(memberId, last.index)}$`);
-    for (const order of await takeOrders(disk, this.#dataDir)) {
-      const state = order.state.replace(before, stateSuffix(memberId, lastIndex));
-      if (writtenAt > (order.at ?? Infinity)) this.#drop(order, "the backup shows that the cluster has gone on since");
-      else await giveOrder(disk, this.#dataDir, { ...order, state });
-    }
-  }
-
-  async #take(choices: readonly Choice[] = []): Promise<Choice | undefined> {
+  async #take({ choices = [], changedAt = 0 }: Partial<Wait> = {}): Promise<Choice | undefined> {
     const [order] = await takeOrders(this.#platform.disk, this.#dataDir);
     if (order === undefined) return undefined;
     const now = this.#platform.clock.wallNow();
     const chosen = choices.find(({ kind, state }) => kind === order.kind && state === order.state);
     if (chosen === undefined) this.#drop(order, "the situation has changed since the command was run");
+    else if ((order.at ?? now) < changedAt && changedAt <= now)
+      this.#drop(order, "the backup shows that the cluster has gone on since");
     else if (now - (order.at ?? now) <= ORDER_MINUTES_MAX * 60_000) return chosen;
     else this.#drop(order, `it was run more than ${ORDER_MINUTES_MAX} minutes ago`);
     return undefined;

@@ -1,6 +1,8 @@
 /** The last resort of a single member whose files cannot be repaired: it keeps them, and restores its backup as if they were gone. */
-import { BackupError, relate, type BackupFinding } from "../../backup/service/index.js";
+import { BackupError, type BackupFinding } from "../../backup/service/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
 import { doctorCommand } from "../../server/member/start/refusal.js";
+import { ignoreFailure } from "../errors.js";
 import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { backupSide, ownSide } from "../history/sides.js";
 import type { Wait } from "../journal.js";
@@ -16,20 +18,22 @@ export interface LastResortFacts extends Offerer {
   readonly doctor: string;
   readonly url: string;
   readonly found: BackupFinding | BackupError;
+  /** Whether the log is whole, and ends with the backup's very last entry. */
+  readonly isProven: boolean;
   /** Set when files were moved aside too often. */
   readonly repeats: Wait | undefined;
 }
 
-/** The backup is restored only if it has each entry that is still found in the files. */
+/** The backup is restored only if the files prove that it has their whole history, and nothing else. */
 export function decideLastResort(facts: LastResortFacts): { readonly kind: "restore" | "exit" } | Wait {
   const { own, finding, url, found } = facts;
   if (found instanceof BackupError) return failureWait(`${finding}, and the backup at ${url} cannot be read`, found);
   if (found.kind === "empty") return { kind: "exit" };
+  if (facts.isProven) return facts.repeats ?? { kind: "restore" };
   const clusterId = own.clusterId === UNKNOWN_ID ? found.clusterId : own.clusterId;
-  const relation = relate({ clusterId, index: own.last.index }, found);
-  if (relation === "same" || relation === "behind") return facts.repeats ?? { kind: "restore" };
+  const doubt = own.last.index > found.index ? "lacks entries of these files" : "may lack the last writes";
   const situation = [
-    `${finding}, and the backup at ${url} ${relation === "ahead" ? "lacks entries of these files" : "is that of another cluster"}`,
+    `${finding}, and the backup at ${url} ${clusterId === found.clusterId ? doubt : "is that of another cluster"}`,
     ownSide({ ...own, clusterId }),
     backupSide(found),
     `\`${facts.doctor}\` shows what can be saved from the files; stop the member before a repair`,
@@ -41,18 +45,23 @@ export function decideLastResort(facts: LastResortFacts): { readonly kind: "rest
 export async function replaceByBackup(
   run: Run,
   finding: string,
+  isLogWhole: boolean,
   repeats: () => Promise<Wait | undefined>,
 ): Promise<Unusable | undefined> {
   const { platform, options, backup, journal } = run.context;
   if (backup === undefined) return undefined;
   const own = await historyOfFiles(platform, options);
   const known = { own, finding, dataDir: options.dataDir, doctor: doctorCommand(options), url: backup.url };
+  const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
+  const files = { walDir, memberDir, clusterId: own.clusterId, last: own.last };
   for (let hasWaited = false; ; hasWaited = true) {
     const found = await run.race(backup.find()).catch((error: unknown) => {
       if (error instanceof BackupError) return error;
       throw error;
     });
-    const decision = decideLastResort({ ...known, found, repeats: await repeats() });
+    const compared = isLogWhole ? await run.race(backup.compare(files).catch(ignoreFailure)) : undefined;
+    const isProven = compared?.relation === "same" && compared.mayContinue === true;
+    const decision = decideLastResort({ ...known, found, isProven, repeats: await repeats() });
     if (decision.kind === "wait") {
       if ((await run.waitOrChoice("repair", decision)) !== undefined) return GIVEN_UP;
       continue;

@@ -104,8 +104,9 @@ export class Repairs {
       switch (decision.kind) {
         case "exit": {
           const unusable =
-            decision.mayRestore === true ? await replaceByBackup(run, finding, () => this.repeats(finding)) : undefined;
-          if (unusable !== undefined) return unusable;
+            decision.mayRestore &&
+            (await replaceByBackup(run, finding, diagnosis.log === "whole", () => this.repeats(finding)));
+          if (unusable) return unusable;
           journal.onWait("repair", decision.wait);
           throw suspicion.error;
         }

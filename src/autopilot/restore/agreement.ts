@@ -3,14 +3,10 @@
  * older copy of the settings would otherwise decide for all, and restore a backup that ended long ago.
  */
 import { groupsOf } from "../../base/majority.js";
-import type { BackupService } from "../../backup/service/index.js";
-import { askFor, type Wait } from "../journal.js";
+import { utcText } from "../../base/utc-time.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
 import type { BackupReport } from "../report.js";
 import { namesOf, type Answer, type MemberAddress } from "../survey.js";
-
-export function backupReportOf(backup: Pick<BackupService, "url" | "keyIds"> | undefined): BackupReport {
-  return { url: backup?.url ?? "", keyIds: backup?.keyIds ?? [] };
-}
 
 /**
  * Returns a wait if the settings differ. A member of an earlier release does not tell its settings, and objects to nothing.
@@ -42,4 +38,28 @@ export function backupsWait(answers: readonly Answer[]): Wait | undefined {
     ({ keyIds }) => (keyIds.length === 0 ? "no key" : `fingerprint ${keyIds.join(" and ")}`),
     "give all members the --backup-identity-file that the cluster used last",
   );
+}
+
+/** Returns a wait unless all members find the same backup as this one. One URL can lead to another folder or store on each machine. */
+export function storesWait(name: string, answers: readonly Answer[]): Wait | undefined {
+  const endOf = (answer?: Answer): string | undefined => answer?.report?.backup?.end;
+  const own = endOf(answers.find((answer) => answer.name === name));
+  if (own === undefined) return undefined;
+  const unread = answers.filter((answer) => endOf(answer) === "unknown");
+  const groups = groupsOf(
+    answers.filter((answer) => endOf(answer) && !unread.includes(answer)),
+    endOf,
+  ).map((group) => {
+    const { at } = group[0]!.report!.backup!;
+    return `${at === undefined ? "no backup" : `one that ends at ${utcText(Math.floor(at / 1000))}Z`} on ${namesOf(group)}`;
+  });
+  if (groups.length > 1) {
+    return askFor(
+      "backups-differ",
+      `all listed members are empty, and they find different backups at the same URL: ${groups.join("; ")}. Nothing is restored or ` +
+        "bootstrapped until they agree. Keep all of them, and let the URL lead to the newest one on all machines: a folder must be shared",
+    );
+  }
+  if (unread.length === 0 || own === "none") return undefined;
+  return waitFor("restore", `the backup is restored once ${namesOf(unread)} can read it, too. See the log there`);
 }

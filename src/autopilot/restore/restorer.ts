@@ -4,6 +4,7 @@ import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
 import { OwnerQuestion } from "../history/owner-question.js";
 import type { Wait } from "../journal.js";
+import type { BackupReport } from "../report.js";
 import type { Run } from "../run.js";
 import type { MemberAddress } from "../survey.js";
 import {
@@ -54,6 +55,14 @@ export class Restorer {
     this.#backup = backup;
     this.#layout = layoutOf(dataDir, walDir);
     this.#note = new OwnerNote(run.context.platform.disk, dataDir, backup.url);
+  }
+
+  /** What the members must agree on. A claim moves the end, and is completed whatever the others see then. */
+  get seen(): Pick<BackupReport, "end" | "at"> {
+    const view = this.#view;
+    if (this.#prepared?.isClaimed === true && this.#mayRestore) return {};
+    if (view?.kind === "backup") return { end: `${view.end.timelineId} ${view.end.sequence}`, at: view.at };
+    return { end: view?.kind === "empty" ? "none" : "unknown" };
   }
 
   /** Checks the backup. Call it before the members are asked, so that their answers are newer. @param areAllEmpty by their last answers */

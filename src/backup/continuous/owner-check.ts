@@ -16,22 +16,19 @@ import type { ObjectStore } from "./object-store.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "./reading/objects.js";
 
 const ID_BYTES = 16;
-/** How often a routine question is checked for an answer. This gives the owner two attempts. */
-const ROUTINE_LOOKS = 5;
 
 /** Asks, for one process, whether the backup's owner still runs. */
 export class OwnerProbe {
   readonly #d: BackupDependencies;
   /** The open question. `since`: from when the store has shown it without a failure, on the monotonic clock. */
   #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
-  #routineId: string | undefined;
 
   constructor(d: BackupDependencies) {
     this.#d = d;
   }
 
   isOwn({ id }: OwnerQuestion): boolean {
-    return id === this.#open?.id || id === this.#routineId;
+    return id === this.#open?.id;
   }
 
   /** See `BackupService.askOwner`. @throws BackupError */
@@ -67,32 +64,6 @@ export class OwnerProbe {
     } catch (error) {
       this.#open &&= { id: this.#open.id, since: Infinity }; // the store may fail for the owner, too
       throw error;
-    }
-  }
-
-  /**
-   * Asks once whether the cluster has a second leader. Nothing follows from silence, so others may replace the question.
-   *
-   * @param pause resolves with false if the answer is no longer wanted
-   * @throws BackupError
-   */
-  async askRoutinely(clusterId: string, pause: (ms: number) => Promise<boolean>): Promise<OwnerReply["answeredBy"]> {
-    const { store, random } = this.#d;
-    const id = (this.#routineId = hexOfBytes(random.bytes(ID_BYTES)));
-    try {
-      await writeRecord(store, QUESTION_KEY, {
-        id,
-        clusterId,
-        needsLeader: true,
-        isRoutine: true,
-      } satisfies OwnerQuestion);
-      for (let look = 0; look < ROUTINE_LOOKS && (await pause(OWNER_POLL_MS / 2)); look++) {
-        const answer = await maybeQuestion(store, ANSWER_KEY);
-        if (answer?.id === id) return answer.by ?? "unknown";
-      }
-      return undefined;
-    } finally {
-      if (this.#routineId === id) this.#routineId = undefined;
     }
   }
 

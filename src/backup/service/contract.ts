@@ -40,8 +40,6 @@ export interface SourceStatus {
   readonly peerUrls?: readonly string[] | undefined;
   /** The URLs that this member advertises, if none of them is among the stored ones. */
   readonly movedTo?: readonly string[] | undefined;
-  /** Whether the only voter was behind the backup at its start, so that its directory is a copy, whose original may run. */
-  readonly isCopy?: boolean | undefined;
   /** Set if the member went on alone after this entry while the store did not answer. Later entries in the backup are then not its own. */
   readonly uncheckedAfter?: number | undefined;
   /** The states of the backup in which a person has ordered this cluster to take it over. */
@@ -96,6 +94,8 @@ export interface BackupState {
   /** Whether this member encrypts what it uploads, and a fingerprint of its recipients. Undefined until the backup is first used. */
   readonly isEncrypted?: boolean | undefined;
   readonly recipientsId?: string | undefined;
+  /** The backup's end when this member last looked it up; timeline 0 without a backup. `doctor` compares it between the members. */
+  readonly seen?: Readonly<{ timeline: number; timelineId: string; index: number; at: number }> | undefined;
   /** The following fields are known only while the role is not `none`. */
   readonly timeline: number;
   /** The last entry in the backup, and when it was uploaded. */
@@ -116,9 +116,8 @@ export interface BackupState {
   /** Totals since the start of the process. */
   readonly uploadedBytes: Readonly<Record<"log" | "snapshot", number>>;
   readonly failures: Readonly<Record<BackupTask, number>>;
-  /** Timelines that were begun because entries could not be uploaded in time, or the newest object was damaged. */
+  /** How often entries could not be uploaded in time, or objects were found lost or damaged, and when that last happened. */
   readonly gaps: number;
-  /** When the last timeline after a gap was begun, in milliseconds since 1970. */
   readonly gapAt?: number | undefined;
 }
 

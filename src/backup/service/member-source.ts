@@ -11,7 +11,7 @@ const SILENT_TICKS_MAX = 2;
 const LOG_ENDS_MAX = 32;
 
 /** What autopilot knows of the member's start. */
-export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "isCopy" | "takesOver">;
+export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "takesOver">;
 
 /**
  * `status` also works after the member has stopped, and then returns its last role.
@@ -48,7 +48,8 @@ export function sourceOfMember(
         movedTo: advertised?.some((url) => peerUrls?.includes(url) ?? true) === false ? advertised : undefined,
         memberIds: members.map(({ id }) => memberIdText(id)),
         revision,
-        ...facts,
+        uncheckedAfter: facts?.uncheckedAfter,
+        takesOver: facts?.takesOver,
         databaseBytes: member.maintenance.status().dbSize,
       });
     },

@@ -36,7 +36,7 @@ export const BACKUP_METRICS = {
     help: "Whether the last attempt of a task has failed: 1, or 0.",
     labels: ["task"],
   },
-  walnut_backup_gaps_total: { kind: "counter", help: "Timelines that were begun because entries were lost." },
+  walnut_backup_gaps_total: { kind: "counter", help: "Times that entries or objects of the backup were found lost." },
   walnut_backup_rejected: { kind: "gauge", help: "Whether the URL has the backup of another cluster: 1, or 0." },
   walnut_backup_conditional_writes: {
     kind: "gauge",

@@ -11,12 +11,10 @@ export interface Ownership {
   readonly held?: string | undefined;
   /** The tenure of another owner, during which this process's cluster serves without a backup. */
   readonly conflict?: string | undefined;
-  /** `new` until the process follows a leader or writes to the backup. `copy` after another leader of its cluster has answered. */
-  readonly origin: "new" | "known" | "copy";
   readonly question?: Question | undefined;
 }
 
-export const AT_START: Ownership = { phase: "owner", origin: "new" };
+export const AT_START: Ownership = { phase: "owner" };
 
 /** The role in which a process answers whether its cluster runs. A possible copy answers as `member`, which is enough to prevent a restore. */
 export function answersAs({ phase }: Ownership, isLeader: boolean): "leader" | "member" | undefined {
@@ -27,6 +25,8 @@ interface Question {
   readonly to: Addressee;
   /** Whether an answer to an earlier question no longer counts. */
   readonly isNew: boolean;
+  /** Whether a leader has answered once already. */
+  readonly isRepeated?: boolean | undefined;
   /** The writer's view that has led to the question; undefined for a member that does not serve yet. */
   readonly view?: View;
 }
@@ -40,14 +40,11 @@ export interface View {
   /** The newest timeline's cluster. `needsLeader` if it has the writer's cluster ID. */
   readonly owner: Addressee;
   readonly isLeader: boolean;
-  /** Whether the cluster's voters or addresses differ from those at the backup's end. */
-  readonly hasMoved?: boolean;
-  /** These three flags derive from `isCopy`, `uncheckedAfter` and `takesOver` of `SourceStatus`. */
-  readonly isCopy?: boolean;
+  /** Whether the backup reaches the entry that the member had applied when it began to serve. */
+  readonly reachesStart?: boolean;
+  /** These two flags derive from `uncheckedAfter` and `takesOver` of `SourceStatus`. */
   readonly isUnchecked?: boolean;
   readonly isOrdered?: boolean;
-  /** Whether a copy at the owner's addresses was rejected, and no request has reached the backup since. */
-  readonly isContested?: boolean;
   /** Set if the owner of this tenure has answered this member: at the backup's present end, or at an earlier end. */
   readonly answered?: "at-this-end" | "earlier" | undefined;
   /** Set for a leader in a conflict. */
@@ -59,8 +56,6 @@ interface Events {
   /** A member that does not serve yet wants to force a cluster, or to restore the backup. */
   want: { readonly owner: Addressee };
   reply: OwnerReply;
-  /** The reply to the effect `check`. */
-  checked: Pick<OwnerReply, "answeredBy"> & { readonly isOnlyVoter: boolean };
   attached: { readonly tenure: string };
   role: { readonly isFollower: boolean };
   start: { readonly relation: Relation; readonly isKnown: boolean; readonly isParted?: boolean | undefined };
@@ -68,8 +63,7 @@ interface Events {
 
 export type OwnershipEvent = { [Kind in keyof Events]: Events[Kind] & { readonly kind: Kind } }[keyof Events];
 
-type Note = "note-dispute" | "note-answer" | "note-copy";
-export type Effect = Note | "ask" | "check" | "continue" | "begin" | "detach" | "reject" | "release";
+export type Effect = "note-dispute" | "note-answer" | "ask" | "continue" | "begin" | "reject" | "release";
 
 /** A row of the transition table. A rule without a `phase` keeps the current phase. */
 type Rule<Event> = readonly [
@@ -102,15 +96,15 @@ const isOriginal = (view: View, { held }: Ownership): boolean =>
 
 const isWronged = (view: View, state: Ownership): boolean => isOriginal(view, state) && view.counts!.own! > 0;
 
-/** Whether the member must ask the owner before it uploads. False after an ordinary restart or election, which must not wait. */
-function isInDoubt(view: View, { held, origin }: Ownership): boolean {
-  const { finding, tenure, isContested, isCopy, hasMoved } = view;
+/**
+ * Whether the member must ask the owner before it uploads. Any start may be that of a copy. A member publishes itself with a new request before it
+ * serves, so a backup that has this request was written by the member's own cluster, which has asked.
+ */
+function isInDoubt(view: View, { held }: Ownership): boolean {
+  const { finding, tenure, reachesStart } = view;
   if (isFree(view)) return false;
-  if (isConflict(finding) || finding === "restored" || isContested) return true;
-  if (held === tenure) return false;
-  return (
-    hasMoved || origin === "copy" || (isCopy && held === undefined) || (finding === "unproven" && origin === "new")
-  );
+  if (isConflict(finding) || finding === "restored") return true;
+  return held !== tenure && !(finding === "proven" && reachesStart);
 }
 
 /** A leader that is behind a backup that it does not hold may have another history. Its answer would make the real owner take itself for a copy. */
@@ -119,9 +113,11 @@ function mustWait(view: View, state: Ownership): boolean {
   return cannotAct(view) && (isInDoubt(view, state) || (view.isLeader && !isHolder));
 }
 
-/** Whether the owner's answer still counts. If the backup has grown since and the member is not in doubt, its own cluster wrote those frames. */
-const wasAnswered = (view: View, state: Ownership): boolean =>
-  view.answered === "at-this-end" || (view.answered === "earlier" && isInDoubt(view, state));
+/** Whether the owner's answer still counts. If the backup has grown since with entries of this log, the answer came from the member's own cluster. */
+function wasAnswered(view: View, state: Ownership): boolean {
+  const mayBeOwn = view.answered === "earlier" && (view.finding === "proven" || view.finding === "behind");
+  return view.answered !== undefined && !mayBeOwn && isInDoubt(view, state);
+}
 
 /** Whether to remember the answer. A member without a leader may be left over from a disaster, and an `unknown` answer may come from this cluster. */
 function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
@@ -130,15 +126,9 @@ function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
   return answeredBy === "leader" || (answeredBy === "unknown" && !to.needsLeader);
 }
 
-/** Whether the asker is a copy at the owner's addresses. The store must record that, because the copy's other members cannot detect it. */
-const isCopyHere = ({ origin, question }: Ownership): boolean =>
-  origin === "copy" || (question!.view!.finding === "unproven" && !question!.view!.hasMoved);
-
-const isSecondLeader = ({ answeredBy, isOnlyVoter }: Events["checked"]): boolean =>
-  answeredBy === "leader" || (answeredBy === "unknown" && isOnlyVoter);
-
-const isFirstLook = (view: View, { origin }: Ownership): boolean =>
-  view.finding === "proven" && view.isLeader && origin === "new";
+/** A deposed leader of the asker's own cluster answers until it notices the election, so one answer is not enough. */
+const mayBeDeposed = ({ answeredBy }: OwnerReply, { question }: Ownership): boolean =>
+  answeredBy === "leader" && question!.to.needsLeader && question!.view !== undefined && !question!.isRepeated;
 
 export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind]>[] } = {
   look: [
@@ -150,7 +140,6 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
     ["The owner has answered this member before.", wasAnswered, "rejected", "note-dispute", "reject"],
     ["A member that may not be the owner cannot act.", mustWait, "asking"],
     ["A leader is in doubt.", isInDoubt, "asking", "note-dispute", "ask"],
-    ["The log is proven, and the process has led from its start.", isFirstLook, "owner", "continue", "check"],
     ["The log is proven.", (v) => v.finding === "proven", "owner", "continue"],
     ["The member is behind or does not lead.", cannotAct, "owner"],
     ["The log is unproven.", always, "owner", "begin"],
@@ -158,14 +147,7 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
   want: [["A member is about to force a cluster or to restore.", always, "asking", "ask"]],
   reply: [
     ["The role has changed since the question.", (_, s) => s.question === undefined],
-    [
-      "A leader has answered a copy at its addresses.",
-      (r, s) => isFinal(r, s) && isCopyHere(s),
-      "rejected",
-      "note-copy",
-      "note-answer",
-      "reject",
-    ],
+    ["A leader with the writer's cluster ID has answered for the first time.", mayBeDeposed, "asking"],
     ["A leader has answered a writer that is not the original.", isFinal, "rejected", "note-answer", "reject"],
     ["There is any other answer.", (r) => r.answeredBy !== undefined, "rejected", "reject"],
     ["The owner still has time to answer.", (r) => r.silentMs < OWNER_SILENT_MS, "asking"],
@@ -177,7 +159,6 @@ export const RULES: { readonly [Kind in keyof Events]: readonly Rule<Events[Kind
     ],
     ["The owner is silent.", always, "cleared", "begin"],
   ],
-  checked: [["Another leader of this cluster has answered.", isSecondLeader, "asking", "detach"]],
   attached: [["The writer has continued or begun a timeline.", always, "owner"]],
   role: [["The member follows a leader.", (e) => e.isFollower, "owner"]],
   start: [
@@ -196,10 +177,11 @@ export function step(state: Ownership, event: OwnershipEvent): { state: Ownershi
 }
 
 function remembered(state: Ownership, event: OwnershipEvent, effects: readonly Effect[]): Partial<Ownership> {
-  const { question, conflict, origin } = state;
+  const { question, conflict } = state;
   switch (event.kind) {
     case "look": {
-      const asked = { to: event.owner, view: event, isNew: question?.view?.tenure !== event.tenure };
+      const isNew = question?.view?.tenure !== event.tenure;
+      const asked = { to: event.owner, view: event, isNew, isRepeated: !isNew && question.isRepeated };
       return {
         question: effects.includes("ask") ? asked : undefined,
         conflict: isConflict(event.finding) || effects.includes("reject") ? event.tenure : conflict,
@@ -208,14 +190,12 @@ function remembered(state: Ownership, event: OwnershipEvent, effects: readonly E
     case "want":
       return { question: { to: event.owner, isNew: question?.to.clusterId !== event.owner.clusterId } };
     case "reply":
-      return effects.includes("reject") ? { question: undefined, conflict: question!.view?.tenure } : {};
-    case "checked":
-      return effects.includes("detach") ? { held: undefined, origin: "copy" } : {};
+      if (effects.includes("reject")) return { question: undefined, conflict: question!.view?.tenure };
+      return question && event.answeredBy ? { question: { ...question, isRepeated: true } } : {};
     case "attached":
-      return { held: event.tenure, origin: "known", conflict: undefined, question: undefined };
+      return { held: event.tenure, conflict: undefined, question: undefined };
     case "role": // an answer may come from a fellow member that has led meanwhile
-      if (!event.isFollower) return { question: undefined };
-      return { question: undefined, conflict: undefined, origin: origin === "new" ? "known" : origin };
+      return { question: undefined, conflict: event.isFollower ? undefined : conflict };
     case "start":
       return {};
   }

@@ -41,19 +41,39 @@ test("writes have a checksum that all stores know, and share a connection", asyn
   assert.equal(connections(), 1);
 });
 
-test("a listing skips ahead only in a store that has listed its keys in order", async (t) => {
-  const sorted = Array.from({ length: 20 }, (_, nth) => `prod/a/${10 + nth}`);
-  const truncated = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
-  for (const keys of [sorted, sorted.toReversed()]) {
-    const { store, requests } = await mockStore(t, (_, count) =>
-      count === 1 ? page(keys, truncated) : page(["prod/a/60"]),
-    );
-    assert.deepEqual(await keysIn(store, "a/", "a/50"), ["a/60"]);
+for (const [order, rank, skips] of [
+  ["by name", (key: string) => key, true],
+  ["by a hash", (key: string) => md5(Buffer.from(key)), false],
+] as const)
+  test(`a listing is complete in a store that sorts ${order}, and ${skips ? "skips" : "reads"} the earlier keys`, async (t) => {
+    const keys = ["timelines/000001.json", "a/1", "a/2", "a/3", "a/4", "a/5"].map((key) => `prod/${key}`);
+    const { store, requests } = await mockStore(t, ({ query }) => {
+      const after = query.get("start-after");
+      return page(keys.filter((key) => key.startsWith(query.get("prefix")!) && (!after || rank(key) > rank(after))));
+    });
+    assert.deepEqual(await keysIn(store, "a/", "a/1"), ["a/2", "a/3", "a/4", "a/5"]);
+    requests.length = 0;
+    assert.deepEqual(await keysIn(store, "a/", "a/3"), ["a/4", "a/5"]);
     assert.deepEqual(
       requests.map(({ query }) => query.get("start-after")),
-      [null, keys === sorted ? "prod/a/50" : null],
+      [skips ? "prod/a/3" : null],
     );
-  }
+  });
+
+test("a listing gets more time from a store that has just responded", async (t) => {
+  const { body } = page(["prod/a/1"]);
+  const { store } = await mockStore(
+    t,
+    (_request, count, response) => (count === 1 ? WRITTEN : void setTimeout(() => response.end(body), 1500)),
+    { stallMs: 1000 },
+  );
+  await create(store, "a/1");
+  assert.deepEqual(await keysIn(store, "a/"), ["a/1"]);
+});
+
+test("a store that responds to the list of unfinished uploads with NoSuchUpload has none", async (t) => {
+  const { store } = await mockStore(t, () => refusal(404, "NoSuchUpload"));
+  await assert.doesNotReject(store.removeUnfinished(0));
 });
 
 test("throttling, a conflict and a damaged upload are repeated, a few times", async (t) => {

@@ -3,8 +3,8 @@
  * from the store, so each parser accepts only what its counterpart writes.
  */
 
-/** The folders that have a subfolder for each timeline. */
-export const DATA_FOLDERS = ["snapshots", "merged", "log", "rehearsals"] as const;
+/** The folders that have a subfolder for each timeline, in the order of their removal. */
+export const DATA_FOLDERS = ["merged", "log", "rehearsals", "snapshots"] as const;
 export type DataFolder = (typeof DATA_FOLDERS)[number];
 
 export const TIMELINES_FOLDER = "timelines/";
@@ -15,8 +15,6 @@ export const RETENTION_KEY = "retention.json";
 /** A process that wants to take over the backup asks whether the owning cluster still runs, and that cluster answers. */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
-/** The end of the backup at which a copy with the owner's addresses was rejected. */
-export const COPY_KEY = "owner-twin.json";
 
 /** Characters of a timeline's ID in the names of its snapshots. */
 const OWNER_CHARS = 8;

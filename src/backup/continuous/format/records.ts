@@ -215,7 +215,7 @@ export interface OwnerQuestion {
   readonly clusterId: string;
   /** See `Addressee`. Earlier releases ignore it. */
   readonly needsLeader?: boolean | undefined;
-  /** Set by a leader that goes on uploading. It does not answer this question, so silence proves nothing to others. */
+  /** Set by a leader of 0.4.0 that goes on uploading. It does not answer this question, so silence proves nothing to others. */
   readonly isRoutine?: boolean | undefined;
   /** Set in an answer, except by earlier releases. */
   readonly by?: "leader" | "member" | undefined;
@@ -245,16 +245,4 @@ export const decodeSuccession = decoder<Succession>("the note of a restore", {
   timelineId,
   sequence: count,
   clusterId: id,
-});
-
-/** The end of the backup at which a copy at the same addresses was rejected, with the index of the last request before it. */
-export interface CopyEnd extends Succession {
-  readonly markIndex: number;
-}
-
-export const decodeCopyEnd = decoder<CopyEnd>("the record of a rejected copy", {
-  timelineId,
-  sequence: count,
-  clusterId: id,
-  markIndex: count,
 });

@@ -39,8 +39,7 @@ export interface FoundRecord {
 
 /** @throws BackupError, but not for damage */
 export async function findRecord(d: Dependencies, number: number): Promise<FoundRecord> {
-  const stored = await readStored(d, number);
-  const names = await listManifests(d, number);
+  const [stored, names] = await Promise.all([readStored(d, number), listManifests(d, number)]);
   if (!(stored instanceof BackupError)) {
     const own = names.filter(({ owner }) => owner === ownerOf(stored.id));
     for await (const { id } of readCopies(d, number, own)) if (id === stored.id) return { record: stored };

@@ -41,6 +41,8 @@ export interface StoredFrame extends Frame {
 }
 
 const READS_IN_FLIGHT_MAX = 8;
+/** More frames than two passes of upkeep merge. */
+const LOOK_BACK_FRAMES = 1024;
 
 export class Timeline {
   readonly record: TimelineRecord;
@@ -69,12 +71,12 @@ export class Timeline {
   static async maybeNewest(d: TimelineDependencies): Promise<Timeline | undefined> {
     const newest = (await Timeline.numbers(d)).at(-1);
     // A timeline has frames only after its record was written. Without this check, the loss of a record would make an older state the newest.
-    const after = newest === undefined ? undefined : `${folderOf("log", newest)}~`;
-    let last = newest;
-    for await (const { key } of d.store.list("log/", after)) {
-      if (maybeSequenceOf(key) !== undefined) last = Math.max(last ?? 0, maybeTimelineOf(key)!);
-    }
-    return last === undefined ? undefined : Timeline.open(d, last);
+    const after = newest === undefined ? undefined : folderOf("log", newest + 1).slice(0, -1);
+    const [later, recorded] = await Promise.all([
+      listNamed(d.store, "log/", maybeTimelineOf, after),
+      newest === undefined ? undefined : Timeline.open(d, newest),
+    ]);
+    return later.length === 0 ? recorded : Timeline.open(d, later.at(-1)!.name);
   }
 
   get number(): number {
@@ -100,22 +102,35 @@ export class Timeline {
     return listNamed(this.#d.store, folderOf("merged", this.number), maybeMergedName);
   }
 
-  /** The objects with one frame, by its sequence. */
-  unmerged(from = 1): Promise<(StoredObject & { readonly name: number })[]> {
+  /** The objects with one frame, by its sequence. In a versioned bucket, each removed frame after `from` slows the listing. */
+  unmerged(from: number): Promise<(StoredObject & { readonly name: number })[]> {
     const after = from > 1 ? logKey(this.number, from - 1) : undefined;
     return listNamed(this.#d.store, folderOf("log", this.number), maybeSequenceOf, after);
   }
 
-  /**
-   * The last frame that there must be, by the listings. The newest frame is never merged, so one follows each merged object. The frames before a
-   * snapshot count even if they are lost: later entries under their numbers would be skipped by readers of that snapshot.
-   */
+  /** The objects with one frame, from where upkeep has stopped removing them. */
+  async allUnmerged(): Promise<(StoredObject & { readonly name: number })[]> {
+    const known = await this.#knownSequence(0);
+    for (let back = LOOK_BACK_FRAMES; ; back *= 4) {
+      const frames = await this.unmerged(known - back);
+      if (frames[0]?.name !== known - back) return frames;
+    }
+  }
+
+  /** The last frame that there must be, by the listings. */
   async end(): Promise<BackupEnd> {
+    const known = await this.#knownSequence(-1);
+    return { timelineId: this.record.id, sequence: (await this.unmerged(known)).at(-1)?.name ?? known };
+  }
+
+  /**
+   * The last frame that the merged objects and one snapshot show. The newest frame is never merged, so one follows each merged object. The frames
+   * before a snapshot count even if they are lost: later entries under their numbers would be skipped by readers of that snapshot.
+   */
+  async #knownSequence(snapshotAt: 0 | -1): Promise<number> {
     const [merged, snapshots] = await Promise.all([this.merged(), this.snapshots()]);
-    const afterMerged = merged.reduce((last, { name }) => Math.max(last, name.last + 1), 0);
-    const listed = (await this.unmerged(afterMerged)).at(-1)?.name ?? 0;
-    const sequence = Math.max(afterMerged, listed, (snapshots.at(-1)?.sequence ?? 1) - 1);
-    return { timelineId: this.record.id, sequence };
+    const beforeSnapshot = (snapshots.at(snapshotAt)?.sequence ?? 1) - 1;
+    return merged.reduce((last, { name }) => Math.max(last, name.last + 1), beforeSnapshot);
   }
 
   /**
@@ -133,7 +148,7 @@ export class Timeline {
 
   /** After the loss of the newest frames, a writer of an earlier release uses their numbers again. */
   async #checkNotReused(end: BackupEnd, index: number): Promise<void> {
-    const last = (await this.unmerged()).findLast(({ name }) => name <= end.sequence);
+    const last = (await this.allUnmerged()).findLast(({ name }) => name <= end.sequence);
     const frame = last && (await this.#maybeFrame(last.name).catch(undefinedIfUnreadable));
     if (frame !== undefined && frame.header.position.index > index)
       throw withUrl(
@@ -167,11 +182,15 @@ export class Timeline {
     for await (const frame of this.#framesFrom(from, end.sequence)) {
       const { first, position } = frame.header;
       if (position.index <= index && index === from.index) continue;
-      if (index === from.index ? first > index + 1 : first !== index + 1)
-        throw withUrl(this.#d.store, frame.key, damaged(`it begins with entry ${first}, and ${index + 1} is needed`));
+      if (index === from.index ? first > index + 1 : first !== index + 1) throw this.gapBefore(frame, index);
       if (position.index > index) yield frame;
       index = position.index;
     }
+  }
+
+  /** The error for a frame that does not follow this entry. */
+  gapBefore({ key, header }: StoredFrame, index: number): BackupError {
+    return withUrl(this.#d.store, key, damaged(`it begins with entry ${header.first}, and ${index + 1} is needed`));
   }
 
   /** @throws BackupError `BACKUP_DAMAGED`, `BACKUP_WRONG_KEY` */

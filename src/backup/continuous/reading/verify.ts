@@ -172,7 +172,7 @@ class TimelineCheck {
   /** Checks the objects that the walk has not read completely. */
   async #checkOtherObjects(): Promise<void> {
     const { timeline, end } = this.#opened;
-    const single = (await timeline.unmerged()).map(({ key, name }) => ({ key, name: { first: name, last: name } }));
+    const single = (await timeline.allUnmerged()).map(({ key, name }) => ({ key, name: { first: name, last: name } }));
     for (const { key, name } of [...(await timeline.merged()), ...single]) {
       if (name.first > end.sequence || this.#checked.get(key) === name.last + 1 - name.first) continue;
       const check = async (): Promise<void> => {

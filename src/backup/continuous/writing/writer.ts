@@ -86,7 +86,7 @@ export class Writer implements ChainHolder {
     const { uploadMs, bytesPerSecondMax } = d.options;
     this.#d = d;
     this.#pacer = new Pacer(d.clock, bytesPerSecondMax);
-    this.#attacher = new Attacher({ ...d, pacer: this.#pacer }, () => this.attachAgain());
+    this.#attacher = new Attacher({ ...d, pacer: this.#pacer });
     this.#lag = new Lag(d, this.#arrivals);
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
@@ -106,6 +106,7 @@ export class Writer implements ChainHolder {
       rehearsal,
       rehearsalDueAt: this.#maintainer?.rehearsalDueAt ?? 0,
       restore: this.#restore,
+      seen: this.#lag.seen,
       conflict: this.#attacher.ownership.conflict,
     };
   }
@@ -124,6 +125,11 @@ export class Writer implements ChainHolder {
 
   onSnapshotUploaded(bytes: number): void {
     this.#d.totals.uploadedBytes.snapshot += bytes;
+  }
+
+  onGap(): void {
+    this.#d.totals.gaps++;
+    this.#d.totals.gapAt = this.#d.clock.wallNow();
   }
 
   /** Uploads the last entries, unless that takes long. */
@@ -222,10 +228,11 @@ export class Writer implements ChainHolder {
     return status;
   }
 
-  #onRole({ role }: SourceStatus, at: number): void {
+  #onRole(status: SourceStatus, at: number): void {
+    const { role } = status;
     this.#waits.succeeded();
     this.#d.tasks.forget("log");
-    this.#attacher.onRole(role === "none");
+    this.#attacher.onRole(status);
     this.#mustAttach = true; // another member may have written meanwhile
     if (role !== "leader") this.#endMaintainer();
     if (role === "none") [this.#durable, this.#uploaderSince] = [{ timeline: 0, index: 0, at: 0 }, 0];
@@ -292,13 +299,13 @@ export class Writer implements ChainHolder {
     const hasLostFrames = index < this.#durable.index;
     if (hasLostFrames || this.#maintainer?.timeline.record.id !== id) this.#endMaintainer();
     const fields = { url: store.url, timeline, index };
-    if (began?.isGap) {
-      totals.gaps++;
-      totals.gapAt = this.#d.clock.wallNow();
-      log.warn("began a new timeline of the backup: the moments since the end of the last one cannot be restored", {
-        ...fields,
-        cause,
-      });
+    const wasDeleted = began !== undefined && cause === "first" && this.#lag.hasSeenBackup;
+    if (began?.isGap || wasDeleted) {
+      this.onGap();
+      const moments = wasDeleted
+        ? "the store has lost the backup, so earlier moments"
+        : "the moments since the end of the last one";
+      log.warn(`began a new timeline of the backup: ${moments} cannot be restored`, { ...fields, cause });
     } else if (began !== undefined) log.info("began a timeline of the backup", { ...fields, cause });
     else if (this.#durable.timeline !== timeline) log.info("continuing the backup", fields);
     totals.uploadedBytes.snapshot += began?.snapshotBytes ?? 0;
@@ -306,6 +313,7 @@ export class Writer implements ChainHolder {
     this.#restore = chain.timeline.record.restore;
     this.#durable = { timeline, index, at };
     this.#lag.onStored({ index, at });
+    this.#lag.seen = { timeline, timelineId: id, index, at: this.#d.clock.wallNow() };
     this.#waits.succeeded();
   }
 

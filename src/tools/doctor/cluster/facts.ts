@@ -244,6 +244,8 @@ export interface BackupPage {
   readonly rehearsalOverdueSeconds: number;
   /** Since this process last found that entries were deleted before their upload. */
   readonly gapAgeSeconds?: number | null;
+  /** The backup's end when the member last looked it up in the store. */
+  readonly seen?: Readonly<{ timeline: number; timelineId: string; index: number; ageSeconds: number }> | null;
   readonly problems: readonly { readonly task: string; readonly code: string; readonly reason: string | null }[];
 }
 

@@ -113,7 +113,9 @@ export class Uploads {
       }
       this.#firstSeen = seen;
     } catch (error) {
-      if (!(error instanceof S3Error && isUnsupported(error.failure))) throw error;
+      if (!(error instanceof S3Error)) throw error;
+      // rclone responds with NoSuchUpload in place of an empty list.
+      if (!isUnsupported(error.failure) && error.failure.code !== "NoSuchUpload") throw error;
     }
   }
 

@@ -9,6 +9,7 @@ import {
   type ListObjectsV2CommandOutput,
 } from "./sdk.js";
 import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { TIMELINES_FOLDER } from "../../format/keys.js";
 import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.js";
 import { Connection } from "./connection.js";
@@ -19,8 +20,8 @@ import { partBytesFor, uploadInParts, Uploads } from "./multipart.js";
 const KEYS_MAX = 1000;
 /** Concurrent removals for a store without DeleteObjects. */
 const REMOVALS_IN_FLIGHT = 8;
-/** If this many keys in a row are in order, the store sorts its listings. */
-const SORTED_KEYS_MIN = 20;
+/** Pairs of listings that test a store's order. A store with a random order passes each pair once in four times at most. */
+const ORDER_TESTS = 8;
 
 export class S3Store implements ObjectStore {
   readonly url: string;
@@ -32,6 +33,8 @@ export class S3Store implements ObjectStore {
   /** Whether the store accepts If-None-Match. Once it has, no error makes this store write without it. */
   #acceptsCondition: boolean | undefined;
   #removesMany = true;
+  /** Whether `StartAfter` follows the order of the names. Some stores have another order, and would skip later keys, too. */
+  #isSorted: boolean | undefined;
 
   /** @throws BackupError `BACKUP_SETTING_INVALID` for a variable of the environment */
   constructor(
@@ -47,35 +50,11 @@ export class S3Store implements ObjectStore {
     this.#uploads = new Uploads(this.#connection, location.url, location.bucket, location.prefix);
   }
 
-  async *list(folder: string, after?: string): AsyncIterable<StoredObject> {
-    const purpose = this.#purpose("list", folder, "s3:ListBucket");
-    const all = {
-      Bucket: this.#bucket,
-      Prefix: this.#prefix + folder,
-      MaxKeys: this.#pageKeysMax,
-      EncodingType: "url",
-    } as const;
-    const tokens = new Set<string>();
-    let from: object = {};
-    let [last, count, isSorted] = ["", 0, true];
-    for (;;) {
-      const page = await this.#connection.request(purpose, (client) =>
-        client.send(new ListObjectsV2Command({ ...all, ...from })),
-      );
-      if (page.IsTruncated === undefined) throw this.#odd("the response is no listing", purpose);
-      const objects = this.#objectsOf(page, folder, purpose);
-      for (const { key } of objects) [last, count, isSorted] = [key, count + 1, isSorted && compareKeys(last, key) < 0];
-      yield* objects.filter(({ key }) => compareKeys(key, after ?? "") > 0).sort((a, b) => compareKeys(a.key, b.key));
-      if (!page.IsTruncated) return;
-      const token = page.NextContinuationToken ?? "";
-      if (token === "" || tokens.has(token)) throw this.#odd("the listing does not say where it continues", purpose);
-      tokens.add(token);
-      // A store with another order would skip later keys, too. With a start outside the folder, SeaweedFS lists other folders.
-      const maySkip =
-        isSorted && count >= SORTED_KEYS_MIN && after?.startsWith(folder) === true && compareKeys(last, after) < 0;
-      from = maySkip ? { StartAfter: this.#prefix + after } : { ContinuationToken: token };
-      if (maySkip) last = after;
-    }
+  async *list(folder: string, after = ""): AsyncIterable<StoredObject> {
+    // With a start outside the folder, SeaweedFS lists other folders.
+    const maySkip = after !== "" && after.startsWith(folder) && (this.#isSorted ??= await this.#testOrder());
+    for await (const page of this.#pages(folder, maySkip ? after : undefined))
+      yield* page.filter(({ key }) => compareKeys(key, after) > 0).sort((a, b) => compareKeys(a.key, b.key));
   }
 
   async read(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
@@ -139,6 +118,35 @@ export class S3Store implements ObjectStore {
 
   close(): void {
     this.#connection.close();
+  }
+
+  async *#pages(folder: string, after?: string): AsyncGenerator<StoredObject[], undefined> {
+    const purpose = this.#purpose("list", folder, "s3:ListBucket");
+    const all = { Bucket: this.#bucket, Prefix: this.#prefix + folder, MaxKeys: this.#pageKeysMax };
+    const tokens = new Set<string>();
+    for (let from: object = after === undefined ? {} : { StartAfter: this.#prefix + after }; ;) {
+      const page = await this.#connection.request(purpose, (client) =>
+        client.send(new ListObjectsV2Command({ ...all, EncodingType: "url", ...from })),
+      );
+      if (page.IsTruncated === undefined) throw this.#odd("the response is no listing", purpose);
+      yield this.#objectsOf(page, folder, purpose);
+      if (!page.IsTruncated) return undefined;
+      const token = page.NextContinuationToken ?? "";
+      if (token === "" || tokens.has(token)) throw this.#odd("the listing does not say where it continues", purpose);
+      tokens.add(token);
+      from = { ContinuationToken: token };
+    }
+  }
+
+  /** Lists a timeline's record from names just before and just after it. Undefined without a record. */
+  async #testOrder(): Promise<boolean | undefined> {
+    const keysAfter = async (after?: string): Promise<string[]> =>
+      (await this.#pages(TIMELINES_FOLDER, after).next()).value!.map(({ key }) => key);
+    const key = (await keysAfter()).at(-1);
+    if (key === undefined) return undefined;
+    const starts = Array.from({ length: ORDER_TESTS }, (_, at) => [`${key.slice(0, -1)}${at}`, `${key}${at}`]).flat();
+    const listings = await Promise.all(starts.map((start) => keysAfter(start)));
+    return listings.every((keys, at) => keys.includes(key) === starts[at]! < key);
   }
 
   /** The objects of a page, without the empty ones that web consoles create for folders. */

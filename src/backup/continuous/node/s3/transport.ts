@@ -34,8 +34,8 @@ const SLICE_BYTES = kibibytes(64);
 /** Bytes that the kernel has accepted may not be sent yet. Each such amount, up to the kernel's largest buffer, extends the time limit once. */
 const UNSEEN_BYTES_PER_STALL = mebibytes(2);
 const UNSEEN_BYTES_MAX = mebibytes(4);
-/** Some stores are silent while they join the parts of an upload. */
-const COMPLETION_STALLS = 12;
+/** Some stores are silent while they join the parts of an upload, or pass over delete markers for a listing. */
+const SLOW_STALLS = 12;
 /** Less than the time after which stores close an idle connection. */
 const IDLE_MS = seconds(4);
 /** The time to connect to one of a host's addresses. Node's 250 ms are too few for another continent. */
@@ -67,6 +67,8 @@ export class Transport {
   /** Each function ends a request that waits for its response. */
   readonly #pending = new Set<(error: Error) => void>();
   #isClosed = false;
+  /** Whether the last request got a response. If a read stalls then, the store may only be slow, so it gets more time. */
+  #isResponding = false;
 
   constructor(stallMs: number) {
     this.#stallMs = stallMs;
@@ -85,10 +87,14 @@ export class Transport {
     if (this.#isClosed) throw new Error("closed");
     const body = typeof request.body === "string" ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
     const isCompletion = request.method === "POST" && request.query?.["uploadId"] !== undefined;
-    const stalls = isCompletion
-      ? COMPLETION_STALLS
-      : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
-    const message = await this.#exchange(request, body, stalls * this.#stallMs);
+    const stalls = isCompletion ? SLOW_STALLS : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
+    const mayBeSlow = request.method === "GET" && this.#isResponding;
+    const message = await this.#exchange(request, body, stalls * this.#stallMs).catch((error: unknown) => {
+      this.#isResponding = false;
+      if (!(error instanceof StallError && mayBeSlow)) throw error;
+      return this.#exchange(request, body, SLOW_STALLS * this.#stallMs);
+    });
+    this.#isResponding = true;
     const { statusCode = 0, headers } = message;
     const isObject = request.query?.["x-id"] === "GetObject" && statusCode < 300;
     const parts = receive(message, (isCompletion ? stalls : 1) * this.#stallMs);

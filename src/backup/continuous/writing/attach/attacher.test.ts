@@ -37,8 +37,8 @@ function cloneOf({ running, store }: BackupFixture, member: object = ELSEWHERE):
 async function withCloneInPlace(): Promise<[BackupFixture, BackupFixture]> {
   const owner = await production();
   const copy = await cloneOf(owner, {});
-  await pass(10, owner, copy);
   await copy.put(5);
+  await pass(10, owner, copy);
   return [owner, copy];
 }
 
@@ -130,24 +130,23 @@ test("the writes of both sides are counted although the entries before the fork 
   await Promise.all([owner.stop(), copy.stop()]);
 });
 
-test("an ordinary restart uploads without waiting for an answer", async () => {
+test("a restart continues the timeline once no other leader has answered", async () => {
   const first = await production();
   await first.stop();
-  const f = await BackupFixture.start({
-    machine: first.running,
-    objects: first.store.objects,
-    prepareStore: (store) => void (store.fault = (_operation, key) => (key === QUESTION_KEY ? "fail" : undefined)),
-  });
-  await f.write(1);
-  await f.pass(0.5);
+  const f = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
+  const before = f.store.keys("log/");
+  await f.write(6);
+  assert.deepEqual(f.store.keys("log/"), before);
+  await f.pass(3);
   await f.assertComplete();
+  assert.deepEqual([f.backup.state.timeline, f.problems()], [1, []]);
   await f.stop();
 });
 
-test("a clone at the same address gives way to an idle owner, although the clone has the first write", async () => {
+test("a clone at the same address uploads nothing beside an idle owner, although it has a write at once", async () => {
   const [owner, copy] = await withCloneInPlace();
-  await pass(3, owner, copy);
   assert.deepEqual(copy.problems(), REJECTED);
+  await owner.assertComplete();
   await owner.put(1);
   await pass(12, owner, copy);
   await owner.assertComplete();
@@ -168,14 +167,11 @@ test("a member of a rejected clone that has not asked itself uploads nothing whe
   await Promise.all([owner.stop(), copy.stop()]);
 });
 
-test("a rejected clone that starts again uploads nothing, also after the idle owner has taken its backup back", async () => {
+test("a rejected clone that starts again uploads nothing, also while the owner is down", async () => {
   const [owner, copy] = await withCloneInPlace();
-  await owner.followAgain();
-  await pass(30, owner, copy);
-  assert.equal((await Catalog.open(owner.d)).newest.timeline.record.cause, "hand-over");
   const { index } = await owner.restore();
   await copy.followAgain();
-  await pass(10, owner, copy);
+  await copy.pass(30);
   assert.deepEqual([copy.problems(), (await owner.restore()).index], [REJECTED, index]);
   await Promise.all([owner.stop(), copy.stop()]);
 });

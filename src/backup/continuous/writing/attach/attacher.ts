@@ -1,5 +1,4 @@
 /** Finds or begins the timeline that a member writes: gathers the events for `step`, and carries out its effects. */
-import { describeError } from "../../../../base/errors.js";
 import {
   AT_START,
   BackupError,
@@ -11,10 +10,9 @@ import {
   type SourceStatus,
   type View,
 } from "../../../service/index.js";
-import { COPY_KEY, disputeKey } from "../../format/keys.js";
-import { decodeCopyEnd, encodeRecord, REFUSAL_FILE, type CopyEnd } from "../../format/records.js";
+import { disputeKey } from "../../format/keys.js";
+import { encodeRecord, REFUSAL_FILE } from "../../format/records.js";
 import type { OwnerProbe } from "../../owner-check.js";
-import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import type { Head, Timeline } from "../../reading/timeline.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
@@ -40,18 +38,16 @@ export class Attacher {
   readonly firstSnapshot: FirstSnapshot;
   readonly #d: AttacherDependencies;
   #ownership = AT_START;
-  #roleChanges = 0;
+  /** See `AttachFacts`. */
+  #startIndex: number | undefined;
   /** The IDs of the timeline that this member has marked as disputed, and of the timeline whose writes need not be counted again. */
   #disputedId: string | undefined;
   #countedId: string | undefined;
   /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
   #behind: { readonly index: number; readonly since: number } | undefined;
-  readonly #detach: () => void;
 
-  /** @param detach makes the writer attach again */
-  constructor(d: AttacherDependencies, detach: () => void) {
+  constructor(d: AttacherDependencies) {
     this.#d = d;
-    this.#detach = detach;
     this.firstSnapshot = new FirstSnapshot(d);
   }
 
@@ -59,9 +55,10 @@ export class Attacher {
     return this.#ownership;
   }
 
-  onRole(isFollower: boolean): void {
-    this.#roleChanges++;
-    this.#step({ kind: "role", isFollower });
+  /** Call it with the first status, and with each one that has another role. */
+  onRole({ role, appliedIndex }: SourceStatus): void {
+    this.#startIndex ??= appliedIndex;
+    this.#step({ kind: "role", isFollower: role === "none" });
   }
 
   /**
@@ -76,9 +73,7 @@ export class Attacher {
     if (effects.includes("begin")) return this.#begin(facts);
     if (this.#ownership.question === undefined || effects.includes("continue")) await this.firstSnapshot.drop();
     if (!effects.includes("continue")) return undefined;
-    const chain = this.#chainOf(facts.newest!.timeline, facts.newest!.head!, began);
-    if (effects.includes("check")) void this.#check(facts.status);
-    return { chain };
+    return { chain: this.#chainOf(facts.newest!.timeline, facts.newest!.head!, began) };
   }
 
   #step(event: OwnershipEvent): readonly Effect[] {
@@ -89,10 +84,7 @@ export class Attacher {
 
   async #gather(statusNow: () => Promise<SourceStatus>): Promise<Facts> {
     const d = this.#d;
-    const [newest, copyEnd] = await Promise.all([
-      maybeNewest(d),
-      maybeRecord(d.store, COPY_KEY, decodeCopyEnd).catch(undefinedIfUnreadable),
-    ]);
+    const newest = await maybeNewest(d);
     const succession = await maybeSuccession(d, d.source);
     const refusal = await maybeSuccession(d, d.source, REFUSAL_FILE);
     const status = await statusNow();
@@ -101,7 +93,7 @@ export class Attacher {
     const now = d.clock.now();
     if (comparison === "behind") this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: now };
     const isLongBehind = now - (this.#behind?.since ?? now) >= BEHIND_INTERVALS_MAX * d.options.uploadMs;
-    return { status, newest, comparison, succession, refusal, copyEnd, isLongBehind };
+    return { status, newest, comparison, succession, refusal, startIndex: this.#startIndex!, isLongBehind };
   }
 
   /** Runs `step`, and carries out its effects except `begin` and `continue`. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */
@@ -111,18 +103,14 @@ export class Attacher {
     const view = await this.#withCounts(viewOf(facts), facts);
     const effects = [...this.#step({ kind: "look", ...view })];
     const { question } = this.#ownership;
-    const note = (): CopyEnd => ({
-      ...newest!.end,
-      clusterId: view.owner.clusterId,
-      markIndex: positionOf(newest!).mark?.index ?? 0,
-    });
     for (const effect of effects) {
       if (effect === "ask")
         effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
       else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
-      else if (effect === "note-copy") await writeRecord(d.store, COPY_KEY, note());
-      else if (effect === "note-answer")
-        await writeNote(d, d.source, { ...note(), timelineId: view.tenure }, REFUSAL_FILE);
+      else if (effect === "note-answer") {
+        const note = { timelineId: view.tenure, sequence: newest!.end.sequence, clusterId: view.owner.clusterId };
+        await writeNote(d, d.source, note, REFUSAL_FILE);
+      }
     }
     if (!effects.includes("reject")) return effects;
     await this.firstSnapshot.drop();
@@ -179,19 +167,5 @@ export class Attacher {
     d.probe.forget(); // as the owner, this member must now answer its own question: others may wait on it
     const log = new CommittedLog(d.disk, d.source.walDir, head.position.index + 1);
     return new Chain(d, d.options, timeline, head, log, confirmedAt);
-  }
-
-  /** Asks for a second leader while uploading. A copy of the disks at the same addresses looks like a restart, and a restart must not wait. */
-  async #check({ clusterId, voters }: SourceStatus): Promise<void> {
-    const { probe, pacer, log } = this.#d;
-    const changes = this.#roleChanges;
-    const leads = (): boolean => !pacer.isCanceled && this.#roleChanges === changes;
-    try {
-      const answeredBy = await probe.askRoutinely(clusterId, (ms) => pacer.pause(ms).then(leads));
-      const event = { kind: "checked", answeredBy, isOnlyVoter: voters.length <= 1 } as const;
-      if (leads() && this.#step(event).includes("detach")) this.#detach();
-    } catch (error) {
-      log.debug("cannot ask whether the backup has another owner", { error: describeError(error) });
-    }
   }
 }

@@ -67,8 +67,9 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
 for (const [title, facts, outcome] of CASES) {
   test(`${title}: ${typeof outcome === "string" ? outcome : "reject"}`, () => {
     const status = { ...standIn.status, role: "leader" } as const;
-    const all = { status, newest: undefined, comparison: undefined, isLongBehind: false, ...facts };
-    const effect = step({ ...AT_START, origin: "known" }, { kind: "look", ...viewOf(all) }).effects.at(-1) ?? "wait";
+    const all = { status, newest: undefined, comparison: undefined, isLongBehind: false, startIndex: 0, ...facts };
+    const effect =
+      step({ ...AT_START, held: viewOf(all).tenure }, { kind: "look", ...viewOf(all) }).effects.at(-1) ?? "wait";
     if (typeof outcome === "string")
       assert.equal(/begin|ask/.test(effect) ? `${effect} ${causeOf(all)}` : effect, outcome);
     else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all) : effect, outcome);

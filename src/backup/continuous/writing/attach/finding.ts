@@ -2,9 +2,8 @@
 import { shellWord } from "../../../../base/shell-word.js";
 import { isConflict, relate, restoreCommand } from "../../../service/index.js";
 import type { BackupEnd, Finding, Relation, SourceStatus, View } from "../../../service/index.js";
-import { hasMoved } from "./addresses.js";
 import { UNKNOWN_CLUSTER } from "../../format/records.js";
-import type { CopyEnd, Position, Succession, TimelineRecord } from "../../format/records.js";
+import type { Position, Succession, TimelineRecord } from "../../format/records.js";
 import type { Match } from "../../format/proof.js";
 import type { Head } from "../../reading/timeline.js";
 
@@ -42,29 +41,28 @@ export interface AttachFacts {
   readonly newest: (Tip & { readonly end: BackupEnd }) | undefined;
   /** Set for a timeline with the member's cluster ID. */
   readonly comparison: Comparison | undefined;
-  /** The contents of `SUCCESSION_FILE`, `REFUSAL_FILE` and `COPY_KEY`. */
+  /** The contents of `SUCCESSION_FILE` and `REFUSAL_FILE`. */
   readonly succession?: Succession | undefined;
   readonly refusal?: Succession | undefined;
-  readonly copyEnd?: CopyEnd | undefined;
+  /** The entry that the member had applied when it began to serve. */
+  readonly startIndex: number;
   /** Whether the member has been behind for so long that it would have applied the head, if that were an entry of its cluster. */
   readonly isLongBehind: boolean;
 }
 
 export function viewOf(facts: AttachFacts): View {
-  const { status, newest, refusal, copyEnd } = facts;
+  const { status, newest, refusal, startIndex } = facts;
   const { clusterId } = newest?.timeline.record ?? status;
   const owner = { clusterId, needsLeader: clusterId === status.clusterId };
   const view = { finding: findingOf(facts), owner, isLeader: status.role === "leader" };
   if (newest === undefined) return { ...view, tenure: "" };
-  const [tenure, position] = [tenureOf(newest), positionOf(newest)];
+  const tenure = tenureOf(newest);
   return {
     ...view,
     tenure,
-    hasMoved: hasMoved(status, position),
-    isCopy: status.isCopy === true,
+    reachesStart: positionOf(newest).index >= startIndex,
     isUnchecked: status.uncheckedAfter !== undefined,
     isOrdered: status.takesOver?.includes(stateOf(newest)) === true,
-    isContested: copyEnd?.clusterId === clusterId && (position.mark?.index ?? 0) <= copyEnd.markIndex,
     answered:
       refusal?.timelineId !== tenure ? undefined : refusal.sequence === newest.end.sequence ? "at-this-end" : "earlier",
   };

@@ -7,7 +7,7 @@
 import { describeError } from "../../../../base/errors.js";
 import { publishFile } from "../../../../base/platform/index.js";
 import { utf8FromText } from "../../../../base/text.js";
-import type { SourceStatus } from "../../../service/index.js";
+import type { BackupState, SourceStatus } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import type { Position } from "../../format/records.js";
 import { maybeReadText } from "../../../archive/layout.js";
@@ -15,8 +15,9 @@ import { maybeNewest } from "../attach/attach-facts.js";
 import type { BackupOptions } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 
-/** In upload intervals: the time between two reads by a follower, and the lag above which the file is written. */
+/** In upload intervals: the time between two reads by a follower, the same while it finds no backup, and the lag above which the file is written. */
 const READ = 60;
+const READ_EMPTY = 5;
 const NOTED_MIN = 5;
 const FILE_BYTES_MAX = 32;
 
@@ -25,6 +26,7 @@ export interface LagDependencies extends BackupDependencies {
 }
 
 export class Lag {
+  seen: BackupState["seen"];
   readonly #d: LagDependencies;
   readonly #arrivals: Arrivals;
   /** The last entry that the backup is known to have. */
@@ -50,6 +52,10 @@ export class Lag {
     return this.#arrivals.completeAt(this.#known.index) || Math.max(this.#earlier, this.#known.at);
   }
 
+  get hasSeenBackup(): boolean {
+    return this.#known.index > 0;
+  }
+
   /** Records the position at which the backup ends. */
   onStored(position: Pick<Position, "index" | "at">): void {
     this.#known = position;
@@ -59,7 +65,7 @@ export class Lag {
     const { clock, options } = this.#d;
     this.#applied = appliedIndex;
     if (options.lagFile === undefined) return;
-    const isDue = clock.now() - this.#readAt >= READ * options.uploadMs;
+    const isDue = clock.now() - this.#readAt >= (this.seen?.timeline === 0 ? READ_EMPTY : READ) * options.uploadMs;
     if (role === "none" && isDue && appliedIndex > this.#known.index) void this.#readEnd(clusterId);
     this.#note(NOTED_MIN * options.uploadMs);
   }
@@ -74,7 +80,9 @@ export class Lag {
     const { clock, log } = this.#d;
     this.#readAt = Infinity;
     try {
-      const newest = await maybeNewest(this.#d);
+      const [before, at, newest] = [this.seen, clock.wallNow(), await maybeNewest(this.#d)];
+      const { number: timeline = 0, id: timelineId = "" } = newest?.timeline.record ?? {};
+      if (this.seen === before) this.seen = { timeline, timelineId, index: newest?.head?.position.index ?? 0, at };
       const position = newest?.timeline.record.clusterId === clusterId ? newest.head?.position : undefined;
       if (position === undefined || position.index <= this.#known.index) return;
       this.#known = position;

@@ -43,6 +43,64 @@ for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^snapshots/, /^log.*2$/, 
   });
 }
 
+for (const [title, lost, writes] of [
+  ["everything, in an idle cluster", /^/, 0],
+  ["everything, in a busy cluster", /^/, 20],
+  ["the oldest snapshot and its log", /^snapshots\/\d+\/\d+-1-|^merged\/\d+\/0+1-/, 0],
+  ["a part of the older log", /^merged\/\d+\/0+1-/, 0],
+] as const)
+  test(`the loss of ${title} counts as a gap`, async () => {
+    const f = await BackupFixture.start({ timing: { ...timing, snapshotMsMax: 12_000 } });
+    await f.write(14);
+    await f.pass(30);
+    assert.equal(f.backup.state.gaps, 0);
+    lose(f, lost);
+    await f.write(writes);
+    await f.pass(20);
+    assert.notEqual(f.backup.state.gaps, 0);
+    await f.assertComplete();
+    await f.stop();
+  });
+
+for (const [title, isConditional, frames] of [
+  ["the newest frame", false, 0],
+  ["a frame that is not merged soon", false, 2],
+  ["a frame that is about to be merged", true, 40],
+] as const)
+  test(`a late upload that replaces ${title} with a shorter one is healed`, async () => {
+    const f = await BackupFixture.start({ prepareStore: (store) => void (store.isConditional = isConditional) });
+    await f.write(2);
+    const key = f.store.keys("log/").at(-1)!;
+    const late = f.store.objects.get(key)!;
+    f.store.objects.delete(key);
+    await f.followAgain();
+    await f.put(3);
+    await f.pass(10);
+    await f.write(frames);
+    f.store.objects.set(key, late);
+    await f.pass(isConditional ? 300 : 10);
+    await f.assertComplete();
+    assert.deepEqual([f.backup.state.gaps > 0, f.problems()], [frames > 0, []]);
+    await f.stop();
+  });
+
+test("no listing of an aged backup passes over the frames that were removed long ago", async () => {
+  const f = await BackupFixture.start();
+  await f.write(1300);
+  const [list, slow] = [f.store.list.bind(f.store), [] as string[]];
+  f.store.list = (folder, after = "") => {
+    if (logKey(1, 1).startsWith(folder) && after < logKey(1, 1)) slow.push(folder);
+    return list(folder, after);
+  };
+  await f.followAgain();
+  await f.write(3);
+  await f.pass(620);
+  await f.until(f.backup.find());
+  assert.deepEqual([slow, f.problems(), f.store.keys("log/").length < 32], [[], [], true]);
+  await f.assertComplete();
+  await f.stop();
+});
+
 test("a loss is a problem until it is healed", async () => {
   const f = await BackupFixture.start({ timing });
   await f.write(3);
@@ -89,7 +147,7 @@ test("a new key restores at once, also after a member with the old key has uploa
     await f.stop();
     const prepareStore = (store: MemoryStore): void => void (store.fault = fault);
     f = await BackupFixture.start({ machine: f.running, objects: f.store.objects, codec: keyed(key), prepareStore });
-    await f.write(2);
+    await f.write(12);
     return f.store.keys("snapshots/").length / 2;
   };
   assert.deepEqual([await restart(1), await restart(2)], [1, 2]);

@@ -7,7 +7,7 @@ import { logKey, snapshotKey } from "../../format/keys.js";
 import type { Position } from "../../format/records.js";
 import { missing, withUrl } from "../../reading/objects.js";
 import { noSnapshot } from "../../reading/rebuild.js";
-import type { Timeline } from "../../reading/timeline.js";
+import type { Cursor, Timeline } from "../../reading/timeline.js";
 import type { LastSnapshot } from "./decide-due.js";
 import { manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
 
@@ -35,6 +35,26 @@ export async function audit(
   if (isEncrypted !== codec.encrypts || recipientsId !== codec.recipientsId)
     throw otherRecipients("the newest snapshot");
   return { ...name, logBytes };
+}
+
+/**
+ * Reads the frames after a snapshot that are not merged yet, and returns the entry that they reach. Without conditional writes, a late upload of
+ * the previous leader can replace one of them, which no listing shows.
+ *
+ * @throws BackupError, `BACKUP_DAMAGED` for a gap
+ */
+export async function readUnmerged(
+  timeline: Timeline,
+  { merged }: Listing,
+  snapshot: Cursor,
+  sequence: number,
+): Promise<number> {
+  const { last = 0, index = 0 } = merged.at(-1)?.name ?? {};
+  const from = { sequence: Math.max(snapshot.sequence, last + 1), index: Math.max(snapshot.index, index) };
+  let reached = from.index;
+  for await (const { header } of timeline.frames(from, { timelineId: timeline.record.id, sequence }))
+    reached = header.position.index;
+  return reached;
 }
 
 /** While a key is being replaced, a member that still has the old one may upload frames after a snapshot for the new one. */

@@ -27,7 +27,7 @@ type Frames = Pick<Listing, "merged" | "unmerged">;
 /** @throws BackupError */
 export async function listTimeline(store: ObjectStore, timeline: Timeline): Promise<Listing> {
   // In this order, a frame that another writer merges or lets expire meanwhile does not look lost.
-  const [unmerged, merged] = [await timeline.unmerged(), await timeline.merged()];
+  const [unmerged, merged] = [await timeline.allUnmerged(), await timeline.merged()];
   return { timelineId: timeline.record.id, snapshots: await listSnapshots(store, timeline), merged, unmerged };
 }
 

@@ -11,11 +11,19 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { rehearsalKey, timelineKey } from "../../format/keys.js";
 import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../format/records.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
-import { Timeline } from "../../reading/timeline.js";
+import { Timeline, type Head } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
-import { audit, maybeOtherRecipients, otherRecipients } from "./audit.js";
-import { hasSnapshot, listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
+import { audit, maybeOtherRecipients, otherRecipients, readUnmerged } from "./audit.js";
+import {
+  completeSnapshots,
+  hasSnapshot,
+  listTimeline,
+  manifestsOf,
+  maybeMissingFrame,
+  type Listing,
+} from "./listing.js";
 import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
+import { mayBeOlder } from "./decide-upkeep.js";
 import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
 import type { Scratch } from "../scratch.js";
@@ -34,6 +42,8 @@ export interface ChainHolder {
   /** Makes the writer attach again, because the store differs from what it expects. */
   attachAgain(): void;
   onSnapshotUploaded(bytes: number): void;
+  /** Records that some moments can no longer be restored. */
+  onGap(): void;
 }
 
 export interface MaintainerDependencies extends BackupDependencies {
@@ -42,6 +52,7 @@ export interface MaintainerDependencies extends BackupDependencies {
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly holder: ChainHolder;
+  readonly isConditional: () => boolean;
 }
 
 export class TimelineMaintainer {
@@ -56,12 +67,12 @@ export class TimelineMaintainer {
   readonly #pacer: Pacer;
   readonly #upkeep: Upkeep;
   readonly #snapshots: SnapshotTaker;
-  /** The last pass and the last sweep, on the monotonic clock, and the newest frame before that pass. */
-  #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0 };
+  /** The last pass and the last sweep, on the monotonic clock, the newest frame before that pass, and the pause after it. */
+  #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0, pauseMs: 0 };
   /** The last look for `snapshot` between two passes, on the monotonic clock. */
   #lookedAt = -Infinity;
-  /** The frame before the newest snapshot whose loss was logged last. */
-  #loggedLoss: number | undefined;
+  /** At the last audit: the entry of the oldest snapshot, and the first frame that was missing after it. */
+  #older: { readonly index: number; readonly lost: number | undefined } | undefined;
   /** The result of a rehearsal that is not saved in the store yet. */
   #unsaved: Rehearsal | undefined;
   #failedRehearsals = 0;
@@ -91,7 +102,7 @@ export class TimelineMaintainer {
   /** Starts the tasks that are due. */
   onTick(status: SourceStatus, { head }: Chain): void {
     const { clock, codec, options, tasks } = this.#d;
-    if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
+    if (clock.now() - this.#pass.at >= this.#pass.pauseMs) tasks.begin("upkeep", () => this.#keepUp(head));
     else if (clock.now() - Math.max(this.#pass.at, this.#lookedAt) >= SNAPSHOT_LOOK_MS)
       tasks.begin("upkeep", () => this.#lookForLoss(head.sequence));
     const flaw = this.snapshot && (this.flaw ?? maybeOtherRecipients(codec, this.snapshot, head.position));
@@ -114,8 +125,8 @@ export class TimelineMaintainer {
     void this.#snapshots.dropCopy();
   }
 
-  async #keepUp(sequence: number): Promise<void> {
-    const { clock, options, holder, log, store } = this.#d;
+  async #keepUp({ sequence, position }: Head): Promise<void> {
+    const { clock, options, holder, store, isConditional } = this.#d;
     if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects belong to another cluster
     const known = this.snapshot;
     const listing = await listTimeline(store, this.timeline);
@@ -124,23 +135,30 @@ export class TimelineMaintainer {
     if (listed < sequence || (listed > sequence && holder.chain?.head.sequence === sequence)) holder.attachAgain();
     await this.#audit(listing, Math.min(listed, sequence), known);
     await this.#saveRehearsal();
-    const damage = await this.#upkeep.run(this.timeline, listing, this.#pacer.pace);
-    for (const { sequence: at, error } of damage) {
-      log.warn("an object of the backup cannot be merged", { error: error.message });
-      if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later snapshot gets past the damage
+    const { timeline, snapshot } = this;
+    try {
+      if (snapshot && !isConditional() && listed >= sequence) {
+        if ((await readUnmerged(timeline, listing, snapshot, sequence)) < position.index) holder.attachAgain();
+      }
+      await this.#upkeep.run(timeline, listing, snapshot?.sequence ?? 0, this.#pacer.pace);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      if (snapshot && this.snapshot === snapshot) this.#onFlaw(error); // only a later snapshot gets past the damage
     }
     let { sweptAt } = this.#pass;
     if (clock.now() - sweptAt >= Math.min(options.snapshotMsMax, options.keepMs ?? Infinity)) {
       await this.#upkeep.sweep();
       sweptAt = clock.now();
     }
-    this.#pass = { at: clock.now(), sweptAt, sequence };
+    // A late upload of the previous leader most likely arrives soon after the election.
+    const pauseMs = Math.min(options.upkeepMs, isConditional() ? Infinity : 2 * this.#pass.pauseMs || options.uploadMs);
+    this.#pass = { at: clock.now(), sweptAt, sequence, pauseMs };
   }
 
   /** A store that was put back to an older state lacks the newest frames. More may be lost, so a loss makes the next pass due. */
   async #lookForLoss(sequence: number): Promise<void> {
     const { clock, store } = this.#d;
-    const frames = { merged: [], unmerged: await this.timeline.unmerged() };
+    const frames = { merged: [], unmerged: await this.timeline.unmerged(this.#pass.sequence) };
     if (maybeMissingFrame(frames, Math.max(1, this.#pass.sequence), sequence) !== undefined) this.#pass.at = -Infinity;
     if (this.snapshot && !(await hasSnapshot(store, this.timeline, this.snapshot))) this.#pass.at = -Infinity;
     this.#lookedAt = clock.now();
@@ -184,18 +202,27 @@ export class TimelineMaintainer {
     if (found instanceof BackupError) return this.#onFlaw(found);
     this.snapshot = found;
     this.#recipientsId = recipientsId;
-    const lost = maybeMissingFrame(listing, manifestsOf(listing)[0]!.name.sequence, lastSequence);
-    if (lost !== undefined && lost !== this.#loggedLoss) {
-      this.#d.log.warn(
-        "an older part of the backup's log is missing: the newest state can be restored, and `walnut archive verify` shows which earlier ones",
-        { timeline: timeline.number, frame: lost },
-      );
-    }
-    this.#loggedLoss = lost;
+    this.#auditOlder(listing, lastSequence);
+  }
+
+  /** Retention always leaves a snapshot from before the time to keep, so something else has removed the snapshots before a younger one. */
+  #auditOlder(listing: Listing, lastSequence: number): void {
+    const { clock, holder, log, options } = this.#d;
+    const { index, sequence, at } = completeSnapshots(listing)[0]!.name;
+    const [before, lost] = [this.#older, maybeMissingFrame(listing, sequence, lastSequence)];
+    this.#older = { index, lost };
+    const isCut = index > (before?.index ?? index) && !mayBeOlder(at, clock.wallNow(), options.keepMs);
+    if (!isCut && (lost === undefined || lost === before?.lost)) return;
+    holder.onGap();
+    log.warn(
+      "an older part of the backup's log is missing: the newest state can be restored, and `walnut archive verify` shows which earlier ones",
+      { timeline: this.timeline.number, frame: lost ?? sequence - 1 },
+    );
   }
 
   #onFlaw(flaw: BackupError): void {
     this.#d.log.warn("the backup needs a new snapshot, which is uploaded now", { reason: flaw.detail });
+    if (flaw.code === "BACKUP_DAMAGED") this.#d.holder.onGap();
     this.#flaw = flaw;
     this.snapshot = null;
   }
@@ -227,6 +254,7 @@ export class TimelineMaintainer {
     } catch (error) {
       if (!isUnreadable(error) && !(error instanceof BackupError && error.code === "BACKUP_DIFFERS")) throw error;
       this.#failedRehearsals++;
+      if (error.code === "BACKUP_DAMAGED") this.#d.holder.onGap();
       this.snapshot = null;
       await this.#noteRehearsal({ outcome: "failed", index: 0 });
       error.addAdvice("A new snapshot is uploaded");

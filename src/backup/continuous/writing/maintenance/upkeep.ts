@@ -1,8 +1,7 @@
 /** Merges small objects and removes old ones. It needs no key, and may be interrupted anywhere or run by two writers at once. */
-import { isUnreadable, type BackupError } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import { DATA_FOLDERS, maybeTimelineOf, mergedKey, timelineKey } from "../../format/keys.js";
-import { inOrder } from "../../reading/objects.js";
+import { DATA_FOLDERS, folderOf, maybeTimelineOf, mergedKey, timelineKey } from "../../format/keys.js";
+import { inOrder, listNamed, undefinedIfUnreadable } from "../../reading/objects.js";
 import { Timeline, type StoredFrame } from "../../reading/timeline.js";
 import { ABANDONED_MS, decideUpkeep, mayBeOlder } from "./decide-upkeep.js";
 import { completeSnapshots, type Listing } from "./listing.js";
@@ -11,14 +10,6 @@ import type { BackupTiming } from "../options.js";
 import type { Pace } from "../pacer.js";
 
 const READS_IN_FLIGHT_MAX = 4;
-/** Keys that are removed at a time. */
-const REMOVED_KEYS_MAX = 1000;
-
-/** A frame that could not be merged. */
-export interface Damage {
-  readonly sequence: number;
-  readonly error: BackupError;
-}
 
 export class Upkeep {
   readonly #d: BackupDependencies;
@@ -38,8 +29,13 @@ export class Upkeep {
     this.#ages = this.#timing.keepMs === undefined ? undefined : new RetentionAges(d, this.#timing.keepMs);
   }
 
-  /** One pass over the timeline that is being written. @throws BackupError */
-  async run(timeline: Timeline, listing: Listing, pace: Pace): Promise<Damage[]> {
+  /**
+   * One pass over the timeline that is being written.
+   *
+   * @param firstNeeded the first frame that a restore of the newest state reads
+   * @throws BackupError, `BACKUP_DAMAGED` for such a frame. No later one is merged then, so the next leader finds the damage, too
+   */
+  async run(timeline: Timeline, listing: Listing, firstNeeded: number, pace: Pace): Promise<void> {
     const { store, clock } = this.#d;
     const timing = this.#timing;
     const newest = completeSnapshots(listing).at(-1);
@@ -58,16 +54,10 @@ export class Upkeep {
       timing,
     });
     for (const keys of plan.removals) if (keys.length > 0) await store.remove(keys);
-    const damage: Damage[] = [];
-    for (const group of plan.merges) {
-      await this.#merge(
-        timeline,
-        group.map(({ name }) => name),
-        pace,
-        damage,
-      );
-    }
-    return damage;
+    const groups = plan.merges.map((group) => group.map(({ name }) => name));
+    const before = listing.merged.find(({ name }) => name.last + 1 === groups[0]?.[0]);
+    let index = before?.name.index;
+    for (const sequences of groups) index = await this.#merge(timeline, sequences, index, firstNeeded, pace);
   }
 
   /** Removes the timelines that ended before the retention time, and what interrupted writes have left. @throws BackupError */
@@ -82,6 +72,7 @@ export class Upkeep {
     const { store, clock } = this.#d;
     const numbers = await Timeline.numbers(this.#d);
     const firstNeeded = await this.#firstNeededTimeline(numbers);
+    const recorded = [...numbers];
     // The record goes first, so that no timeline is listed with a part of its objects.
     while (
       numbers[0]! < firstNeeded &&
@@ -92,7 +83,15 @@ export class Upkeep {
     }
     // A missing record alone does not show that a timeline is old: the record may have been lost.
     const firstKept = Math.min(numbers[0] ?? 0, firstNeeded);
-    if (firstKept > 1) for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, firstKept);
+    if (firstKept <= 1) return;
+    // Snapshots go last, so they show what an interrupted removal has left.
+    const left = (await listNamed(store, "snapshots/", maybeTimelineOf)).map(({ name }) => name);
+    for (const number of new Set([...recorded, ...left].filter((each) => each < firstKept))) {
+      for (const folder of DATA_FOLDERS) {
+        const objects = await listNamed(store, folderOf(folder, number), maybeTimelineOf);
+        if (objects.length > 0) await store.remove(objects.map(({ key }) => key));
+      }
+    }
   }
 
   /** The newest timeline that is known to have begun before the retention time, and still has a snapshot; 0 if there is none. */
@@ -103,38 +102,27 @@ export class Upkeep {
     return timeline.record.id === expired.timelineId && (await timeline.snapshots()).length > 0 ? timeline.number : 0;
   }
 
-  async #removeBefore(folder: string, timeline: number): Promise<void> {
-    const { store } = this.#d;
-    const keys: string[] = [];
-    for await (const { key } of store.list(folder)) {
-      const number = maybeTimelineOf(key);
-      if (number === undefined || number >= timeline) continue;
-      if (keys.push(key) === REMOVED_KEYS_MAX) await store.remove(keys.splice(0));
-    }
-    if (keys.length > 0) await store.remove(keys);
-  }
-
-  /** A frame that cannot be read stays as it is, and divides the group. */
-  async #merge(timeline: Timeline, sequences: readonly number[], pace: Pace, damage: Damage[]): Promise<void> {
+  /** Damage before `firstNeeded` divides the group. @param index the entry before the group, if it is known @returns the same for the next group */
+  async #merge(
+    timeline: Timeline,
+    sequences: readonly number[],
+    index: number | undefined,
+    firstNeeded: number,
+    pace: Pace,
+  ): Promise<number | undefined> {
     const read = (sequence: number): Promise<StoredFrame | undefined> =>
-      timeline.frame(sequence).catch((error: unknown) => {
-        if (!isUnreadable(error)) throw error;
-        damage.push({ sequence, error });
-        return undefined;
-      });
-    let run: StoredFrame[] = [];
+      sequence < firstNeeded ? timeline.frame(sequence).catch(undefinedIfUnreadable) : timeline.frame(sequence);
+    const run: StoredFrame[] = [];
     for await (const frame of inOrder(sequences, READS_IN_FLIGHT_MAX, read)) {
-      if (
-        frame === undefined ||
-        frame.header.first !== (run.at(-1)?.header.position.index ?? frame.header.first - 1) + 1
-      ) {
-        await this.#write(timeline, run);
-        run = [];
-      }
+      const isApart = frame !== undefined && index !== undefined && frame.header.first !== index + 1;
+      if (isApart && frame.header.sequence > firstNeeded) throw timeline.gapBefore(frame, index!);
+      if (frame === undefined || isApart) await this.#write(timeline, run.splice(0));
       if (frame !== undefined) run.push(frame);
+      index = frame?.header.position.index;
       await pace(frame?.bytes.length ?? 0);
     }
     await this.#write(timeline, run);
+    return index;
   }
 
   async #write(timeline: Timeline, run: readonly StoredFrame[]): Promise<void> {

@@ -13,6 +13,9 @@ const LAG_CRITICAL_SECONDS = 300;
 const OVERDUE_SECONDS = 3600;
 /** As long as the alert `WalnutBackupGap` fires. */
 const GAP_SHOWN_SECONDS = 3600;
+/** A follower that finds entries missing looks at the store each minute. The members' pages are read some seconds apart. */
+const SEEN_SECONDS_MAX = 120;
+const SEEN_APART_SECONDS = 3;
 /** A restored state that was older than this suggests a backup that had stopped. */
 const STALE_STATE_SECONDS = 24 * 3600;
 
@@ -54,7 +57,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
       cluster,
       all.filter(({ member }) => !cluster.isCutOff(member)),
     ),
-    ...(leading === undefined ? [] : rehearsal(leading)),
+    ...(leading === undefined ? [] : [...differentStores(leading, all), ...rehearsal(leading)]),
     ...all.flatMap(recentGap),
     ...unconditional(all),
     ...unencrypted(all),
@@ -144,6 +147,21 @@ function differentUrls(all: readonly BackedUp[]): Problem[] {
       steps: [step("Give all members the same --backup-url, and restart them one at a time")],
     },
   ];
+}
+
+/** A member that has looked after the leader must have found at least what the leader found. */
+function differentStores({ member: leader, page: led }: BackedUp, all: readonly BackedUp[]): Problem[] {
+  const apart = all.filter(({ page: { url, seen } }) => {
+    if (!seen || !led.seen || led.timeline === 0 || url !== led.url || seen.ageSeconds > SEEN_SECONDS_MAX) return false;
+    const isLater = seen.ageSeconds + SEEN_APART_SECONDS < led.seen.ageSeconds;
+    if (seen.timelineId === led.seen.timelineId) return isLater && seen.index < led.seen.index;
+    return isLater || seen.timeline === led.seen.timeline;
+  });
+  if (apart.length === 0 || led.problems.length > 0) return [];
+  const summary = `The backup that ${nameOf(leader)} writes is not seen by ${namesOf(membersOf(apart))}, so the URL leads to different stores. Each gets writes only while its member leads.`;
+  const share = `Let the URL lead to the store of ${nameOf(leader)} on all machines: mount the same share, or set the same AWS_ENDPOINT_URL. The members look again within a minute`;
+  const members = idsOf([leader, ...membersOf(apart)]);
+  return [{ code: "backup-stores-differ", severity: "critical", members, summary, steps: [step(share)] }];
 }
 
 function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): Problem[] {
@@ -242,11 +260,11 @@ function rehearsal({ member, page }: BackedUp): Problem[] {
 
 function recentGap({ member, page: { gapAgeSeconds: age = null, url } }: BackedUp): Problem[] {
   if (age === null || age > GAP_SHOWN_SECONDS) return [];
-  const summary = `${nameOf(member)} found ${timeText(age)} ago that the backup could not be continued, and began a new timeline. Some moments cannot be restored.`;
+  const summary = `${nameOf(member)} found ${timeText(age)} ago that entries or objects of the backup are lost. Some earlier moments cannot be restored.`;
   const steps = [
     step("See which times can be restored", ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`])),
     step(
-      "This is expected at the upgrade to 0.4. Otherwise raise --max-wals, so that the members keep their log through a longer outage of the store",
+      `The log of ${nameOf(member)} has the cause. After a long outage of the store, raise --max-wals. Otherwise find out what changes or removes objects there`,
     ),
   ];
   return [{ code: "backup-gap", severity: "warning", members: [member.id], summary, steps }];

@@ -1,6 +1,8 @@
 /** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
-import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
+import { count, fieldsOf, fits, maybeJson, object, textOf } from "../../../../base/json.js";
 import type { BackupPage } from "../facts.js";
+
+const seen = object({ timeline: count, index: count });
 
 /** Null for any other page, such as that of a proxy. */
 export function parseBackupPage(text: string): BackupPage | null {
@@ -24,6 +26,7 @@ export function parseBackupPage(text: string): BackupPage | null {
     rehearsalOutcome: textOf(page["rehearsalOutcome"]),
     rehearsalOverdueSeconds: number("rehearsalOverdueSeconds") ?? 0,
     gapAgeSeconds: number("gapAgeSeconds"),
+    seen: fits(seen, page["seen"]) ? (page["seen"] as NonNullable<BackupPage["seen"]>) : null,
     problems: problems.map(fieldsOf).map(({ task, code, reason }) => ({
       task: textOf(task) ?? "",
       code: textOf(code) ?? "",

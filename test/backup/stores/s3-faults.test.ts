@@ -147,7 +147,7 @@ test("a listing is decoded if the store has encoded it, and goes on after an emp
     page(["prod/a/2+%2B"]),
   ];
   const { store, requests } = await mockStore(t, (_, count) => pages[count - 1]);
-  assert.deepEqual(await keysIn(store, "a/", "a/0"), ["a/1 +ü", "a/2+%2B"]);
+  assert.deepEqual(await keysIn(store, "a/"), ["a/1 +ü", "a/2+%2B"]);
   assert.deepEqual(
     requests.map(({ query }) => [query.get("start-after"), query.get("continuation-token")]),
     [

@@ -195,7 +195,7 @@ groups:
         expr: increase(walnut_backup_gaps_total{job="walnut"}[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Entries were deleted before they were uploaded. Some moments cannot be restored."
+          summary: "Entries or objects of the backup were lost. Some moments cannot be restored."
           runbook_url: docs/operate/backup.md#when-the-store-is-down
       # The number is twice the default of --backup-rehearsal-interval, in seconds.
       - alert: WalnutBackupRehearsalOverdue

@@ -67,18 +67,19 @@ test("a timeline that began at a wrong time neither removes nor hides the one be
   const options = { timing: { ...timing, keepMs: 30_000 } };
   let f = await BackupFixture.start(options);
   const { objects } = f.store;
-  const restart = async (jumpMs: number, seconds = 7): Promise<void> => {
+  const restart = async (jumpMs: number): Promise<void> => {
     await f.stop();
     f.running.clock.jumpWall(jumpMs);
     f = await BackupFixture.start({ ...options, machine: f.running, objects });
-    await f.write(seconds);
+    await f.pass(8); // it first asks the owner
+    await f.write(7);
   };
   const { index, time } = await writeAfter(f, 0);
   await f.write(3);
   objects.set(f.store.keys("log/").at(-1)!, new Uint8Array(1)); // so the next start begins a timeline
   const foreign = ["log/000001/notes.txt", "rehearsals/000001/plan", "snapshots/000001/copy.db"];
   for (const key of foreign) objects.set(key, new Uint8Array(1));
-  await restart(-400 * DAY, 15); // it first asks the owner
+  await restart(-400 * DAY);
   await restart(400 * DAY);
   assert.deepEqual([f.backup.state.timeline, await restoredAt(f, time)], [2, index]);
   for (let count = 0; count < 4; count++) await restart(0);

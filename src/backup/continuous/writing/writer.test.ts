@@ -37,7 +37,7 @@ test("an idle member only looks for questions and audits, and a busy one also wr
   await f.pass(90);
   assert.deepEqual(
     [/^read owner-question/, /^list/, /^read (timelines|snapshots).*json$/, /^(?!list|read)/].map(count),
-    [45, 12, 6, 0],
+    [45, 18, 6, 0],
   );
   await f.write(2);
   f.store.requests.length = 0;
@@ -56,7 +56,7 @@ test("the last entries are uploaded at a stop, and the next start continues the 
   await first.stop();
   assert.equal((await first.restore()).revision, 5);
   const f = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
-  await f.write(2);
+  await f.write(10);
   await f.assertComplete();
   assert.deepEqual(f.store.keys("timelines/"), ["timelines/000001.json"]);
   await f.stop();
@@ -78,8 +78,9 @@ test("the last upload is repeated after a failure, and after a lost response", a
 test("the last upload goes on when another member has written a frame with fewer entries", async () => {
   const f = await BackupFixture.start();
   await f.write(1);
-  await f.put(1);
   const source = sourceOfMember(f.running.member, { dataDir: DATA_DIR, walDir: undefined });
+  const atStart = [{ ...(await source.status()), role: "none" as const }];
+  await f.put(1);
   const behind = await source.status();
   await f.put(2);
   await f.until(f.running.member.stop());
@@ -87,7 +88,7 @@ test("the last upload goes on when another member has written a frame with fewer
     ...DEFAULT_TIMING,
     scratch: "/data/other",
   });
-  other.follow({ ...source, status: () => Promise.resolve(behind) });
+  other.follow({ ...source, status: () => Promise.resolve(atStart.pop() ?? behind) });
   await f.until(other.close());
   assert.equal((await f.restore()).revision, 3);
   await f.stop();

@@ -120,6 +120,7 @@ test("the writes of both sides are counted although the entries before the fork 
   await first.stop();
   const { objects } = first.store;
   const owner = await BackupFixture.start({ machine: first.running, objects, codec });
+  await owner.pass(9);
   await owner.write(2);
   const machine = machineOf(owner.running.disk.copy(), 2);
   const copy = await BackupFixture.start({ machine, objects, codec, member: ELSEWHERE });

@@ -136,3 +136,19 @@ test("a member that is cut off speaks neither for the backup nor for the cluster
   assert.match(withoutLeader, /backup\.db --endpoints=http:..m1/);
   assert.doesNotMatch(withoutLeader, /backup\.db --endpoints=http:..m2/);
 });
+
+test("members that find different backups at one URL are reported, and one that has only looked earlier is not", () => {
+  const seen = { timeline: 1, timelineId: "a", index: 50, ageSeconds: 30 };
+  const none = { timeline: 0, timelineId: "", index: 0 };
+  for (const [change, differs] of [
+    [{ ...none, ageSeconds: 5 }, true],
+    [{ index: 40, ageSeconds: 5 }, true],
+    [{ timelineId: "b", ageSeconds: 40 }, true],
+    [{ ...none, ageSeconds: 31 }, false],
+    [{ index: 40, ageSeconds: 40 }, false],
+    [{ index: 60, ageSeconds: 5 }, false],
+  ] as const) {
+    const codes = judge({ seen }, { seen: { ...seen, ...change } }, {}).findings.map(({ code }) => code);
+    assert.deepEqual(codes, differs ? ["backup-stores-differ"] : [], JSON.stringify(change));
+  }
+});

@@ -137,7 +137,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["it is behind the backup, and another one is not", [leaderless(1, 20), silent(2)], "start", backup("behind")],
   ["a majority is behind the backup", [leaderless(1, 20), returning(2)], BEHIND, backup("behind")],
   ["the same, and one of them runs", [leaderless(1, 20), leaderless(2)], BEHIND, backup("behind")],
-  ["the flag, and it is behind the backup", gone, BEHIND, { ...flag, ...backup("behind") }],
+  ["the flag, and it is behind the backup", gone, "skip-force", { ...flag, ...backup("behind") }],
   ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
   ["the backup has gone on without it", gone, BEHIND, listing("behind", "1")],
   [

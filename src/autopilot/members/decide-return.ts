@@ -297,9 +297,11 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   if (isLagging && holders.length > 0) return undefined;
   if (isMember && end.memberIds !== undefined && !isMajority(facts, end.memberIds))
     return wait("shows that the cluster has gone on without a majority of its voters");
+  // Once a person has set one member aside, the same command must work on the others.
   if (isLagging && !answers.some((each) => isEmpty(each) && each.report!.givenUp?.clusterId === own.clusterId))
     return isEarly(facts) ? AWAITS_NEWER : { ...decideLeaderless(facts, backup), changedAt: end.at };
-  if (force !== "order") return wait("has entries that this member lacks");
+  if (force === "flag") return { kind: "skip-force", reason: "the backup has entries that this member lacks" };
+  if (force === undefined) return wait("has entries that this member lacks");
   if (caughtUpTo === undefined && failure === undefined) return { kind: "catch-up" };
   if (end.index > (caughtUpTo ?? Infinity)) return cutOff(`still writes to the backup at ${backup.url}`);
   const why = failure?.detail ?? "a part of them cannot be read";

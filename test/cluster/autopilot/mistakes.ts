@@ -81,7 +81,7 @@ const volumeReturns = onCluster({ size: 1, hasBackup: true }, async ({ fleet, op
   assert.deepEqual(foldersOf(m1), ["kept"]);
 });
 
-/** The machine of a single member is rolled back to a snapshot; later its files are destroyed. Neither needs a command. */
+/** The machine of a single member is rolled back to a snapshot; later its files are destroyed. Both times it gets the backup's state only by a command. */
 const oldAndDestroyed = onCluster({ size: 1, hasBackup: true }, async ({ fleet, writes, machines: [m1] }) => {
   const { dataDir } = m1.config;
   await m1.end("SIGTERM");
@@ -92,6 +92,8 @@ const oldAndDestroyed = onCluster({ size: 1, hasBackup: true }, async ({ fleet, 
   await m1.end("SIGTERM");
   mount(`${dataDir}.copy`, m1);
   m1.start();
+  await m1.waits("behind-backup");
+  assert.match((await m1.order("set-aside", "--yes")).stdout, /loses\s+no\s+client\s+write/);
   await writes.check(m1);
   await writes.add(m1);
   await untilBackedUp(fleet);
@@ -99,8 +101,10 @@ const oldAndDestroyed = onCluster({ size: 1, hasBackup: true }, async ({ fleet, 
   for (const file of ["snap/db", "wal/0000000000000000-0000000000000000.wal"])
     truncateSync(join(dataDir, "member", file));
   m1.start();
+  await m1.waits("would-lose");
+  await m1.order("set-aside", "--yes");
   await writes.check(m1);
-  assert.deepEqual(foldersOf(m1), ["kept"]);
+  assert.deepEqual(foldersOf(m1), ["kept", "kept"]);
 });
 
 /** Two disks are lost, and the survivor was down for the last writes. The command is run while it is still stopped. */

@@ -5,10 +5,13 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { until } from "../../src/base/testing/until.js";
 import { utf8FromText } from "../../src/base/text.js";
 import { Walnut } from "../../src/embedding/index.js";
+import { openWal } from "../../src/storage/wal/index.js";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
+import { freePort } from "../support/ports.js";
 
 const KEYS = 100;
 const PAGE = 4096;
@@ -157,4 +160,22 @@ test("a member of a larger cluster is not called healthy alone, and not salvaged
   const alone = await run("doctor a");
   assert.deepEqual([alone.code, /^Healthy: /m.test(alone.stdout)], [0, true]);
   assert.equal(exportedCount(await run("export a")), keptCount);
+});
+
+test("the only voter beside a learner keeps an entry whose commit is not in its log", async () => {
+  const server = await Walnut.start({ dataDir: join(folder, "voter"), member: { segmentBytes: 64 * 1024 } });
+  await run(`put large-key ${"x".repeat(2_000)} --endpoints=${server.clientUrls[0]!}`);
+  const added = await run(
+    `member add b --learner --peer-urls=http://127.0.0.1:${await freePort()} --endpoints=${server.clientUrls[0]!}`,
+  );
+  await server.stop();
+  assert.equal(added.code, 0, added.stderr);
+  const { writer, contents } = await openWal(nodePlatform(), join(folder, "voter/member/wal"), { index: 0, term: 0 });
+  const index = contents.entries.length + 1;
+  await writer.save(undefined, [{ type: 0, term: contents.hardState.term, index, data: new Uint8Array(0) }]);
+  await writer.close();
+  zeroPageOf("large-key", `voter/${DB}`);
+  const { code, stdout, stderr } = await run("db salvage voter --accept-loss --json -o voter.db");
+  assert.equal(code, 0, stderr);
+  assert.equal((JSON.parse(stdout) as { index: number }).index, index);
 });

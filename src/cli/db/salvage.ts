@@ -17,7 +17,7 @@ import {
   salvageLines,
   withSalvage,
 } from "../../recovery/salvage/index.js";
-import { historyOf } from "../../recovery/verdict/judge.js";
+import { historyOf, isOnlyVoter } from "../../recovery/verdict/judge.js";
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.js";
 import { appendDigest } from "../../recovery/replay/recover.js";
@@ -95,8 +95,9 @@ async function optionsOf(platform: NodePlatform, given: string, { walDir }: Salv
   });
   const options = salvageOptionsOf(facts);
   const history = historyOf(facts);
-  // The only member has committed whatever is in its log.
-  return { ...options, upTo: options.cluster?.members.length === 1 ? history?.lastIndex : history?.hardState.commit };
+  // The only voter has committed whatever is in its log.
+  const isAlone = options.cluster?.members.length === 1 || isOnlyVoter(facts);
+  return { ...options, upTo: isAlone ? history?.lastIndex : history?.hardState.commit };
 }
 
 /** Returns the path of the list of keys, if there is one. */

@@ -400,8 +400,8 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
   return { entries: end === 0 ? null : { low: 1, high: end }, reason: `no db is usable, and ${log}` };
 }
 
-/** It acknowledges a write before a learner has it. */
-function isOnlyVoter(facts: DirectoryFacts): boolean {
+/** Whether the member is the only voter: it acknowledges a write before a learner has it. */
+export function isOnlyVoter(facts: DirectoryFacts): boolean {
   const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);
   // Without a log, the remains of db may be those of the voter.
   const owner = identityOf(facts).member === null && facts.remains !== undefined ? voters[0] : ownerOf(facts);

@@ -95,7 +95,7 @@ async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promis
       onProgress?.({ phase: "base", bytesDone, bytesTotal }),
     );
   }
-  const machine = await StateMachine.open(d, database);
+  const machine = await StateMachine.open(d, database, options.walFolder);
   try {
     const target = new Target(machine, options);
     const end = await applyLog(d, machine, options, target);

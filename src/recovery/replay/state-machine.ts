@@ -10,7 +10,7 @@ import { mebibytes } from "../../base/units.js";
 import { configurationAfter } from "../../storage/membership/forced-voter.js";
 import { Membership } from "../../storage/membership/membership.js";
 import type { MemberAttributes } from "../../storage/membership/member.js";
-import { confStateOfMembers, readMembership } from "../../storage/membership/stored-members.js";
+import { readMembership } from "../../storage/membership/stored-members.js";
 import { Backend, makeBoltEngine, OperationCounts } from "../../storage/mvcc/index.js";
 import type { FileMemory } from "../../base/platform/file-memory.js";
 import { silentLog, type Clock, type Disk } from "../../base/platform/index.js";
@@ -25,6 +25,8 @@ import { EntryRun } from "../../server/member/tables/entry-run.js";
 import { ReadGate } from "../../server/member/tables/read-gate.js";
 import type { Outcome } from "../../server/member/tables/outcome.js";
 import { openTables, type Tables } from "../../server/member/tables/tables.js";
+import { salvageHistory } from "../../storage/wal/history.js";
+import { confStateOfDatabase, isContradictory } from "./configuration.js";
 
 /** Small, because the file is written from front to back, and the process may have little memory. */
 const CACHE_BYTES = mebibytes(16);
@@ -71,7 +73,7 @@ export class StateMachine {
   /** Set while compactions must not remove anything. */
   #releaseHistory: (() => void) | undefined;
 
-  private constructor(clock: Clock, tables: Tables, memory: FileMemory | undefined) {
+  private constructor(clock: Clock, tables: Tables, memory: FileMemory | undefined, confState: ConfState) {
     this.#clock = clock;
     this.#memory = memory;
     this.tables = tables;
@@ -107,7 +109,7 @@ export class StateMachine {
       {
         index: progress.consistentIndex,
         term: progress.term,
-        confState: progress.confState ?? confStateOfMembers(membership.members()), // none before etcd 3.5
+        confState,
         progress,
       },
       { quotaBytes: undefined, forcedAt: Infinity }, // the keys matter, not the voters
@@ -118,10 +120,14 @@ export class StateMachine {
   /**
    * Opens the tables in `path`, and creates the file when it is missing. It is synced only by `close`.
    *
-   * @param log receives what the tables report while they are read
+   * @param walFolder the log that continues the file; it decides if the file contradicts itself about the members
    * @throws MvccError, BoltError for a damaged file
    */
-  static async open({ disk, clock, openFileMemory }: StateMachineDependencies, path: string): Promise<StateMachine> {
+  static async open(
+    { disk, clock, openFileMemory }: StateMachineDependencies,
+    path: string,
+    walFolder?: string,
+  ): Promise<StateMachine> {
     const d = { disk, clock, log: silentLog };
     const backend = await Backend.open(d, path, {
       engine: SCRATCH_ENGINE,
@@ -139,7 +145,9 @@ export class StateMachine {
       };
       const counts = new OperationCounts();
       const tables = await openTables(d, options, backend, NO_TOKENS, ignore, ignore, counts);
-      return new StateMachine(clock, tables, memory);
+      const stored = { ...loadProgress(backend), members: readMembership(backend).members };
+      const log = walFolder !== undefined && isContradictory(stored) ? await salvageHistory(d, walFolder) : undefined;
+      return new StateMachine(clock, tables, memory, confStateOfDatabase(stored, log?.history));
     } catch (error) {
       await backend.close().catch(ignore); // the first failure is the one to report
       memory?.close();

@@ -10,7 +10,7 @@ import { v2StoreAt } from "../restore/v2-content.js";
 import { equalBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
-import { confStateOfMembers } from "../../storage/membership/stored-members.js";
+import { confStateOfDatabase } from "../replay/configuration.js";
 import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../base/platform/index.js";
 import type { ConfState, Entry, HardState, Snapshot } from "../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../base/proto/wal.js";
@@ -29,7 +29,6 @@ import {
 import { MemberError } from "../../server/member/errors.js";
 import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
-import { memberIds } from "../../server/member/start/force-new-cluster.js";
 import { copyDatabaseFile, type Layout } from "../../storage/data-directory/index.js";
 import { historyOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
@@ -260,7 +259,7 @@ async function writeLog(
     const { index, reach } = recovery;
     const state = hardStateOf(facts, content);
     if (index > 0) {
-      await wal.saveSnapshot({ index, term: termOf(facts, index, content), confState: confStateOf(content!) });
+      await wal.saveSnapshot({ index, term: termOf(facts, index, content), confState: confStateOf(facts, content!) });
     }
     await wal.save({ ...state, commit: index }, []); // before the entries, whose terms it covers
     if (reach > index) await copyEntries(platform, facts, wal, index, reach);
@@ -351,13 +350,9 @@ async function makeSnapshot(
   const records = ownRecords(platform, facts, before?.metadata.index ?? 0);
   const v2 = await v2StoreAt(before, records, Math.min(index, historyOf(facts)?.hardState.commit ?? 0));
   const data = new SnapshotData(v2).encode({ members, removed, clusterVersion });
-  return { metadata: { index, term: termOf(facts, index, content), confState: confStateOf(content) }, data };
+  return { metadata: { index, term: termOf(facts, index, content), confState: confStateOf(facts, content) }, data };
 }
 
-/** A restored `db` has the configuration of the old cluster until the members change. */
-function confStateOf({ confState, members }: DatabaseContent): ConfState {
-  const ofMembers = confStateOfMembers(members);
-  if (confState === undefined || confState.voters.length === 0) return ofMembers;
-  const ids = memberIds(confState, []);
-  return members.length === 0 || members.some(({ id }) => ids.includes(id)) ? confState : ofMembers;
+function confStateOf(facts: DirectoryFacts, content: DatabaseContent): ConfState {
+  return confStateOfDatabase({ ...content, consistentIndex: content.facts.consistentIndex }, historyOf(facts));
 }

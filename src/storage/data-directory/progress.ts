@@ -11,8 +11,9 @@ export interface AppliedIndex {
   readonly term: number;
 }
 
-/** That entry, and the voters and learners after it. */
+/** That entry, and the stored configuration. */
 export interface Progress extends AppliedIndex {
+  /** After a restore it describes the old cluster: `confStateOfDatabase` gives the actual voters. */
   readonly confState: ConfState | undefined;
 }
 

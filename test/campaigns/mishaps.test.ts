@@ -19,16 +19,18 @@ const CLUSTER_MISHAPS = 4;
 function chooseNumbers(): number[] {
   const numbers: number[] = [];
   for (let number = 0, ofCluster = 0; numbers.length < MISHAPS; number++) {
-    const { members, name } = recipeOf(number);
+    const { members, name, past } = recipeOf(number);
+    if (past !== undefined) continue; // left to the campaign: each needs a further cluster
     if (members === 1 || (name === "walnut-aged-3" && ofCluster++ < CLUSTER_MISHAPS)) numbers.push(number);
   }
   return numbers;
 }
 
-test("two thirds of the campaign's directories are aged, and two fifths are of clusters", () => {
+test("two thirds of the campaign's directories are aged, two fifths are of clusters, and one third was restored or forced", () => {
   const recipes = Array.from({ length: 900 }, (_, number) => recipeOf(number));
   assert.equal(recipes.filter(({ isAged }) => isAged).length, 600);
   assert.equal(recipes.filter(({ members }) => members > 1).length, 360);
+  assert.equal(recipes.filter(({ past }) => past !== undefined).length, 300);
 });
 
 test(

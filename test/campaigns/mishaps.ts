@@ -1,9 +1,10 @@
 /**
  * Lets mishaps happen to data directories of etcd and Walnut, and compares what a start then does with what was recorded.
  *
- *     npm run campaign -- mishaps [--mishaps 1000] [--seed S] [--only N] [--folder DIR]
+ *     npm run campaign -- mishaps [--mishaps 1000] [--seed S] [--only N] [--origins REGEXP] [--folder DIR]
  *
- * `--only N` repeats one case, `--only N,M` several. `--folder DIR` keeps the recorded directories and the copies of failed cases there, and uses them again.
+ * `--only N` repeats one case, `--only N,M` several. `--origins` runs only the cases whose directory has such a name, as in `restored|forced`.
+ * `--folder DIR` keeps the recorded directories and the copies of failed cases there, and uses them again.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,6 +12,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../support/random.js";
 import { runCampaign } from "./mishaps/campaign.js";
+import { recipeOf } from "./mishaps/origins.js";
 import { summarize } from "./mishaps/summary.js";
 import type { CaseReport } from "./mishaps/worker.js";
 
@@ -19,6 +21,7 @@ const { values } = parseArgs({
     mishaps: { type: "string", default: "1000" },
     seed: { type: "string" },
     only: { type: "string" },
+    origins: { type: "string", default: "" },
     folder: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
@@ -26,8 +29,9 @@ const { values } = parseArgs({
 const seed = chooseSeed(values.seed);
 const count = Number(values.mishaps);
 const folder = values.folder === undefined ? mkdtempSync(join(tmpdir(), "walnut-mishaps-")) : resolve(values.folder);
-const numbers =
+const allNumbers =
   values.only === undefined ? Array.from({ length: count }, (_, i) => i) : values.only.split(",").map(Number);
+const numbers = allNumbers.filter((number) => new RegExp(values.origins).test(recipeOf(number).name));
 const reports: CaseReport[] = [];
 const began = performance.now();
 let failed = 0;

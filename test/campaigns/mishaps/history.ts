@@ -194,6 +194,11 @@ export class Recorder {
     this.#revisions.push({ revision: this.revision + 1, index: (await client.status()).appliedIndex, changes });
   }
 
+  /** A restore begins a new log, so all revisions so far come before its first entry. */
+  onRestored(): void {
+    for (const [i, each] of this.#revisions.entries()) this.#revisions[i] = { ...each, index: 0 };
+  }
+
   /** Compacts the history, except for this many revisions. */
   async compact(client: EtcdClient, kept: number): Promise<void> {
     this.#compactRevision = this.revision - kept;

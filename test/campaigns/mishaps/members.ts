@@ -15,6 +15,7 @@ export interface StorageSettings {
   readonly segmentBytes?: number;
   /** etcd purges the others when it starts. */
   readonly segmentsKept?: number;
+  readonly forceNewCluster?: boolean;
 }
 
 /** Time between heartbeats, and without a leader until an election: short, because all members share this machine. */
@@ -46,6 +47,7 @@ export function etcdMembers(release: EtcdRelease, settings: StorageSettings): St
         `--max-wals=${settings.segmentsKept ?? 0}`,
         "--bcrypt-cost=4",
         "--unsafe-no-fsync",
+        ...(settings.forceNewCluster === true ? ["--force-new-cluster"] : []),
       ],
     });
     return {

@@ -16,7 +16,7 @@ import type { EtcdClient } from "../../support/client.js";
 import { all, eventually } from "../../support/cluster.js";
 import { freePort } from "../../support/ports.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import type { MemberConfig } from "../../support/servers.js";
+import { peerUrl, type MemberConfig } from "../../support/servers.js";
 import { run } from "../../support/tools.js";
 import { lastRevisionIn } from "./damage/pages.js";
 import { databaseAt, memberAt } from "./damage/scene.js";
@@ -31,6 +31,8 @@ export interface Recipe {
   /** The server that writes the first part, and the one that continues after the backup. */
   readonly servers: readonly ["etcd" | "walnut", "etcd" | "walnut"];
   readonly isAged: boolean;
+  /** How the cluster was made from one of the other size. The first member keeps its ID. */
+  readonly past?: "restored" | "forced";
 }
 
 /** The recorded directories of one cluster. */
@@ -59,12 +61,12 @@ const SETTINGS: StorageSettings = { snapshotCount: 25, catchUpEntries: 5 };
 const SEGMENT_BYTES = 6_000;
 const KEYS = { young: 30, aged: 300 } as const;
 /** Writes in each part of a directory's life. */
-const WRITES = { beforeOldSnapshot: 10, aging: 30, beforeBackup: 30, beforeTransfer: 45, last: 14 } as const;
+const WRITES = { inPast: 5, beforeOldSnapshot: 10, aging: 30, beforeBackup: 30, beforeTransfer: 45, last: 14 } as const;
 /** Revisions that a compaction leaves. */
 const KEPT = { young: 42, aged: 10 } as const;
 const WITHIN_MS = 60_000;
 
-/** The recipes, each with its number of cases among 30: two thirds are aged, and two fifths are clusters. */
+/** The recipes, each with its number of cases among 45: two thirds are aged, two fifths are clusters, and one third has a past. */
 const RECIPES: readonly (readonly [cases: number, recipe: Recipe])[] = [
   [6, { name: "etcd-aged-1", members: 1, servers: ["etcd", "etcd"], isAged: true }],
   [6, { name: "walnut-aged-1", members: 1, servers: ["walnut", "walnut"], isAged: true }],
@@ -76,6 +78,12 @@ const RECIPES: readonly (readonly [cases: number, recipe: Recipe])[] = [
   [2, { name: "etcd-after-walnut-1", members: 1, servers: ["walnut", "etcd"], isAged: false }],
   [2, { name: "etcd-3", members: 3, servers: ["etcd", "etcd"], isAged: false }],
   [2, { name: "walnut-3", members: 3, servers: ["walnut", "walnut"], isAged: false }],
+  [2, { name: "etcd-restored-aged-1", members: 1, servers: ["etcd", "etcd"], isAged: true, past: "restored" }],
+  [3, { name: "walnut-restored-1", members: 1, servers: ["walnut", "walnut"], isAged: false, past: "restored" }],
+  [3, { name: "etcd-restored-aged-3", members: 3, servers: ["etcd", "etcd"], isAged: true, past: "restored" }],
+  [3, { name: "walnut-restored-aged-3", members: 3, servers: ["walnut", "walnut"], isAged: true, past: "restored" }],
+  [2, { name: "etcd-forced-1", members: 1, servers: ["etcd", "etcd"], isAged: false, past: "forced" }],
+  [2, { name: "walnut-forced-aged-1", members: 1, servers: ["walnut", "walnut"], isAged: true, past: "forced" }],
 ];
 /** In turns, so that any run of cases has about these shares. */
 const ROUND = Array.from({ length: Math.max(...RECIPES.map(([cases]) => cases)) }, (_, turn) =>
@@ -124,18 +132,24 @@ function readOrigin(folder: string): Origin {
   return { ...(JSON.parse(readFileSync(join(folder, "origin.json"), "utf8")) as Omit<Origin, "folder">), folder };
 }
 
-function starterOf(server: "etcd" | "walnut", isAged: boolean): StartMember {
-  if (server === "walnut") return walnutMembers({ ...SETTINGS, segmentBytes: SEGMENT_BYTES });
-  return etcdMembers(etcd("newest"), isAged ? { ...SETTINGS, segmentsKept: 1 } : SETTINGS);
+function starterOf(server: "etcd" | "walnut", isAged: boolean, forceNewCluster = false): StartMember {
+  const settings = { ...SETTINGS, forceNewCluster };
+  if (server === "walnut") return walnutMembers({ ...settings, segmentBytes: SEGMENT_BYTES });
+  return etcdMembers(etcd("newest"), isAged ? { ...settings, segmentsKept: 1 } : settings);
 }
 
-async function write(folder: string, recipe: Recipe, random: SeededRandom): Promise<void> {
+async function newSeats(folder: string, first: number, last: number): Promise<MemberConfig[]> {
   const seats: MemberConfig[] = [];
-  for (let i = 1; i <= recipe.members; i++) {
+  for (let i = first; i <= last; i++) {
     const name = `m${i}`;
     const dataDir = join(folder, "written", name);
     seats.push({ name, dataDir, clientPort: await freePort(), peerPort: await freePort() });
   }
+  return seats;
+}
+
+async function write(folder: string, recipe: Recipe, random: SeededRandom): Promise<void> {
+  const seats = await newSeats(folder, 1, recipe.members);
   mkdirSync(join(folder, "written"), { recursive: true });
   const { isAged, servers } = recipe;
   const age = isAged ? "aged" : "young";
@@ -146,8 +160,9 @@ async function write(folder: string, recipe: Recipe, random: SeededRandom): Prom
     for (const { name } of seats) Object.values(memberAt(join(folder, copy, name))).forEach(shortenFiles);
   };
   try {
+    if (recipe.past !== undefined) await writePast(folder, recipe, recorder, seats);
     await cluster.start(seats);
-    await recorder.prepare(cluster.client);
+    if (recipe.past === undefined) await recorder.prepare(cluster.client);
     if (isAged) await recorder.fill(cluster.client);
     await recorder.write(cluster.client, WRITES.beforeOldSnapshot);
     await cluster.save(savedSnapshotOf({ folder }, "old"));
@@ -183,6 +198,46 @@ async function write(folder: string, recipe: Recipe, random: SeededRandom): Prom
   } finally {
     await cluster.stop();
   }
+}
+
+/** Runs the former cluster, and makes the directories of `seats` from it. */
+async function writePast(
+  folder: string,
+  { past, servers: [server] }: Recipe,
+  recorder: Recorder,
+  seats: readonly MemberConfig[],
+): Promise<void> {
+  const former = [seats[0]!, ...(seats.length === 1 ? await newSeats(folder, 2, 3) : [])];
+  const cluster = new OriginalCluster(starterOf(server, false), former);
+  const snapshot = join(folder, "former.db");
+  try {
+    await cluster.start(former);
+    await recorder.prepare(cluster.client);
+    await recorder.write(cluster.client, WRITES.inPast);
+    await cluster.save(snapshot);
+    await cluster.client.call("Txn", { failure: [{ request_put: { key: Buffer.from("none") } }] }); // syncs the commit of the last write
+  } finally {
+    await cluster.stop();
+  }
+  for (const { dataDir } of former.slice(past === "forced" ? 1 : 0)) rmSync(dataDir, { recursive: true });
+  if (past === "forced") return (await starterOf(server, false, true)(seats[0]!, seats)).stop();
+  for (const seat of seats) await restore(snapshot, seat, seats);
+  recorder.onRestored();
+}
+
+/** With etcdutl, whose files are the same as those of Walnut's restore. */
+async function restore(snapshot: string, seat: MemberConfig, seats: readonly MemberConfig[]): Promise<void> {
+  const words = [
+    "snapshot",
+    "restore",
+    snapshot,
+    `--name=${seat.name}`,
+    `--data-dir=${seat.dataDir}`,
+    `--initial-cluster=${seats.map((each) => `${each.name}=${peerUrl(each)}`).join()}`,
+    `--initial-advertise-peer-urls=${peerUrl(seat)}`,
+  ];
+  const { code, stderr } = await run(etcd("newest").etcdutl, words);
+  assert.equal(code, 0, stderr);
 }
 
 /** Compacts the history, and writes until the start of the log is purged. */

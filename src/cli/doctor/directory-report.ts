@@ -16,6 +16,7 @@ import {
 } from "../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { describeLoss, type WayOut } from "../../tools/doctor/directory/ways-out.js";
+import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.js";
 import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/index.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { counted } from "../print/print.js";
@@ -85,6 +86,12 @@ export function verdictText(
   const known = parts.facts.map(({ name, text }) => `  ${name.padEnd(11)}${text}`);
   const lines = [`${facts.directory}  ${parts.owner}`, "", ...known, ...past, "", ...parts.summary];
   return [...lines, ...(isCompared ? [] : quorumAdvice(facts, verdict)), ...waysText(ways)];
+}
+
+/** The line on the continuous backup, which follows those on the files. */
+export function backupLines(backup: KnownBackup | undefined): string[] {
+  if (backup === undefined) return [];
+  return [`  backup     entries up to ${backup.index} in ${backup.path}; the verdict below counts only the files`];
 }
 
 /** Each way after an empty line. */

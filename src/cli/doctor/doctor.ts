@@ -20,10 +20,13 @@ import type { Layout } from "../../storage/data-directory/index.js";
 import type { Owner } from "../../recovery/verdict/read-file-system.js";
 import { MisplacedError, readWithNearbyFolders } from "../../tools/doctor/directory/elsewhere/find.js";
 import { clusterWays } from "../../tools/doctor/directory/ways/new-cluster.js";
+import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.js";
 import { withoutEndpointsVariable } from "../../tools/doctor/directory/ways/way-out.js";
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
 import { fixDirectory } from "../../tools/doctor/directory/fix.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
+import { cleanEnvironment } from "../environment.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
@@ -34,7 +37,7 @@ import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
 import { clusterJson, clusterText } from "./members-report.js";
 import { pastLines, readIncidents } from "./directory-events.js";
 import { whyNotFixed } from "./fix.js";
-import { verdictJson, verdictText } from "./directory-report.js";
+import { backupLines, verdictJson, verdictText } from "./directory-report.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
   healthy: 0,
@@ -49,6 +52,7 @@ const EXIT_FAILED = 1;
 const FIX_ROUNDS = 2;
 
 interface DoctorOptions extends ClusterFlags {
+  readonly clusterDir?: string;
   readonly walDir?: string;
   readonly noSearch: boolean;
   readonly fix: boolean;
@@ -172,8 +176,23 @@ async function compare(
   );
 }
 
+/** The store is asked only if there are ways out to rank. */
+async function backupsOf(
+  platform: NodePlatform,
+  { examined, clusters }: JudgedTogether,
+  options: DoctorOptions,
+): Promise<Map<Examined["facts"], KnownBackup>> {
+  const clusterDir = maybeClusterDir(options.clusterDir, cleanEnvironment());
+  const isNeeded =
+    examined.some(({ verdict }) => verdict.kind === "rebuildable" || verdict.kind === "lossy") ||
+    clusters.some((cluster) => clusterWays(cluster).length > 0);
+  if (clusterDir === undefined || !isNeeded) return new Map();
+  const directories = examined.map(({ facts }) => facts);
+  return (await import("./known-backup.js")).findBackups(platform, clusterDir, directories);
+}
+
 async function report(
-  { disk }: NodePlatform,
+  platform: NodePlatform,
   { examined, clusters }: JudgedTogether,
   allDone: Done,
   salvaged: Salvaged,
@@ -182,15 +201,20 @@ async function report(
 ): Promise<void> {
   const forShell = (ways: WayOut[]): WayOut[] =>
     process.env["ETCDCTL_ENDPOINTS"] === undefined ? ways : ways.map(withoutEndpointsVariable);
+  const { disk } = platform;
+  const backups = await backupsOf(platform, { examined, clusters }, options);
+  const waysOfCluster = (cluster: (typeof clusters)[number]): WayOut[] =>
+    forShell(clusterWays(cluster, cluster.members.flatMap(({ facts }) => backups.get(facts) ?? [])[0]));
   for (const [position, each] of examined.entries()) {
     const { facts, verdict } = each;
     const done = allDone.get(facts.directory) ?? [];
     const cluster = clusters.find(({ members }) => members.includes(each));
-    const ways = forShell(waysOut(facts, verdict, inferOwner(facts, examined)));
+    const backup = backups.get(facts);
+    const ways = forShell(waysOut(facts, verdict, inferOwner(facts, examined), backup));
     const incidents = await readIncidents(disk, cluster?.members ?? [each]);
     const notFixed = options.fix && done.length === 0 ? whyNotFixed(each, hasFailed) : null;
     if (options.json) {
-      const together = cluster === undefined ? {} : { together: clusterJson(cluster, forShell(clusterWays(cluster))) };
+      const together = cluster === undefined ? {} : { together: clusterJson(cluster, waysOfCluster(cluster)) };
       const fixed = options.fix ? { done, notFixed } : {};
       const salvage = salvaged.get(facts.directory);
       print(
@@ -205,12 +229,13 @@ async function report(
     }
     if (position > 0) print("");
     const outcome = notFixed === null ? done : [notFixed];
-    const text = verdictText(facts, verdict, ways, cluster !== undefined, cluster ? [] : pastLines(incidents));
+    const further = [...backupLines(backup), ...(cluster ? [] : pastLines(incidents))];
+    const text = verdictText(facts, verdict, ways, cluster !== undefined, further);
     print(...outcome, ...(outcome.length > 0 ? [""] : []), ...text);
   }
   for (const cluster of options.json ? [] : clusters) {
     const past = pastLines(await readIncidents(disk, cluster.members));
-    print(...past, "", ...clusterText(cluster, forShell(clusterWays(cluster))));
+    print(...past, "", ...clusterText(cluster, waysOfCluster(cluster)));
   }
 }
 

@@ -112,7 +112,7 @@ async function askAgain(client: ClientOptions | undefined, indexMax: number): Pr
 }
 
 /** The file that `walnut.yml` names, the folder's own, or that of the variable. A backup that is not encrypted needs none. */
-function maybeIdentityIn(folder: ClusterDir): string | undefined {
+export function maybeIdentityIn(folder: ClusterDir): string | undefined {
   const files = [readConfiguration(folder).given.get("backup-identity-file"), folder.pathOf(FILES.backupKey)];
   return files.find((path) => path !== undefined && existsSync(path)) ?? cleanEnvironment()[IDENTITY_VARIABLE];
 }

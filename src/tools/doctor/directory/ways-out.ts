@@ -11,9 +11,10 @@ import { adviceFor } from "../../../recovery/verdict/other-location.js";
 import type { Recovery, Verdict } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { fromFlags, laterWritesWays, newClusterWays, salvageLoss } from "./salvage/ways.js";
-import { restoreWays } from "./ways/alone.js";
+import { restoreWays, withBackupWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
+import type { KnownBackup } from "./ways/new-directory.js";
 import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
 
 export { describeLoss, type WayOut } from "./ways/way-out.js";
@@ -25,7 +26,7 @@ export { describeLoss, type WayOut } from "./ways/way-out.js";
  *
  * @param inferred the member of a directory that does not name it, from `inferOwner`
  */
-export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Member): WayOut[] {
+export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Member, backup?: KnownBackup): WayOut[] {
   const { refusal, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return [];
   if (facts.elsewhere !== undefined)
@@ -41,21 +42,33 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Memb
   if (refusal?.code === "DATA_DIR_UNUSABLE" || conditionOf(conditions, "owner")) return [ownerWay(facts)];
   const full = conditionOf(conditions, "disk-full");
   if (full !== undefined) return spaceWays(facts, verdict, full.folder);
-  const ways = damageWays(facts, verdict, inferred);
+  const ways = damageWays(facts, verdict, inferred, backup);
   const alarm = conditionOf(conditions, "alarm");
   const isAlarmNext = alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
   return byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways);
 }
 
-function damageWays(facts: DirectoryFacts, verdict: Verdict, inferred: Member | undefined): WayOut[] {
+function damageWays(
+  facts: DirectoryFacts,
+  verdict: Verdict,
+  inferred: Member | undefined,
+  backup?: KnownBackup,
+): WayOut[] {
   const { starts, kind, memberCount, conditions } = verdict;
   // Replacing the wrong member would lose the right content.
   if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
   const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
-  if (memberCount <= 1)
-    return [...repairs, ...startWays(verdict), ...laterWritesWays(facts, verdict), ...restoreWays(facts, verdict)];
+  if (memberCount <= 1) {
+    const ways = [
+      ...repairs,
+      ...startWays(verdict),
+      ...laterWritesWays(facts, verdict),
+      ...restoreWays(facts, verdict),
+    ];
+    return backup === undefined ? ways : withBackupWays(facts, verdict, ways, backup);
+  }
   return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
 }
 

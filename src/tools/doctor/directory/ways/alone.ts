@@ -1,15 +1,26 @@
 /** The ways out for a cluster of one that make a new directory: from `db`, the log or a backup. Pure. */
+import { joinPath } from "../../../../base/platform/index.js";
+import { shellPath, shellWord } from "../../../../base/shell-word.js";
 import {
   historyOf,
+  identityOf,
   isDatabaseForeign,
+  lastKnownIndex,
   lossAfter,
   membersOf,
   type Verdict,
 } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
-import { reachOfLogAlone } from "../../../../storage/wal/history.js";
-import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
-import { commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
+import { reachFrom, reachOfLogAlone } from "../../../../storage/wal/history.js";
+import {
+  recoverCommand,
+  restoreCommands,
+  UNKNOWN_SEAT,
+  unusedPath,
+  type KnownBackup,
+  type SnapshotSource,
+} from "./new-directory.js";
+import { behindBackup, commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
 
 const BACKUP = "BACKUP";
 
@@ -23,6 +34,54 @@ export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const reach = recovery?.reach ?? reachOfLogAlone(historyOf(facts));
   const fromLog = recovery === undefined && reach > 0 ? [recoverFromLog(facts, reach)] : [];
   return [...recoverFromBackup(facts, reach), ...fromDb, ...fromLog, restoreBackup(facts, reach)];
+}
+
+/** Adds the ways through the continuous backup to those that the files give. */
+export function withBackupWays(
+  facts: DirectoryFacts,
+  { lost }: Verdict,
+  ways: WayOut[],
+  backup: KnownBackup,
+): WayOut[] {
+  const { path, index } = backup;
+  const end = lastKnownIndex(facts);
+  if (lost === null && index <= end) return ways;
+  const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
+  const isContinued = reach > index && !hasDamageWithin(facts, index, reach);
+  const restored: WayOut = {
+    action: "restore-backup",
+    title: `Restore the backup ${path}, which ends with entry ${index}`,
+    ...stateLoss(index > end ? { entries: null } : lossAfter(facts, index)),
+    ...restore(facts, backup, [], []),
+  };
+  // A snapshot file is worth looking for only if it can give more.
+  const others = (isContinued ? reach : index) < end ? ways : ways.filter(({ needs }) => needs !== "backup");
+  const continued = isContinued ? [continueBackup(facts, backup, reach)] : [];
+  return [...others.map((way) => behindBackup(way, end, index)), ...continued, restored];
+}
+
+function continueBackup(facts: DirectoryFacts, { path, flags, index }: KnownBackup, reach: number): WayOut {
+  const base = unusedPath(facts, joinPath(facts.directory, "base"), ".db");
+  const fetch = `walnut recover ${[path, ...flags].map(shellWord).join(" ")} --to end -o ${shellPath(base)}`;
+  const { command, source } = recoverCommand(facts, base, reach);
+  // With its old ID, the new cluster would seem to be behind its backup.
+  const token = `recovered-${identityOf(facts).cluster}`;
+  return {
+    action: "recover-base",
+    title: `Apply the log to the backup ${path}, which ends with entry ${index}. When the member runs, walnut doctor --cluster-dir shows how to resume the backup`,
+    ...stateLoss(lossAfter(facts, reach)),
+    ...restore(facts, source, [], [fetch, command], token),
+  };
+}
+
+/** `recover` stops at damage after its base, so each damaged place near these entries must be one that begins or ends their range. */
+function hasDamageWithin(facts: DirectoryFacts, low: number, high: number): boolean {
+  if (facts.log.state !== "damaged") return false;
+  const { segments, ranges, endsInDamage } = facts.log.history;
+  const first = segments.findLast(({ index }) => index <= low)?.name ?? "";
+  const late = facts.log.damage.filter(({ segment }) => segment >= first).length;
+  const gaps = Number(ranges[0]!.high < high) + ranges.filter((range) => range.low > high).length;
+  return late > gaps + Number(endsInDamage);
 }
 
 /** No file shows whether this state or a salvage has more of the keys right. */
@@ -56,12 +115,8 @@ function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
   const history = historyOf(facts);
   const last = history?.ranges.at(-1);
   if (history === undefined || last === undefined || last.high <= reach) return [];
-  // `recover` stops at damage after its base, so every damaged place must lie before the last range, or after it.
-  const damage = facts.log.state === "damaged" ? facts.log.damage : [];
-  const damaged = damage.length;
-  const first = history.segments.findLast(({ index }) => index <= last.low)?.name ?? "";
-  const late = damage.filter(({ segment }) => segment >= first).length;
-  if (late > Number(history.ranges.length > 1) + Number(history.endsInDamage)) return [];
+  if (hasDamageWithin(facts, last.low, last.high)) return [];
+  const damaged = facts.log.state === "damaged" ? facts.log.damage.length : 0;
   const backupIndexMin = Math.max(damaged > 0 ? last.low : last.low - 1, history.restoredAt + 1);
   // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
   const { command, source } = recoverCommand(facts, BACKUP, history.ranges.length > 1 ? last.high : "end");
@@ -94,10 +149,11 @@ function restore(
   source: SnapshotSource,
   remarks: readonly string[],
   before: readonly string[],
+  token?: string,
 ): Pick<WayOut, "commands" | "template"> {
   const [self] = membersOf(facts);
   const seat = self ?? UNKNOWN_SEAT;
-  const { make, install } = restoreCommands(facts, source, seat, [seat]);
+  const { make, install } = restoreCommands(facts, source, seat, [seat], token);
   const unknown = self === undefined ? ["Replace NAME and URLS with the name and the peer URLs of this member."] : [];
   return commandsOf([...remarks, ...unknown], [...before, ...make, ...install]);
 }

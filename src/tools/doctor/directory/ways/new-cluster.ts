@@ -4,13 +4,19 @@ import { historyOf, identityOf, membersOf, ownContentOf, ownerOf } from "../../.
 import { isRunning, type ClusterVerdict } from "../../../../recovery/verdict/members/judge-cluster.js";
 import { usableContentOf } from "../../../../recovery/verdict/members/read-comparison.js";
 import { accessClause, endpointsFlag } from "./membership.js";
-import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
-import { byLoss, commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "./way-out.js";
+import {
+  recoverCommand,
+  restoreCommands,
+  UNKNOWN_SEAT,
+  type KnownBackup,
+  type SnapshotSource,
+} from "./new-directory.js";
+import { behindBackup, byLoss, commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "./way-out.js";
 
 const ADD_OTHERS = "add the other members one at a time, each with an empty data directory";
 
 /** The way that loses least comes first. Empty unless the outlook is `check-others` or `no-majority`. */
-export function clusterWays(cluster: ClusterVerdict): WayOut[] {
+export function clusterWays(cluster: ClusterVerdict, backup?: KnownBackup): WayOut[] {
   const { outlook, members, sound } = cluster;
   if (outlook !== "check-others" && outlook !== "no-majority") return [];
   const byKept = (a: Examined, b: Examined): number => keptBy(cluster, b) - keptBy(cluster, a);
@@ -20,7 +26,12 @@ export function clusterWays(cluster: ClusterVerdict): WayOut[] {
     .sort(byKept)[0];
   const ways = survivor === undefined ? [] : [forceWay(cluster, survivor)];
   // The files of a running member must not be replaced.
-  return members.some(isRunning) ? ways : byLoss([...ways, restoreWay(cluster, source)]);
+  if (members.some(isRunning)) return ways;
+  if (backup === undefined || (source !== undefined && backup.index <= keptBy(cluster, source)))
+    return byLoss([...ways, restoreWay(cluster, source)]);
+  if (source !== undefined) ways.push(restoreWay(cluster, source));
+  const end = Math.max(...members.map(committedAt));
+  return byLoss([...ways.map((way) => behindBackup(way, end, backup.index)), restoreWay(cluster, undefined, backup)]);
 }
 
 /** The last entry that a member knows to be committed. */
@@ -33,8 +44,7 @@ function keptBy({ sound }: ClusterVerdict, member: Examined): number {
   return sound.includes(member) ? committedAt(member) : (usableContentOf(member)?.facts.consistentIndex ?? 0);
 }
 
-function lossFrom(cluster: ClusterVerdict, member: Examined): StatedLoss {
-  const kept = keptBy(cluster, member);
+function lossFrom(cluster: ClusterVerdict, kept: number): StatedLoss {
   const committed = Math.max(...cluster.members.map(committedAt));
   if (kept < committed) return stateLoss({ entries: { low: kept + 1, high: committed } });
   return losing("possible", `the writes after entry ${kept}, if there were any`);
@@ -47,14 +57,14 @@ function forceWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
   return {
     action: "force-new-cluster",
     title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). Check that it is the only member, then ${ADD_OTHERS}${accessClause(self)}`,
-    ...lossFrom(cluster, survivor),
+    ...lossFrom(cluster, keptBy(cluster, survivor)),
     needs: "running",
     commands: endpoints === "" ? [] : [`walnut member list ${endpoints}`],
   };
 }
 
 /** A new cluster of the members that are at hand, with the same names and URLs. @param source undefined for a backup */
-function restoreWay(cluster: ClusterVerdict, source: Examined | undefined): WayOut {
+function restoreWay(cluster: ClusterVerdict, source: Examined | undefined, backup?: KnownBackup): WayOut {
   const { members, memberCount, sound } = cluster;
   const listed = membersOf((source ?? members.find(({ facts }) => membersOf(facts).length > 0) ?? members[0]!).facts);
   const seats = members.flatMap(({ facts }) => {
@@ -67,15 +77,17 @@ function restoreWay(cluster: ClusterVerdict, source: Examined | undefined): WayO
   const isAll = seats.length >= listed.length && listed.length > 0;
   const founders = isAll ? listed : seats.map(({ self }) => self ?? UNKNOWN_SEAT);
   const recover = source !== undefined && sound.includes(source) ? recoverCommand(source.facts) : undefined;
-  const file: SnapshotSource = recover?.source ?? {
-    path: source?.facts.layout.dbPath ?? "BACKUP",
-    hasHash: source === undefined,
-  };
+  const file: SnapshotSource = backup ??
+    recover?.source ?? {
+      path: source?.facts.layout.dbPath ?? "BACKUP",
+      hasHash: source === undefined,
+    };
   // With the old token, an old member that comes back would be taken for one of the new cluster.
   const token = `restored-${cluster.id ?? "cluster"}`;
   const steps = seats.map(({ facts, self }) => restoreCommands(facts, file, self ?? UNKNOWN_SEAT, founders, token));
+  const kept = source === undefined ? backup?.index : keptBy(cluster, source);
   const remarks = [
-    ...(source === undefined ? ["Replace BACKUP with the path of the newest backup."] : []),
+    ...(kept === undefined ? ["Replace BACKUP with the path of the newest backup."] : []),
     ...seats
       .filter(({ self }) => self === undefined)
       .map(({ facts }) => `Replace NAME and URLS with the name and the peer URLs of the member of ${facts.directory}.`),
@@ -87,10 +99,10 @@ function restoreWay(cluster: ClusterVerdict, source: Examined | undefined): WayO
   ];
   return {
     action: "new-cluster",
-    title: `Make a new cluster from ${source?.facts.directory ?? "a backup"}, and start it as before${isAll ? "" : `. Then ${ADD_OTHERS}`}`,
-    ...(source === undefined
+    title: `Make a new cluster from ${source?.facts.directory ?? backup?.path ?? "a backup"}, and start it as before${isAll ? "" : `. Then ${ADD_OTHERS}`}`,
+    ...(kept === undefined
       ? { ...losing("since-backup", "all writes since that backup"), needs: "backup" }
-      : lossFrom(cluster, source)),
+      : lossFrom(cluster, kept)),
     ...commandsOf(remarks, lines),
   };
 }

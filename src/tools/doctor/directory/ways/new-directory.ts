@@ -18,6 +18,14 @@ export const UNKNOWN_SEAT: Seat = { name: "NAME", peerUrls: ["URLS"] };
 export interface SnapshotSource {
   readonly path: string;
   readonly hasHash: boolean;
+  /** Flags that a command needs to read it. */
+  readonly flags?: readonly string[];
+}
+
+/** A continuous backup of the directory's cluster; `path` is its URL. */
+export interface KnownBackup extends Required<SnapshotSource> {
+  /** Its last entry. */
+  readonly index: number;
 }
 
 /** The name with which a member is started. It has none in the cluster before its first start. */
@@ -64,6 +72,7 @@ export function restoreCommands(
   const newLog = walDir === undefined ? [] : [unusedPath(facts, walDir, ".restored")];
   const flags = [
     ...(source.hasHash ? [] : ["--skip-hash-check"]),
+    ...(source.flags ?? []),
     `--name=${nameOf(self)}`,
     `--initial-cluster=${cluster.flatMap((seat) => seat.peerUrls.map((url) => `${nameOf(seat)}=${url}`)).join(",")}`,
     ...(token === undefined ? [] : [`--initial-cluster-token=${token}`]),

@@ -83,6 +83,16 @@ export function describeLoss(entries: IndexRange | null): string {
   return entries.low === entries.high ? `entry ${entries.low}` : `entries ${entries.low} to ${entries.high}`;
 }
 
+/** A way that uses only files which end with entry `end`: it also loses the later entries of a backup. */
+export function behindBackup(way: WayOut, end: number, backupIndex: number): WayOut {
+  if (backupIndex <= end) return way;
+  const later = { low: end + 1, high: backupIndex };
+  const { kind, entries } = way.loss;
+  const own = kind === "keys" || kind === "entries" ? `${way.loses}; ` : "";
+  const { loss } = stateLoss({ entries: { ...later, low: entries?.low ?? later.low } });
+  return { ...way, loss, loses: `${own}${describeLoss(later)}, which the backup has` };
+}
+
 /** The smallest loss first. Ways that lose the same keep their order. */
 export function byLoss(ways: readonly WayOut[]): WayOut[] {
   return ways.toSorted(

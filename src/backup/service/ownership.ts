@@ -78,21 +78,21 @@ const isFree = ({ finding }: View): boolean => finding === "empty" || finding ==
 export const isConflict = (finding: Finding): boolean => finding === "conflict" || finding === "parted";
 const cannotAct = ({ finding, isLeader }: View): boolean => finding === "behind" || !isLeader;
 
-/** Only a backup without new writes is taken back. Against a restore at the same addresses, whose revision clients may know, this log needs writes. */
-function mayTakeBack({ counts, isUnchecked }: View): boolean {
+/** Only a backup without new writes is taken back. A restore at the same addresses may have served clients, unless this process ran meanwhile. */
+function mayTakeBack({ counts, isUnchecked }: View, { held }: Ownership): boolean {
   if (isUnchecked || counts?.backup !== 0 || counts.own === undefined || counts.holder === undefined) return false;
-  return counts.own > 0 || counts.holder !== "restored-here";
+  return counts.holder !== "restored-here" || (counts.own > 0 && held !== undefined);
 }
 
 const hasOrder = ({ isLeader, isOrdered, finding, answered }: View): boolean =>
   isLeader && isOrdered === true && isConflict(finding) && answered !== "at-this-end";
 
-const isLost = (view: View): boolean =>
-  isConflict(view.finding) && !mayTakeBack(view) && !(view.finding === "parted" && view.isLeader);
+const isLost = (view: View, state: Ownership): boolean =>
+  isConflict(view.finding) && !mayTakeBack(view, state) && !(view.finding === "parted" && view.isLeader);
 
 /** Whether this process has written the backup and may take it back. Any other process may belong to a cluster that was given up. */
-const isOriginal = (view: View, { held }: Ownership): boolean =>
-  mayTakeBack(view) && (view.counts!.holder === "copied-here" ? held === view.tenure : held !== undefined);
+const isOriginal = (view: View, state: Ownership): boolean =>
+  mayTakeBack(view, state) && (view.counts!.holder === "copied-here" ? state.held === view.tenure : !!state.held);
 
 const isWronged = (view: View, state: Ownership): boolean => isOriginal(view, state) && view.counts!.own! > 0;
 

@@ -2,12 +2,16 @@
  * The backup with real processes and a real S3 server: `npm run campaign -- backup`. It checks times, so the machine must be idle.
  *
  *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S] [--checkout /BUILT/RELEASE]
+ *                              [--store seaweedfs|minio|garage|rclone]
+ *
+ * `scripts/install-stores.sh` installs the stores other than SeaweedFS.
  */
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";
 import { outage } from "./outage.js";
 import type { Scenario } from "./scenario.js";
 import { Site } from "./site.js";
+import { STORES } from "./stores/index.js";
 import { totalLoss } from "./total-loss.js";
 import { twoClusters } from "./two-clusters.js";
 import { upgrade } from "./upgrade.js";
@@ -27,8 +31,11 @@ const { values, positionals } = parseArgs({
     seconds: { type: "string", default: "300" },
     seed: { type: "string" },
     checkout: { type: "string" },
+    store: { type: "string", default: "seaweedfs" },
   },
 });
+const startStore = STORES.get(values.store);
+if (startStore === undefined) throw new Error(`no store "${values.store}": choose of ${[...STORES.keys()].join(", ")}`);
 const unknown = positionals.find((name) => !SCENARIOS.has(name));
 if (unknown !== undefined) throw new Error(`no scenario "${unknown}": choose of ${[...SCENARIOS.keys()].join(", ")}`);
 const options = {
@@ -42,9 +49,9 @@ const options = {
   print: (text: string) => console.log(text),
 };
 for (const name of positionals.length > 0 ? positionals : SCENARIOS.keys()) {
-  console.log(`${name}, seed ${options.seed}`);
+  console.log(`${name} on ${values.store}, seed ${options.seed}`);
   try {
-    await Site.with((site) => SCENARIOS.get(name)!(site, options));
+    await Site.with((site) => SCENARIOS.get(name)!(site, options), { startStore });
     console.log(`${name}: passed\n`);
   } catch (error) {
     console.error(`${name}: FAILED`, error);

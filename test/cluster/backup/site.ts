@@ -9,30 +9,34 @@ import { Seaweedfs } from "../../support/seaweedfs.js";
 import { TestServers } from "../../support/servers.js";
 import { type Output } from "../../support/tools.js";
 import { Fleet } from "../autopilot/fleet.js";
+import type { Store } from "./stores/store.js";
 
 export class Site {
   readonly testServers: TestServers;
-  readonly store: Seaweedfs;
+  readonly store: Store;
   /** All processes reach the store through it, unless `isDirect`. */
   readonly proxy: S3Proxy;
   readonly #keyFlags: readonly [recipient: string, identity: string];
 
-  private constructor(testServers: TestServers, store: Seaweedfs, proxy: S3Proxy, keyFlags: [string, string]) {
+  private constructor(testServers: TestServers, store: Store, proxy: S3Proxy, keyFlags: [string, string]) {
     this.testServers = testServers;
     this.store = store;
     this.proxy = proxy;
     this.#keyFlags = keyFlags;
   }
 
-  static with<Result>(body: (site: Site) => Promise<Result>, { isDirect = false } = {}): Promise<Result> {
+  static with<Result>(
+    body: (site: Site) => Promise<Result>,
+    { isDirect = false, startStore = (): Promise<Store> => Seaweedfs.start() } = {},
+  ): Promise<Result> {
     return TestServers.with(async (testServers) => {
       const identity = await generateIdentity();
       const path = join(testServers.folder, "backup.key");
       writeFileSync(path, `${identity}\n`, { mode: 0o600 });
-      const store = await Seaweedfs.start();
+      const store = await startStore();
       const proxy = await S3Proxy.start(store);
       testServers.after(() => proxy.close().then(() => store.stop()));
-      useS3Environment(isDirect ? store.env : proxy.env);
+      useS3Environment(isDirect ? store.env : { ...store.env, AWS_ENDPOINT_URL: proxy.env["AWS_ENDPOINT_URL"] });
       const recipient = await identityToRecipient(identity);
       const site = new Site(testServers, store, proxy, [
         `--backup-recipient=${recipient}`,

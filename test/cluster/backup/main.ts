@@ -13,6 +13,7 @@ import type { Scenario } from "./scenario.js";
 import { Site } from "./site.js";
 import { STORES } from "./stores/index.js";
 import { totalLoss } from "./total-loss.js";
+import { transfers } from "./transfers.js";
 import { twoClusters } from "./two-clusters.js";
 import { upgrade } from "./upgrade.js";
 
@@ -21,6 +22,7 @@ const SCENARIOS = new Map<string, Scenario>([
   ["outage", outage],
   ["two-clusters", twoClusters],
   ["upgrade", upgrade],
+  ["transfers", transfers],
 ]);
 
 const { values, positionals } = parseArgs({

@@ -1,5 +1,6 @@
 /** Puts of new keys at a fixed rate, whatever the cluster does, with the time of each acknowledgement. */
 import { randomBytes } from "node:crypto";
+import { until } from "../../../src/base/testing/until.js";
 import { PutRequest, RangeRequest, type Client } from "../../../src/client/index.js";
 
 const VALUE_BYTES = 256;
@@ -43,6 +44,12 @@ export class SteadyLoad {
 
   stop(): void {
     clearInterval(this.#timer);
+  }
+
+  /** Stops, and waits until no further put can be acknowledged. */
+  async finish(): Promise<void> {
+    this.stop();
+    await until(() => this.#inFlight === 0, "the last puts have ended");
   }
 
   /** The puts that were acknowledged before this call, and that a cluster does not have with their revision. */

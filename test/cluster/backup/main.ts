@@ -2,12 +2,14 @@
  * The backup with real processes and a real S3 server: `npm run campaign -- backup`. It checks times, so the machine must be idle.
  *
  *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S] [--checkout /BUILT/RELEASE]
- *                              [--store seaweedfs|minio|garage|rclone]
+ *                              [--store seaweedfs|minio|garage|rclone] [--markers 604800]
  *
- * `scripts/install-stores.sh` installs the stores other than SeaweedFS.
+ * `scripts/install-stores.sh` installs the stores other than SeaweedFS. The scenarios `markers` and `lifecycle` need `--store minio`.
  */
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";
+import { lifecycle } from "./lifecycle.js";
+import { markers } from "./markers.js";
 import { outage } from "./outage.js";
 import type { Scenario } from "./scenario.js";
 import { Site } from "./site.js";
@@ -23,7 +25,10 @@ const SCENARIOS = new Map<string, Scenario>([
   ["two-clusters", twoClusters],
   ["upgrade", upgrade],
   ["transfers", transfers],
+  ["markers", markers],
+  ["lifecycle", lifecycle],
 ]);
+const MINIO_ONLY = new Set(["markers", "lifecycle"]);
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -34,12 +39,15 @@ const { values, positionals } = parseArgs({
     seed: { type: "string" },
     checkout: { type: "string" },
     store: { type: "string", default: "seaweedfs" },
+    markers: { type: "string" },
   },
 });
 const startStore = STORES.get(values.store);
 if (startStore === undefined) throw new Error(`no store "${values.store}": choose of ${[...STORES.keys()].join(", ")}`);
-const unknown = positionals.find((name) => !SCENARIOS.has(name));
-if (unknown !== undefined) throw new Error(`no scenario "${unknown}": choose of ${[...SCENARIOS.keys()].join(", ")}`);
+const names = [...SCENARIOS.keys()].filter((name) => values.store === "minio" || !MINIO_ONLY.has(name));
+const unknown = positionals.find((name) => !names.includes(name));
+if (unknown !== undefined)
+  throw new Error(`no scenario "${unknown}" for ${values.store}: choose of ${names.join(", ")}`);
 const options = {
   rounds: Number(values.rounds),
   perSecond: Number(values.rate),
@@ -48,9 +56,10 @@ const options = {
   electionMs: 1000,
   seed: chooseSeed(values.seed),
   checkout: values.checkout,
+  markers: values.markers === undefined ? undefined : Number(values.markers),
   print: (text: string) => console.log(text),
 };
-for (const name of positionals.length > 0 ? positionals : SCENARIOS.keys()) {
+for (const name of positionals.length > 0 ? positionals : names) {
   console.log(`${name} on ${values.store}, seed ${options.seed}`);
   try {
     await Site.with((site) => SCENARIOS.get(name)!(site, options), { startStore });

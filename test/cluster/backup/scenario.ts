@@ -8,7 +8,7 @@ export interface ScenarioOptions {
   readonly rounds: number;
   /** Puts of the load. */
   readonly perSecond: number;
-  /** Length of an outage. */
+  /** Length of an outage, or of another time in which a scenario only observes. */
   readonly seconds: number;
   /** Whether limits on times are checked, which needs an idle machine. Otherwise a scenario waits until the backup has caught up. */
   readonly checksTimes: boolean;
@@ -16,6 +16,10 @@ export interface ScenarioOptions {
   readonly seed: number;
   /** The absolute path of a built checkout of the last release. Without it, `upgrade` builds one. */
   readonly checkout?: string | undefined;
+  /** For `markers`: the number of delete markers. */
+  readonly markers?: number | undefined;
+  /** For `lag`: the delay of each request to the store. */
+  readonly delayMs?: number | undefined;
   readonly print: (text: string) => void;
 }
 

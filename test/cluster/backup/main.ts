@@ -2,15 +2,17 @@
  * The backup with real processes and a real S3 server: `npm run campaign -- backup`. It checks times, so the machine must be idle.
  *
  *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S] [--checkout /BUILT/RELEASE]
- *                              [--store seaweedfs|minio|garage|rclone] [--markers 604800]
+ *                              [--store seaweedfs|minio|garage|rclone] [--markers 604800] [--delay-ms 400]
  *
  * `scripts/install-stores.sh` installs the stores other than SeaweedFS. The scenarios `markers` and `lifecycle` need `--store minio`.
  */
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";
+import { lag } from "./lag.js";
 import { lifecycle } from "./lifecycle.js";
 import { markers } from "./markers.js";
 import { outage } from "./outage.js";
+import { requests } from "./requests.js";
 import type { Scenario } from "./scenario.js";
 import { Site } from "./site.js";
 import { STORES } from "./stores/index.js";
@@ -25,6 +27,8 @@ const SCENARIOS = new Map<string, Scenario>([
   ["two-clusters", twoClusters],
   ["upgrade", upgrade],
   ["transfers", transfers],
+  ["lag", lag],
+  ["requests", requests],
   ["markers", markers],
   ["lifecycle", lifecycle],
 ]);
@@ -40,6 +44,7 @@ const { values, positionals } = parseArgs({
     checkout: { type: "string" },
     store: { type: "string", default: "seaweedfs" },
     markers: { type: "string" },
+    "delay-ms": { type: "string" },
   },
 });
 const startStore = STORES.get(values.store);
@@ -57,6 +62,7 @@ const options = {
   seed: chooseSeed(values.seed),
   checkout: values.checkout,
   markers: values.markers === undefined ? undefined : Number(values.markers),
+  delayMs: values["delay-ms"] === undefined ? undefined : Number(values["delay-ms"]),
   print: (text: string) => console.log(text),
 };
 for (const name of positionals.length > 0 ? positionals : names) {

@@ -25,6 +25,14 @@ const withCgroupV1 = (step) => ({ ...step, group: "cgroup-v1" });
 /** With the other campaigns, these steps could exceed the six hours that GitHub gives a job. */
 const inClusters = (step) => ({ ...step, group: "clusters" });
 
+/** The scenarios of the backup that depend on the store. The step `backup` runs on SeaweedFS. */
+function backupOn(store, ...ownScenarios) {
+  const flags = `--seed SEED --store ${store}`;
+  const scenarios = ["transfers", "total-loss", "two-clusters", "upgrade", ...ownScenarios].join(" ");
+  const step = campaign("backup", `${flags} ${scenarios}`, `${flags} transfers --rounds 2 --rate 50`);
+  return { ...step, name: `backup-${store}`, group: "stores" };
+}
+
 /** These seeds are fixed: whether 200 fresh ones meet a rare bug would be chance. */
 const CANARIES = "--canaries --seeds 200";
 
@@ -78,6 +86,9 @@ export const STEPS = [
     campaign("moving-clients", "", "--clients 200 --only follower"),
     campaign("applications", "", "coredns --fault killed"),
   ].map(inClusters),
+  backupOn("minio", "markers", "lifecycle"),
+  backupOn("garage"),
+  backupOn("rclone"),
   campaign("blocked-host", "", "--blocks 1"),
   campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),

@@ -123,8 +123,8 @@ export const CAMPAIGNS = {
   ),
   backup: program(
     "dist/test/cluster/backup/main.js",
-    "takes a backup through lost disks and a failing store",
-    "12 min",
+    "takes a backup through leader changes, lost disks and a failing store",
+    "30 min",
   ),
   "bad-hosts": program(
     "dist/test/campaigns/bad-hosts/main.js",

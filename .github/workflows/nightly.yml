@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # The group cgroup-v1 needs another machine: these runners have only version 2 of control groups.
-        group: [simulation, campaigns, clusters, benchmarks, canaries]
+        group: [simulation, campaigns, clusters, stores, benchmarks, canaries]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # ci.yml explains the container and the first steps.

@@ -52,7 +52,7 @@ test("the commands list their programs, describe one, and reject an unknown name
 
 test("the nightly run gives each program only options that it names", () => {
   for (const { name, script, full, small = "" } of STEPS.filter(({ script }) => script !== "bench")) {
-    const file = script === "sim" ? "dist/sim/cluster/main.js" : CAMPAIGNS[name]!.words.at(-1)!;
+    const file = script === "sim" ? "dist/sim/cluster/main.js" : CAMPAIGNS[full.split(" ")[0]!]!.words.at(-1)!;
     const source = readFileSync(sourceOf(file), "utf8");
     for (const option of `${full} ${small}`.match(/(?<=--)[a-z-]+/g) ?? [])
       assert.ok(new RegExp(`\\b${option}"?: \\{ type|\\[--${option} `).test(source), `${name} has no --${option}`);

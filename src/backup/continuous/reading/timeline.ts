@@ -69,14 +69,16 @@ export class Timeline {
 
   /** Undefined only if there is no backup at all. @throws BackupError, but not for damage */
   static async maybeNewest(d: TimelineDependencies): Promise<Timeline | undefined> {
-    const newest = (await Timeline.numbers(d)).at(-1);
-    // A timeline has frames only after its record was written. Without this check, the loss of a record would make an older state the newest.
-    const after = newest === undefined ? undefined : folderOf("log", newest + 1).slice(0, -1);
-    const [later, recorded] = await Promise.all([
-      listNamed(d.store, "log/", maybeTimelineOf, after),
-      newest === undefined ? undefined : Timeline.open(d, newest),
-    ]);
-    return later.length === 0 ? recorded : Timeline.open(d, later.at(-1)!.name);
+    // A timeline has frames only after its record was written. Without a look at them, the loss of a record would make an older state the newest.
+    for (let newest = (await Timeline.numbers(d)).at(-1); ;) {
+      // MinIO passes all delete markers for a listing that starts after the last folder.
+      const [later, timeline] = await Promise.all([
+        listNamed(d.store, newest === undefined ? "log/" : folderOf("log", newest + 1), maybeTimelineOf),
+        newest === undefined ? undefined : Timeline.open(d, newest),
+      ]);
+      if (later.length === 0) return timeline;
+      newest = later.at(-1)!.name;
+    }
   }
 
   get number(): number {

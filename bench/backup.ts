@@ -1,14 +1,12 @@
 /**
  * The cost of an encrypted backup in a real S3 server on this machine: `npm run bench -- backup`.
  *
- *   npm run bench -- backup [throughput] [requests] [restore] [--rounds 15] [--seconds 5] [--minutes 15] [--megabytes 2000]
+ *   npm run bench -- backup [throughput] [restore] [--rounds 15] [--seconds 5] [--megabytes 2000]
  *
  * - `throughput`: two clusters of three, with and without a backup, in turns. The store shares the processor with them.
- * - `requests`: those of an idle member and of one with 100 puts a second, after their first minute, extended to 30 days.
  * - `restore`: a member with that much data loses its disk, and autopilot restores it.
  */
 import { randomBytes } from "node:crypto";
-import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { humanBytes } from "../src/base/human-bytes.js";
 import { until } from "../src/base/testing/until.js";
@@ -17,12 +15,10 @@ import { listOf, type Fleet, type Machine } from "../test/cluster/autopilot/flee
 import { startAll } from "../test/cluster/autopilot/scenario.js";
 import { backupMetric } from "../test/cluster/backup/scenario.js";
 import { Site } from "../test/cluster/backup/site.js";
-import { SteadyLoad } from "../test/cluster/backup/steady-load.js";
 import { describeMachine, describeSpread, median, readable, spread } from "./figures.js";
 import { h2load, putBody } from "./h2load.js";
 import { cpuSeconds } from "../test/support/process-stats.js";
 
-const MONTH_MINUTES = 30 * 24 * 60;
 const LARGE_VALUE_BYTES = 20_000;
 const LONG = { withinMs: 3_600_000, everyMs: 250 };
 
@@ -31,7 +27,6 @@ const { values, positionals } = parseArgs({
   options: {
     rounds: { type: "string", default: "15" },
     seconds: { type: "string", default: "5" },
-    minutes: { type: "string", default: "15" },
     megabytes: { type: "string", default: "2000" },
   },
 });
@@ -92,28 +87,6 @@ async function throughput(site: Site): Promise<void> {
   );
 }
 
-async function requests(site: Site): Promise<void> {
-  await startCluster(site, ["idle"], site.flags("idle"));
-  const busy = await startCluster(site, ["busy"], site.flags("busy"));
-  const load = new SteadyLoad("load/", 100, () => [busy.client(busy.machines[0]!)]);
-  await pause(60_000);
-  const counts = new Map(["idle", "busy"].map((name) => [name, new Map<string, number>()]));
-  site.proxy.set(({ operation, path, query }) => {
-    const own = counts.get(path.split("/")[2] || (query.get("prefix") ?? "busy").split("/")[0]!)!; // DeleteObjects has the keys in its body
-    own.set(operation, (own.get(operation) ?? 0) + 1);
-    return undefined;
-  });
-  const minutes = Number(values.minutes);
-  await pause(minutes * 60_000);
-  load.stop();
-  for (const [name, own] of counts) {
-    const kinds = [...own].map(
-      ([operation, count]) => `${operation} ${count} (${readable((count * MONTH_MINUTES) / minutes)} a month)`,
-    );
-    console.log(`  ${name}, in ${minutes} minutes: ${kinds.join(", ") || "none"}`);
-  }
-}
-
 /** Half of each value is random, so that it compresses to a half. */
 async function restore(site: Site): Promise<void> {
   const fleet = await startCluster(site, ["large"], ["--autopilot"]);
@@ -151,7 +124,7 @@ async function restore(site: Site): Promise<void> {
   if (restored.dbSize < 0.99 * dbSize) throw new Error(`only ${restored.dbSize} bytes were restored`);
 }
 
-const PARTS = new Map([throughput, requests, restore].map((part) => [part.name, part]));
+const PARTS = new Map([throughput, restore].map((part) => [part.name, part]));
 for (const name of positionals.length > 0 ? positionals : PARTS.keys()) {
   const part = PARTS.get(name);
   if (part === undefined) throw new Error(`no part "${name}": choose of ${[...PARTS.keys()].join(", ")}`);

@@ -238,7 +238,7 @@ export const BENCHMARKS = {
     "the executable beside etcd and the last release: the ordinary load, failover, a control plane and more",
     "over 1 h",
   ),
-  backup: program("dist/bench/backup.js", "throughput with a backup, its requests, and a restore", "over 15 min"),
+  backup: program("dist/bench/backup.js", "throughput with a backup, and a restore", "over 15 min"),
   client: program("dist/bench/client.js", "gets and puts by Walnut's client and by npm etcd3"),
   cold: program("dist/bench/cold-list.js", "puts and gets beside a list, while reads of db are slow"),
   fair: program("dist/bench/fair.js", "four clients beside one that lists everything in a loop"),

@@ -42,8 +42,9 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
-  /** Whether the check has timed out but still runs, and the previous check has not failed. */
+  /** Whether the check has timed out but still runs, and the previous check has not failed; and whether the store has ever responded. */
   readonly isSlow?: boolean;
+  readonly isReached?: boolean;
   /** These two are set by `weigh`. `lacksKey`: no key in the settings opens the backup's last entry. */
   readonly counts?: WriteCounts | undefined;
   readonly lacksKey?: boolean;
@@ -76,7 +77,8 @@ export class BackupCheck {
     const facts = await this.#run.within(STORE_TIMEOUT_MS, this.#pending);
     if (facts !== undefined) this.#hasFailed = facts.failure !== undefined;
     const failure = { code: "BACKUP_UNREACHABLE", detail: "the store has not answered in time" };
-    return facts ?? { ...this.#unknown(failure), isSlow: !this.#hasFailed };
+    const isReached = this.#service.state.isConditional !== undefined;
+    return facts ?? { ...this.#unknown(failure), isSlow: !this.#hasFailed, isReached };
   }
 
   /** Adds what a person needs to choose between the log and the backup. It may read many megabytes. @throws the cause of the run's end */

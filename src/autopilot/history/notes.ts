@@ -20,6 +20,8 @@ export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOve
   readonly listedUrls: readonly string[];
   /** See `SourceStatus`. */
   readonly uncheckedAfter?: number | undefined;
+  /** Set while the member waits because the backup has moved on. A failure of the store must not end that wait. */
+  readonly isBehindBackup?: boolean | undefined;
   /** The `--name` of the last start. */
   readonly name?: string | undefined;
   /** Whether the last start had `--force-new-cluster`. If this start has the flag too, it is a left-over. */
@@ -35,6 +37,7 @@ const notesContent = object<NotesContent>({
   listedUrls: list(text),
   isForceFlagSpent: flag,
   uncheckedAfter: optional(count),
+  isBehindBackup: optional(flag),
   name: optional(text),
   conflict: optional(text),
   takesOver: optional(list(text)),

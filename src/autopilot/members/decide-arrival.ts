@@ -129,7 +129,7 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
       tlsWait(silent) ??
       noAnswerWait(
         silent,
-        ". A new cluster is bootstrapped only after all listed members have confirmed that they have no data",
+        ". A new cluster is bootstrapped, or a backup restored, only after all listed members have confirmed that they have no data. If a machine is gone for good, take it off the list",
       )
     );
   }

@@ -63,6 +63,30 @@ const forcing = (relation: Relation, owner: BackupFacts["owner"]) => ({ ...order
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ReturnFacts>][] = [
   ["nobody answers", [silent(1), silent(2), silent(3)], "start"],
+  [
+    "the store fails during a wait behind the backup",
+    [],
+    "wait backup-unread! continue",
+    { ...alone, ...backup("unknown"), isBehindBackup: true },
+  ],
+  [
+    "the store responds slowly",
+    [],
+    "wait backup-unreachable",
+    { ...alone, ...backup("unknown", { isSlow: true, isReached: true }), waitedMs: 20_000 },
+  ],
+  [
+    "it lags beside a member that reports no history",
+    [silent(1), running(2, { leader: 0n }, { history: undefined })],
+    "start",
+    backup("behind"),
+  ],
+  [
+    "it is behind a damaged backup",
+    [],
+    "wait behind-backup! continue set-aside",
+    { ...alone, ...backup("behind", { counts: { own: 0, backup: 1, holder: undefined, damage: "no snapshot" } }) },
+  ],
   ["the others are ahead", [running(1, { storedIndex: 99 }), silent(2), starting(3)], "start"],
   ["it was seen as far as it is", [hasSeen(10), silent(2), starting(3)], "start"],
   ["it was seen further", [hasSeen(11), silent(2), starting(3)], "outdated"],

@@ -32,6 +32,8 @@ export interface ReturnFacts extends QuorumFacts {
   readonly force: Orders["force"];
   /** Undefined until the backup was checked. */
   readonly backup: BackupFacts | "none" | undefined;
+  /** See `Notes`. */
+  readonly isBehindBackup?: boolean | undefined;
   /** Where the backup ended when the last start took entries from it; undefined if it took none. */
   readonly caughtUpTo: number | undefined;
   /** See `ConflictFacts`. */
@@ -46,11 +48,14 @@ export type Return =
   | { readonly kind: "removed" | "outdated" | "skip-force"; readonly reason: string }
   | Wait;
 
-/** The cause of the wait that `walnut autopilot continue` answers with a forced start without the backup. */
+/** The cause of the wait that `walnut autopilot continue` answers with a start without the backup. */
 export const BACKUP_UNREAD = "backup-unread";
 
 const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
-const AWAITS_NEWER = waitFor("behind-backup", "this member is behind the backup, and waits for a member that is not");
+export const AWAITS_NEWER = waitFor(
+  "behind-backup",
+  "this member is behind the backup, and waits for a member that is not",
+);
 const FORKED = "has another history than this member";
 const RESTORED_AGAIN = {
   kind: "continue",
@@ -200,8 +205,8 @@ function byMembers(facts: ReturnFacts): Return | undefined {
       };
     }
   }
-  // A failing store never stops a cluster that serves. A member without autopilot does not report whether it has a leader.
-  const isServed = fellows.some((answer) => hasLeader(answer) || answer.report === undefined);
+  // A failing store never stops a cluster that serves. A member without the part `members` does not report where its log ends.
+  const isServed = fellows.some((answer) => hasLeader(answer) || answer.report?.history === undefined);
   if (isServed && !isOnlyVoter && force === undefined) return { kind: "start" };
   const foreign = answers.filter((answer) => answer.cluster !== undefined && !peers.includes(answer));
   const successor = foreign.find((answer) => relate(own, maybeHistoryOf(answer)) === "replaced");
@@ -263,21 +268,20 @@ function cutOff(sign: string): Return {
   return { kind: "skip-force", reason: `the cluster ${sign}, so only this member is cut off` };
 }
 
-function withoutAnswer(facts: ReturnFacts, { url, failure, owner, isSlow }: BackupFacts): Wait | undefined {
+function withoutAnswer(facts: ReturnFacts, backup: BackupFacts): Wait | undefined {
+  const { url, failure, owner, isSlow, isReached } = backup;
   const wouldForce = facts.force !== undefined && !facts.isOnlyVoter;
-  if (facts.waitedMs < (wouldForce && isSlow === true ? OVERDUE_MS : STORE_TIMEOUT_MS))
+  if (facts.waitedMs < (isSlow && (wouldForce || isReached) ? OVERDUE_MS : STORE_TIMEOUT_MS))
     return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
-  if (!wouldForce) return undefined;
+  if (!wouldForce && !facts.isBehindBackup) return undefined;
   const detail = failure?.detail ?? "it has lost its records";
   const isRead = owner === "unasked";
   const finding = isRead
     ? `has no newer writes than this member, but the question whether its cluster still runs cannot be written to it (${detail})`
     : `cannot be read (${detail}), and may have newer writes than this member`;
-  const risk = isRead
-    ? "First make sure that the other members do not run"
-    : "Newer writes in the backup are lost, too";
+  const risk = isRead ? "First make sure that the other members do not run" : "Newer writes in the backup are lost";
   const situation = `the backup at ${url} ${finding}. It is safest to wait for the store or to repair it: the member then goes on by itself`;
-  const effect = `does not wait for the backup store. It ${forceEffect(facts.own)}. ${risk}`;
+  const effect = `does not wait for the backup store. It ${wouldForce ? forceEffect(facts.own) : "serves this member's data"}. ${risk}`;
   return { ...offer(facts, BACKUP_UNREAD, situation, { continue: effect }), storeError: failure?.detail };
 }
 
@@ -344,7 +348,7 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
       effect: lacksKey
         ? undefined
         : setAsideEffect("joins the others, or restores the backup once all members are empty"),
-      lostWrites: counts?.own,
+      lostWrites: counts?.damage ? undefined : counts?.own,
     },
     {
       kind: "continue",
@@ -358,11 +362,13 @@ function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"
   // A log that seems to be behind may end with a write of its own. Unapplied writes are only an estimate, so they count only after a known fork.
   const revision = own.revision + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
   const isLonger = end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
-  const effects = byLoss(isLonger ? choices.toReversed() : choices);
+  const effects = byLoss(isLonger || counts?.damage ? choices.toReversed() : choices);
   return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
 }
 
-function losslessWay({ failure, lacksKey }: BackupFacts): string {
+function losslessWay({ failure, lacksKey, counts }: BackupFacts): string {
+  if (counts?.damage)
+    return `The backup is damaged, and may not restore (${counts.damage}). First run \`walnut archive verify\``;
   if (lacksKey || failure?.code === "BACKUP_WRONG_KEY")
     return "Nothing is lost if you bring the key: copy the newest cluster directory to this machine, or add the key to --backup-identity-file";
   if (failure?.code === "BACKUP_UNREACHABLE" || failure?.code === "BACKUP_DENIED")

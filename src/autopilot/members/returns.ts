@@ -14,10 +14,11 @@ import type { Run } from "../run.js";
 import { maybeHistoryOf, withUnlisted } from "../survey.js";
 import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { NO_QUORUM } from "./decide-quorum.js";
-import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
+import { AWAITS_NEWER, BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 const CLUSTER_ALIVE =
   "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them";
+const BACKUP_WAITS = ["behind-backup", "forked", "replaced"];
 
 export class Returns {
   /** See `ReturnFacts`. */
@@ -41,7 +42,8 @@ export class Returns {
       const list = await lists.refresh();
       const answers = await run.ask(withUnlisted(list.addresses, members), () => ({ id: member.memberId }));
       obeyDecision(run, own, answers);
-      const now = { list, answers, force: orders.force, mayServeAlone, waitedMs: platform.clock.now() - began };
+      const [{ isBehindBackup }, waitedMs] = [notes.content, platform.clock.now() - began];
+      const now = { list, answers, force: orders.force, mayServeAlone, isBehindBackup, waitedMs };
       let verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
       if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen)) {
         verdict = decideReturn({ ...known, ...now, backup: "none" });
@@ -72,6 +74,8 @@ export class Returns {
           break;
         case "wait": {
           const { cause, choices = [] } = verdict;
+          if (BACKUP_WAITS.includes(cause) && seen && verdict !== AWAITS_NEWER)
+            await notes.save({ isBehindBackup: true });
           if (choices.length > 1 && seen?.end !== undefined && seen.counts === undefined) {
             seen = await check!.weigh(seen);
             break;
@@ -128,15 +132,14 @@ async function noteBackup(
   seen: BackupFacts | undefined,
   aloneAfter: number | undefined,
 ): Promise<void> {
+  if (notes.content.isBehindBackup) await notes.save({ isBehindBackup: undefined });
   if (seen === undefined) return;
   notes.learn(seen);
   if (seen.relation === "same" || seen.relation === "ahead") return notes.save({ uncheckedAfter: undefined });
   if (seen.relation !== "unknown") return notes.save();
   run.context.platform.log.warn(
     "starting without an answer from the backup; the member compares its data with the backup when the store responds again",
-    {
-      error: seen.failure?.detail,
-    },
+    { error: seen.failure?.detail },
   );
   await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
 }
@@ -162,7 +165,7 @@ async function handOver(run: Run, notes: Notes, clusterId: string, seen?: Backup
   const { backup, platform } = run.context;
   if (seen?.tenure === undefined) return;
   notes.learn({ takesOver: [seen.state!] });
-  await notes.save({ conflict: seen.tenure });
+  await notes.save({ conflict: seen.tenure, isBehindBackup: undefined });
   const attempt = backup!.handOver(clusterId, seen).catch((error: unknown) => {
     if (!(error instanceof BackupError)) throw error;
     platform.log.warn("the backup is handed over to this cluster when the store accepts it", { error: error.detail });

@@ -52,3 +52,15 @@ test("an owner of an earlier release is heard, and a failure of the store does n
   store.objects.delete(QUESTION_KEY);
   assert.equal((await probe.ask(to, false)).answeredBy, "unknown");
 });
+
+test("a later question does not cost the first to ask its head start", async () => {
+  const f = await BackupFixture.start();
+  await f.stop();
+  const d = dependenciesOf(f.running, new MemoryStore(f.store.objects));
+  const [first, second, to] = [new OwnerProbe(d), new OwnerProbe(d), { clusterId: "ab", needsLeader: true }];
+  for (const probe of [first, second]) {
+    for (const isNew of [true, false]) await probe.ask(to, isNew);
+    await f.pass(4);
+  }
+  assert.deepEqual([(await first.ask(to, false)).silentMs, (await second.ask(to, false)).silentMs], [8_000, 4_000]);
+});

@@ -20,8 +20,8 @@ const ID_BYTES = 16;
 /** Asks, for one process, whether the backup's owner still runs. */
 export class OwnerProbe {
   readonly #d: BackupDependencies;
-  /** The open question. `since`: from when the store has shown it without a failure, on the monotonic clock. */
-  #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
+  /** The open question. `since`: from when the store has shown it without a failure, on the monotonic clock. `answerId`: the last answer to any question. */
+  #open: { readonly id: string; readonly since: number; isSilent?: boolean; answerId?: string } | undefined;
 
   constructor(d: BackupDependencies) {
     this.#d = d;
@@ -50,9 +50,13 @@ export class OwnerProbe {
           return { answeredBy: answer.by ?? "unknown", silentMs: 0 };
         }
         if (isUsable && !isAnswered && (!isNew || open.id === asked.id)) {
-          const since = Math.min(open.id === asked.id ? asked.since : Infinity, clock.now());
+          const answerId = answer?.id ?? ""; // while nobody is answered, the first to ask keeps its head start
+          const since = Math.min(
+            open.id === asked.id || answerId === asked.answerId ? asked.since : Infinity,
+            clock.now(),
+          );
           const silentMs = Math.max(0, began - since);
-          this.#open = { id: open.id, since, isSilent: silentMs >= OWNER_SILENT_MS };
+          this.#open = { id: open.id, since, isSilent: silentMs >= OWNER_SILENT_MS, answerId };
           return { answeredBy: undefined, silentMs };
         }
       }

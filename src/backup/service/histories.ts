@@ -59,6 +59,8 @@ export interface WriteCounts {
    * - `restored-here`: a restored cluster at the same addresses, whose raised revision this cluster's clients may have seen.
    */
   readonly holder: "elsewhere" | "copied-here" | "restored-here" | undefined;
+  /** What the newest state of the backup lacks. Set only for a member that does not run yet. */
+  readonly damage?: string;
 }
 
 export const UNCOUNTED: WriteCounts = { own: undefined, backup: undefined, holder: undefined };

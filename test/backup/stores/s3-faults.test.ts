@@ -268,7 +268,7 @@ test("old uploads of this prefix are aborted, on all pages", async (t) => {
   );
 });
 
-test("a request that hangs ends, before its response or in the middle of it, and is not repeated", async (t) => {
+test("a request that hangs ends, before its response or in the middle of it, and a write is not repeated", async (t) => {
   for (const status of [undefined, 200, 503]) {
     const { store, requests } = await mockStore(
       t,
@@ -278,7 +278,20 @@ test("a request that hangs ends, before its response or in the middle of it, and
     );
     const operations = operationsOf(store);
     await Promise.all(operations.map((run) => fails(run(), "BACKUP_UNREACHABLE", /no progress/)));
-    assert.ok(requests.length <= operations.length);
+    const writes = requests.filter(({ operation }) => !/^(Get|List)/.test(operation));
+    assert.ok(writes.length <= 3 && (status === undefined || requests.length <= operations.length));
+  }
+});
+
+test("a read waits for a slow store, and is sent again meanwhile in case it was lost", async (t) => {
+  for (const answered of [1, 3]) {
+    const responses: { end(text: string): unknown }[] = [];
+    const { store } = await mockStore(
+      t,
+      (_request, _count, response) => void (responses.push(response) === 3 && responses[answered - 1]!.end("found")),
+      { stallMs: 500 },
+    );
+    assert.equal(await textOf(store, "a/1"), "found");
   }
 });
 

@@ -66,6 +66,8 @@ export async function checkRestoreAfterWipe(fleet: Fleet, load: SteadyLoad): Pro
   await checkNoTaskFailed(fleet);
   await Promise.all(machines.map((machine) => machine.wipe()));
   for (const machine of machines) machine.start();
+  // An aged backup has a week of frames after its only snapshot.
+  await until(() => fleet.status(machines[0]!), "the restore", { withinMs: 900_000, everyMs: 500 });
   await fleet.untilVoters(machines);
   for (const machine of machines) assert.deepEqual(await load.missingIn(fleet.client(machine)), []);
   await untilBackedUp(fleet);

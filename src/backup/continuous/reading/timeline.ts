@@ -69,16 +69,11 @@ export class Timeline {
 
   /** Undefined only if there is no backup at all. @throws BackupError, but not for damage */
   static async maybeNewest(d: TimelineDependencies): Promise<Timeline | undefined> {
-    // A timeline has frames only after its record was written. Without a look at them, the loss of a record would make an older state the newest.
-    for (let newest = (await Timeline.numbers(d)).at(-1); ;) {
-      // MinIO passes all delete markers for a listing that starts after the last folder.
-      const [later, timeline] = await Promise.all([
-        listNamed(d.store, newest === undefined ? "log/" : folderOf("log", newest + 1), maybeTimelineOf),
-        newest === undefined ? undefined : Timeline.open(d, newest),
-      ]);
-      if (later.length === 0) return timeline;
-      newest = later.at(-1)!.name;
-    }
+    const newest = (await Timeline.numbers(d)).at(-1) ?? 0;
+    const opening = newest === 0 ? undefined : Timeline.open(d, newest);
+    const [logged, recorded] = await Promise.all([lastWithFrames(d, newest), opening]);
+    // A timeline has frames only after its record was written. Without this check, the loss of a record would make an older state the newest.
+    return logged > newest ? Timeline.open(d, logged) : recorded;
   }
 
   get number(): number {
@@ -152,12 +147,8 @@ export class Timeline {
   async #checkNotReused(end: BackupEnd, index: number): Promise<void> {
     const last = (await this.allUnmerged()).findLast(({ name }) => name <= end.sequence);
     const frame = last && (await this.#maybeFrame(last.name).catch(undefinedIfUnreadable));
-    if (frame !== undefined && frame.header.position.index > index)
-      throw withUrl(
-        this.#d.store,
-        frame.key,
-        damaged(`it has entries after ${index}, but its number is from before the snapshot`),
-      );
+    const reuse = `it has entries after ${index}, but its number is from before the snapshot`;
+    if (frame && frame.header.position.index > index) throw withUrl(this.#d.store, frame.key, damaged(reuse));
   }
 
   /** @throws BackupError */
@@ -272,8 +263,7 @@ export class Timeline {
 
   async #maybeFrame(sequence: number): Promise<StoredFrame | undefined> {
     let found: StoredFrame | undefined;
-    for await (const frame of this.framesOf(logKey(this.number, sequence), { first: sequence, last: sequence }))
-      found = frame;
+    for await (found of this.framesOf(logKey(this.number, sequence), { first: sequence, last: sequence }));
     return found;
   }
 
@@ -308,6 +298,14 @@ export class Timeline {
       throw withUrl(store, key, error);
     }
   }
+}
+
+/** The listing starts at a recent frame, because MinIO passes all delete markers for one that starts after its last key. */
+async function lastWithFrames(d: TimelineDependencies, newest: number): Promise<number> {
+  const merging = listNamed(d.store, folderOf("merged", newest), maybeMergedName);
+  const [merged, snapshots] = await Promise.all([merging, listManifests(d, newest)]);
+  const after = logKey(newest, Math.max(merged.at(-1)?.name.last ?? 0, (snapshots.at(-1)?.sequence ?? 0) - 2));
+  return (await listNamed(d.store, "log/", maybeTimelineOf, after)).at(-1)?.name ?? 0;
 }
 
 function* range(first: number, last: number): Generator<number> {

@@ -320,6 +320,17 @@ test("a bucket that is emptied under a running member is filled again", async ()
   await f.stop();
 });
 
+test("a writer that finds only frames of its own log begins a new timeline", async () => {
+  const f = await BackupFixture.start();
+  await f.write(5);
+  for (const key of f.store.keys("")) if (!key.startsWith("log/")) f.store.objects.delete(key);
+  await f.followAgain();
+  await f.write(15);
+  await f.assertComplete();
+  assert.deepEqual([f.backup.state.timeline, f.backup.state.gaps], [2, 1]);
+  await f.stop();
+});
+
 for (const [title, codec, outcome] of [
   ["with an identity", fakeCodec({ recipient: 9, identity: 9 }), "restored"],
   ["without one", fakeCodec({ recipient: 9 }), "checked"],

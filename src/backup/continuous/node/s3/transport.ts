@@ -59,16 +59,18 @@ class SecureAgent extends https.Agent {
   }
 }
 
+/** Each function ends a request that waits for its response. */
+type Aborts = Set<(error: Error) => void>;
+
 export class Transport {
   /** Replaces Node's certificate authorities for later requests. */
   ca: string | undefined;
   readonly #stallMs: number;
   readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
-  /** Each function ends a request that waits for its response. */
-  readonly #pending = new Set<(error: Error) => void>();
+  readonly #pending: Aborts = new Set();
   #isClosed = false;
   /** Whether the last request got a response. If a read stalls then, the store may only be slow, so it gets more time. */
-  #isResponding = false;
+  #isResponding = true;
 
   constructor(stallMs: number) {
     this.#stallMs = stallMs;
@@ -89,11 +91,9 @@ export class Transport {
     const isCompletion = request.method === "POST" && request.query?.["uploadId"] !== undefined;
     const stalls = isCompletion ? SLOW_STALLS : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
     const mayBeSlow = request.method === "GET" && this.#isResponding;
-    const message = await this.#exchange(request, body, stalls * this.#stallMs).catch((error: unknown) => {
-      this.#isResponding = false;
-      if (!(error instanceof StallError && mayBeSlow)) throw error;
-      return this.#exchange(request, body, SLOW_STALLS * this.#stallMs);
-    });
+    const exchange = mayBeSlow ? this.#readPatiently(request) : this.#exchange(request, body, stalls * this.#stallMs);
+    exchange.catch(() => (this.#isResponding = false));
+    const message = await exchange;
     this.#isResponding = true;
     const { statusCode = 0, headers } = message;
     const isObject = request.query?.["x-id"] === "GetObject" && statusCode < 300;
@@ -117,7 +117,19 @@ export class Transport {
     this.#agents.https.destroy();
   }
 
-  #exchange(request: Request, body: Uint8Array, sendingMs: number): Promise<http.IncomingMessage> {
+  /** The request may also be lost, so it is sent again meanwhile. The first response counts. */
+  #readPatiently(request: Request): Promise<http.IncomingMessage> {
+    const rivals: Aborts = new Set();
+    return new Promise<http.IncomingMessage>((resolve, reject) => {
+      const send = (stalls: number): Promise<void> =>
+        this.#exchange(request, Buffer.alloc(0), stalls * this.#stallMs, rivals).then(resolve);
+      const timer: NodeJS.Timeout = setTimeout(() => (timer.refresh(), void send(1).catch(() => {})), this.#stallMs);
+      rivals.add(() => clearTimeout(timer));
+      send(SLOW_STALLS).catch(reject);
+    }).finally(() => rivals.forEach((abort) => abort(new Error("overtaken"))));
+  }
+
+  #exchange(request: Request, body: Uint8Array, sendingMs: number, rivals?: Aborts): Promise<http.IncomingMessage> {
     const isSecure = request.protocol === "https:";
     const earlier = this.#agents.https.newest;
     const outgoing = (isSecure ? https : http).request({
@@ -133,7 +145,7 @@ export class Transport {
     outgoing.once("error", () => opened?.destroy());
     // A request without a socket would report the error only when it gets one.
     const abort = (error: Error): void => void outgoing.destroy(error).emit("error", error);
-    this.#pending.add(abort);
+    for (const each of [this.#pending, rivals]) each?.add(abort);
     const watchdog = new Watchdog(abort);
     watchdog.expect(this.#stallMs);
     const send = (at: number): void => {
@@ -154,7 +166,7 @@ export class Transport {
       send(0);
     }).finally(() => {
       watchdog.end();
-      this.#pending.delete(abort);
+      for (const each of [this.#pending, rivals]) each?.delete(abort);
     });
   }
 }

@@ -7,14 +7,8 @@ import { maybeReadText } from "../../../archive/layout.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { matchOf, proofAfter, type Proof } from "../../format/proof.js";
 import { disputeKey } from "../../format/keys.js";
-import {
-  decodeSuccession,
-  encodeRecord,
-  RECORD_BYTES_MAX,
-  SUCCESSION_FILE,
-  type Position,
-  type Succession,
-} from "../../format/records.js";
+import { decodeSuccession, encodeRecord, RECORD_BYTES_MAX, SUCCESSION_FILE } from "../../format/records.js";
+import { UNKNOWN_CLUSTER, type Position, type Succession } from "../../format/records.js";
 import { maybeRecord } from "../../reading/objects.js";
 import { headOrFault, Timeline } from "../../reading/timeline.js";
 import type { Opened } from "../../reading/opened.js";
@@ -45,9 +39,10 @@ export async function compareWithNewest(
   newest: Newest,
 ): Promise<Comparison | undefined> {
   const { record, number } = newest.timeline;
-  if (record.clusterId !== status.clusterId) return undefined;
+  if (record.clusterId !== status.clusterId && record.clusterId !== UNKNOWN_CLUSTER) return undefined;
   const position = await knownPosition(newest);
   const comparison = await compareLog(d.disk, walDir, status, position, record.start.index);
+  if (record.clusterId === UNKNOWN_CLUSTER) return comparison === "proven" ? comparison : undefined;
   if (comparison !== "missing" && !(continues(comparison) && newest.head === undefined)) return comparison;
   // The log no longer shows whether it has the backup's entries, so a recorded dispute decides.
   const isDisputed = (await maybeRecord(d.store, disputeKey(number), () => true)) === true;

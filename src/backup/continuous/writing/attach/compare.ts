@@ -1,10 +1,13 @@
 /** Compares the files of a member with the backup before the member starts. It only reads. */
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import { UNCOUNTED, type BackupComparison, type StoredMember, type WriteCounts } from "../../../service/index.js";
+import { UNCOUNTED } from "../../../service/index.js";
+import type { BackupComparison, BackupError, StoredMember, WriteCounts } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
+import { audit } from "../maintenance/audit.js";
+import { listTimeline } from "../maintenance/listing.js";
 import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
 import { mayContinue, relationToBackup, stateOf, tenureOf } from "./finding.js";
 import { countWrites } from "./count-writes.js";
@@ -35,7 +38,11 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
 export async function countWritesOfMember(d: BackupDependencies, member: StoredMember): Promise<WriteCounts> {
   const newest = await maybeNewest(d);
   const { index: appliedIndex, term } = member.last;
-  return newest === undefined ? UNCOUNTED : countWrites(d, { ...member, appliedIndex, term }, newest);
+  if (newest === undefined) return UNCOUNTED;
+  const counts = await countWrites(d, { ...member, appliedIndex, term }, newest);
+  const audited = audit(d, newest.timeline, await listTimeline(d.store, newest.timeline), newest.end.sequence);
+  const fault = await audited.catch((error: BackupError) => error);
+  return "code" in fault && fault.code === "BACKUP_DAMAGED" ? { ...counts, damage: fault.detail } : counts;
 }
 
 /** Records of 0.1.0 do not name the earlier clusters, so the timelines that are still there are read, too. */

@@ -127,6 +127,7 @@ function findingOf(facts: AttachFacts): Finding {
   const isOpen = newest.head !== undefined && newest.head.successor === undefined;
   if (maybeGrant(facts) !== undefined) return newest.head?.successor === status.clusterId ? "granted" : "restored";
   const relation = relationToBackup(facts);
+  if (relation === "unknown" && isOpen && continues(comparison)) return "unproven"; // only frames are left, and they are its own
   if (relation === "behind" && !(facts.isLongBehind && status.role === "leader")) return "behind";
   if (relation !== "same" && relation !== "ahead") return comparison === "parted" && isOpen ? "parted" : "conflict";
   return comparison === "proven" && isOpen ? "proven" : "unproven";

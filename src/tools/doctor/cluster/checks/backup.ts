@@ -155,7 +155,8 @@ function differentStores({ member: leader, page: led }: BackedUp, all: readonly 
     if (!seen || !led.seen || led.timeline === 0 || url !== led.url || seen.ageSeconds > SEEN_SECONDS_MAX) return false;
     const isLater = seen.ageSeconds + SEEN_APART_SECONDS < led.seen.ageSeconds;
     if (seen.timelineId === led.seen.timelineId) return isLater && seen.index < led.seen.index;
-    return isLater || seen.timeline === led.seen.timeline;
+    const mayBeReplaced = (led.gapAgeSeconds ?? Infinity) <= seen.ageSeconds + SEEN_APART_SECONDS;
+    return isLater || (seen.timeline === led.seen.timeline && !mayBeReplaced);
   });
   if (apart.length === 0 || led.problems.length > 0) return [];
   const summary = `The backup that ${nameOf(leader)} writes is not seen by ${namesOf(membersOf(apart))}, so the URL leads to different stores. Each gets writes only while its member leads.`;

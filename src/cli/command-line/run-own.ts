@@ -2,7 +2,7 @@
 import { type Command as Parser, CommanderError } from "commander";
 import { escapeLines } from "../../base/control-characters.js";
 import { describeFailure } from "../../base/errors.js";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { withoutPasswords } from "../given-passwords.js";
@@ -54,7 +54,13 @@ async function run(command: OwnCommand, parser: Parser): Promise<number | void> 
   };
   for (const { long } of flagsOf(command).filter(takesPath)) {
     const option = given.find((each) => each.long === long);
-    if (option !== undefined) context.rejectUrl(long, String(flags[option.attributeName()]));
+    if (option === undefined) continue;
+    const path = String(flags[option.attributeName()]);
+    if (long === "--base" && isBackupUrl(path))
+      context.reject(
+        "--base takes the path of a snapshot. To get one from a backup, run `walnut recover URL --to end -o FILE`",
+      );
+    context.rejectUrl(long, path);
   }
   const args = await withClusterDir(command, parser.args, flags, context);
   const code = await command.load();

@@ -36,7 +36,7 @@ import { sourceAt } from "../sources/source.js";
 import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
 import { clusterJson, clusterText } from "./members-report.js";
 import { pastLines, readIncidents } from "./directory-events.js";
-import { whyNotFixed } from "./fix.js";
+import { ignoresSources, SOURCES_IGNORED, whyNotFixed } from "./fix.js";
 import { backupLines, verdictJson, verdictText } from "./directory-report.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
@@ -83,6 +83,8 @@ type Done = Map<string, string[]>;
 /** The salvages that `--fix` has carried out, by directory: their reports are still wanted when the directory is healthy. */
 type Salvaged = Map<string, NonNullable<Examined["facts"]["salvage"]>>;
 
+const AFTER_LOSS = "The report below is about the repaired files. It does not count what the repair has given up.";
+
 type Unreadable = TogetherOptions["unreadable"][number];
 
 async function doctorOfDirectories(
@@ -105,7 +107,8 @@ async function doctorOfDirectories(
   let hasFailed = false;
   const fixOrKeep = async (each: Examined): Promise<Examined> => {
     try {
-      const after = await fix(platform, each, options.acceptLoss, done, examine);
+      const acceptsLoss = options.acceptLoss && !(sources.length > 0 && ignoresSources(each));
+      const after = await fix(platform, each, acceptsLoss, done, examine);
       const { facts, verdict } = each;
       if (verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
         salvaged.set(facts.directory, facts.salvage!);
@@ -212,7 +215,9 @@ async function report(
     const backup = backups.get(facts);
     const ways = forShell(waysOut(facts, verdict, inferOwner(facts, examined), backup));
     const incidents = await readIncidents(disk, cluster?.members ?? [each]);
-    const notFixed = options.fix && done.length === 0 ? whyNotFixed(each, hasFailed) : null;
+    const why =
+      options.from?.length && !hasFailed && ignoresSources(each) ? SOURCES_IGNORED : whyNotFixed(each, hasFailed);
+    const notFixed = options.fix && done.length === 0 ? why : null;
     if (options.json) {
       const together = cluster === undefined ? {} : { together: clusterJson(cluster, waysOfCluster(cluster)) };
       const fixed = options.fix ? { done, notFixed } : {};
@@ -231,7 +236,8 @@ async function report(
     const outcome = notFixed === null ? done : [notFixed];
     const further = [...backupLines(backup), ...(cluster ? [] : pastLines(incidents))];
     const text = verdictText(facts, verdict, ways, cluster !== undefined, further);
-    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...text);
+    const heading = done.length > 0 && options.acceptLoss ? [AFTER_LOSS, ""] : [];
+    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...heading, ...text);
   }
   for (const cluster of options.json ? [] : clusters) {
     const past = pastLines(await readIncidents(disk, cluster.members));

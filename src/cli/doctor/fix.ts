@@ -42,3 +42,10 @@ function reasonOf({ facts, verdict }: Examined): string | null {
   }
   return "neither db nor the log has a complete state to start from";
 }
+
+/** Whether the repair would lose entries without looking at the files of `--from`, which only a salvage reads. */
+export const ignoresSources = ({ verdict: { lost, recovery } }: Examined): boolean =>
+  lost !== null && recovery !== undefined && recovery.from !== "salvage";
+
+export const SOURCES_IGNORED =
+  "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";

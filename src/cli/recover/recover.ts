@@ -39,6 +39,10 @@ export async function recoverPoint(
     reject("give the point to recover, with either --to or --before");
   const source = await sourceAt(platform.disk, dir);
   checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
+  if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder")
+    reject(
+      "--base takes a snapshot, not a folder. To get one from a backup, run `walnut recover URL --to end -o FILE`",
+    );
   const output = resolve(flags.output);
   const recovered = await recoverTo(platform, source, output, flags);
   if (flags.json) print(JSON.stringify({ output, ...recovered }));

@@ -89,11 +89,12 @@ function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
 export function choiceStep(pilot: PilotFacts, { kind, command, effect }: PilotChoice): Step {
   const isContinue = kind === "continue";
   const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
+  const loses = isContinue
+    ? "writes that this member lacks and cannot take from a backup"
+    : "writes that only this member has; its files are kept";
   return {
     title: `${aim} ${pilotName(pilot)}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
-    loses: isContinue
-      ? "writes that this member lacks and cannot take from a backup"
-      : "writes that only this member has; its files are kept",
+    loses: effect?.endsWith("loses no client write") ? null : loses,
     template: [
       "# In Kubernetes, put `kubectl exec -it POD --` before it.",
       ...(command === null ? ["# Replace DIR with the member's --data-dir."] : []),

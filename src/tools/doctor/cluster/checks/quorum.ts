@@ -34,7 +34,8 @@ export function checkQuorum(cluster: ClusterView): Outcome {
   if (cluster.serving.length > 0) return { seen };
   if (answering.some(({ state }) => state.hasLeader)) return { seen, ...unconfirmed(cluster) };
   const waits = facts.autopilot.flatMap((pilot) => pilot.waits);
-  if (waits.some(({ name }) => OTHER_CAUSES.includes(name))) return { seen, ...explainedByAutopilot(cluster) };
+  if (waits.some(({ name, choices }) => OTHER_CAUSES.includes(name) || (name === "no-answer" && choices?.length)))
+    return { seen, ...explainedByAutopilot(cluster) };
   // Of the members that reach each other, only one offers to continue.
   if ((hasList && answeringVoters.length >= majority) || offersToContinue(cluster).length > 1)
     return { seen, ...noElection(cluster) };

@@ -34,7 +34,7 @@ import {
   type MoveLeaderResponse,
   type PutRequest,
   type PutResponse,
-  type RangeRequest,
+  RangeRequest,
   type RangeResponse,
   type RangeStreamResponse,
   type SnapshotResponse,
@@ -45,6 +45,7 @@ import {
 } from "../base/proto/index.js";
 import { keepLeaseAlive } from "./calls/lease-keep-alive.js";
 import { Login } from "./calls/login.js";
+import { SharedRenewals } from "./calls/shared-renewals.js";
 import { Streams } from "./calls/streams.js";
 import { UnaryCalls } from "./calls/unary-calls.js";
 import type { Method, Service } from "./calls/wire.js";
@@ -53,13 +54,16 @@ import { Members } from "./members/members.js";
 import { Selection } from "./members/selection.js";
 import { checkOptions } from "./options.js";
 import { Watch, type WatchObserver } from "./watch.js";
-import type { WatchStreams } from "./watch-stream.js";
+import { SharedWatches, type WatchStreams } from "./watch-stream.js";
 
 export type { CallOptions, ClientOptions, RequestOptions } from "./client-options.js";
 
 const BYTES = { decode: (bytes: Uint8Array): Uint8Array => bytes } as const;
 
 export class Client {
+  /** @internal */
+  readonly renewals: SharedRenewals;
+  readonly #watches: SharedWatches;
   readonly #selection: Selection;
   readonly #calls: UnaryCalls;
   readonly #streams: Streams;
@@ -76,6 +80,8 @@ export class Client {
     const parts = { members, selection: this.#selection, login };
     this.#calls = new UnaryCalls(options, parts);
     this.#streams = new Streams(options, parts);
+    this.renewals = new SharedRenewals(this.#streams);
+    this.#watches = new SharedWatches(this.watchStreams());
   }
 
   range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {
@@ -126,13 +132,13 @@ export class Client {
 
   /**
    * Renews a lease immediately, and then each time a third of its TTL has passed. Ends when the lease has ended; leaving
-   * the loop or aborting the signal closes the stream. With several endpoints, it continues on another member when one
+   * the loop or aborting the signal ends the renewals. With several endpoints, it continues on another member when one
    * cannot serve.
    *
-   * @throws RpcError when the stream fails; with several endpoints, when no member has renewed the lease for its TTL
+   * @throws RpcError when no member has renewed the lease for its TTL; with one endpoint, also when the stream fails
    */
   leaseKeepAlive(id: bigint, signal?: AbortSignal): AsyncGenerator<LeaseKeepAliveResponse> {
-    return keepLeaseAlive(this.#streams, id, signal);
+    return keepLeaseAlive(this.#streams, this.renewals, id, signal);
   }
 
   memberList(linearizable: boolean): Promise<MemberListResponse> {
@@ -224,12 +230,13 @@ export class Client {
 
   /** Starts to watch when its answers are read. @param observer is notified of each connection and of its loss */
   watch(request: WatchCreateRequest, observer?: WatchObserver): Watch {
-    return new Watch(request, this.watchStreams(), observer);
+    return new Watch(request, this.#watches, observer);
   }
 
   /** Streams for watch requests, of which one at a time is open. Their answers are encoded `WatchResponse`s. */
   watchStreams(): WatchStreams {
-    return this.#streams.forWatches();
+    const read = RangeRequest.create({ key: Uint8Array.of(0), serializable: true, countOnly: true });
+    return this.#streams.forWatches(() => this.range(read));
   }
 
   /** Ends all calls and watches, and closes the connections. */

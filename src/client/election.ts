@@ -5,31 +5,13 @@
  * As with a mutex, a leader that is cut off may believe for a while that it still leads: add `isLeading` to its
  * transactions.
  */
-import { equalBytes } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
-import {
-  type Compare,
-  DeleteRangeRequest,
-  Event_EventType,
-  type KeyValue,
-  type RangeResponse,
-} from "../base/proto/index.js";
+import { type Compare, Event_EventType, type KeyValue, type RangeResponse } from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
+import { changesOf } from "./key-changes.js";
 import { prefixEnd } from "./prefix-ranges.js";
-import {
-  changesOf,
-  createOrRead,
-  headOf,
-  isCreatedAt,
-  pairIn,
-  withoutTimeout,
-  sessionKey,
-  prefixOf,
-  putOf,
-  revisionInQueue,
-  waitForHead,
-  type WaitOptions,
-} from "./session-queue.js";
+import { repeat } from "./repeat.js";
+import { headOf, Place, prefixOf, type WaitOptions } from "./session-queue.js";
 import type { Session } from "./session.js";
 
 /** Text is encoded as UTF-8. */
@@ -39,25 +21,23 @@ export class Election {
   readonly session: Session;
   /** The key of this session's candidacy; the oldest key is the leader's. */
   readonly key: Uint8Array;
-  readonly #prefix: Uint8Array;
-  /** Create revision of the key; undefined while this session is not a candidate. */
-  #created: number | undefined;
-  #electedAt = 0;
+  /** @internal */
+  readonly place: Place;
 
   constructor(session: Session, name: string | Uint8Array) {
     this.session = session;
-    this.#prefix = prefixOf(name);
-    this.key = sessionKey(this.#prefix, session);
+    this.place = new Place("election", session, prefixOf(name));
+    this.key = this.place.key;
   }
 
   /** A store revision at which this session was the leader; 0 before that. Later leaders have larger revisions. */
   get revision(): number {
-    return this.#electedAt;
+    return this.place.revision;
   }
 
   /** Condition for transactions that may run only while this session's candidacy exists. */
   get isLeading(): Compare {
-    return isCreatedAt(this.key, this.#created ?? -1);
+    return this.place.exists;
   }
 
   /**
@@ -67,50 +47,24 @@ export class Election {
    * @throws SessionError `SESSION_OVER`; the signal's reason, after withdrawing the candidacy; RpcError
    */
   async campaign(value: string | Uint8Array, options: WaitOptions = {}): Promise<void> {
-    const bytes = bytesOf(value);
-    const answer = await this.session.client.txn(createOrRead(this.session, this.key, bytes), withoutTimeout(options));
-    const mine = pairIn(answer, 0);
-    this.#created = mine?.createRevision ?? answer.header?.revision ?? 0;
-    try {
-      if (mine !== undefined && !equalBytes(mine.value, bytes)) await this.proclaim(bytes);
-      await waitForHead(this.session, this.#prefix, this.#created, options);
-      const revision = await revisionInQueue(this.session, this.key, this.#created, options);
-      if (revision === undefined) throw new SessionError("SESSION_OVER", "election: session is expired");
-      this.#electedAt = revision;
-    } catch (error) {
-      await this.resign().catch(() => undefined); // report the first error; the key is deleted with the lease at the latest
-      throw error;
-    }
+    await this.place.takeOrLeave(bytesOf(value), true, options);
   }
 
   /** Changes the leader's value without a new election. @throws SessionError `ELECTION_NOT_LEADER`; RpcError */
   async proclaim(value: string | Uint8Array): Promise<void> {
-    const { succeeded } = await this.session.client.txn({
-      compare: [this.isLeading],
-      success: [putOf(this.session, this.key, bytesOf(value))],
-      failure: [],
-    });
-    if (succeeded) return;
-    this.#created = undefined;
+    if (await this.place.put(bytesOf(value))) return;
+    this.place.created = undefined;
     throw new SessionError("ELECTION_NOT_LEADER", "election: not leader");
   }
 
   /** Gives up leadership or candidacy; does nothing if this session is not a candidate. @throws RpcError */
   async resign(): Promise<void> {
-    if (this.#created === undefined) return;
-    const request = { ...DeleteRangeRequest.create(), key: this.key };
-    const compare = [this.isLeading];
-    this.#created = undefined;
-    await this.session.client.txn({
-      compare,
-      success: [{ request: { $case: "requestDeleteRange", value: request } }],
-      failure: [],
-    });
+    if (this.place.created !== undefined) await this.place.leave();
   }
 
   /** The leader's key and value; undefined without a leader. @throws RpcError */
   async leader(options: WaitOptions = {}): Promise<KeyValue | undefined> {
-    return (await this.session.client.range(headOf(this.#prefix), withoutTimeout(options))).kvs[0];
+    return (await this.#readHead(options.signal)).kvs[0];
   }
 
   /**
@@ -130,18 +84,20 @@ export class Election {
     }
   }
 
+  #readHead(signal: AbortSignal | undefined): Promise<RangeResponse> {
+    return repeat(() => this.session.client.range(headOf(this.place.prefix), { timeoutMs: Infinity, signal }), signal);
+  }
+
   /** Observes one leader until its key is deleted. */
   async *#observeLeader(signal: AbortSignal | undefined): AsyncGenerator<RangeResponse> {
-    const found = await this.session.client.range(
-      headOf(this.#prefix),
-      withoutTimeout(signal === undefined ? {} : { signal }),
-    );
+    const found = await this.#readHead(signal);
     const first = found.kvs.length > 0 ? found : await this.#firstPut(found, signal);
     if (first === undefined) return; // compacted: read again
     yield { ...first, more: false, count: 0 };
     const { key } = first.kvs[0]!;
     const startRevision = (first.header?.revision ?? 0) + 1;
-    for await (const { header, events } of changesOf(this.session, { key, startRevision }, signal)) {
+    for await (const news of changesOf(this.session.client, { key, startRevision }, signal)) {
+      const { header, events = [] } = news instanceof Error ? {} : news;
       for (const { type, kv } of events) {
         if (type === Event_EventType.DELETE) return;
         yield { ...found, header, kvs: [kv!] };
@@ -151,9 +107,10 @@ export class Election {
 
   /** The first key that is put after there was no leader. */
   async #firstPut(empty: RangeResponse, signal: AbortSignal | undefined): Promise<RangeResponse | undefined> {
-    const prefix = this.#prefix;
+    const { prefix } = this.place;
     const request = { key: prefix, rangeEnd: prefixEnd(prefix), startRevision: empty.header?.revision ?? 0 };
-    for await (const { header, events } of changesOf(this.session, request, signal)) {
+    for await (const news of changesOf(this.session.client, request, signal)) {
+      const { header, events = [] } = news instanceof Error ? {} : news;
       const kv = events.find(({ type }) => type === Event_EventType.PUT)?.kv;
       if (kv !== undefined && header !== undefined) {
         return { ...empty, header: { ...header, revision: kv.modRevision }, kvs: [kv] };

@@ -46,6 +46,11 @@ export function hadNoEffect(error: RpcError): boolean {
   return error instanceof UnsentError || error instanceof LoginError || !meaningOf(error).mayHaveEffect;
 }
 
+/** Whether the server has refused the request itself, or the client is closed, so that no repeat can succeed. */
+export function isRejection(error: unknown): boolean {
+  return isClosed(error) || (error instanceof RpcError && !isMemberFault(error) && hadNoEffect(error));
+}
+
 /** The cause that programs can act on; undefined for errors without one. */
 export function reasonOf(error: unknown): ErrorReason | undefined {
   return error instanceof RpcError ? meaningOf(error).reason : undefined;

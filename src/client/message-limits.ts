@@ -1,7 +1,6 @@
 /** Limits on the size of each message that a client sends and receives, with gRPC's errors. */
 import { GrpcStatus } from "../net/grpc/status.js";
 import { RpcError, UnsentError } from "./errors.js";
-import type { WatchCall } from "./watch-stream.js";
 
 /** Largest request that etcd's client sends. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
@@ -22,32 +21,6 @@ export function checkRequest(message: Uint8Array, { requestBytesMax = REQUEST_BY
 /** Returns the message. @throws RpcError if it is too large */
 export function checkResponse(message: Uint8Array, { responseBytesMax = Infinity }: MessageLimits): Uint8Array {
   return limited(message, responseBytesMax, "grpc: received", RpcError);
-}
-
-/** A stream that a message above its limit ends, in either direction. The reader gets the error. */
-export function limitedStream(call: WatchCall, limits: MessageLimits): WatchCall {
-  let refusal: Error | undefined;
-  return {
-    cancel: () => call.cancel(),
-    write(message) {
-      try {
-        checkRequest(message, limits);
-      } catch (error) {
-        refusal ??= error as Error;
-        call.cancel();
-        return false;
-      }
-      return call.write(message);
-    },
-    async *[Symbol.asyncIterator]() {
-      try {
-        for await (const message of call) yield checkResponse(message, limits);
-      } catch (error) {
-        throw refusal ?? error;
-      }
-      if (refusal !== undefined) throw refusal;
-    },
-  };
 }
 
 function limited(message: Uint8Array, bytesMax: number, action: string, Failure: typeof RpcError): Uint8Array {

@@ -5,46 +5,31 @@
  * A holder that is cut off may still believe that it holds the lock after its session has ended and another one has
  * it. Add `isHeld` to transactions that need the lock, and they fail in that case.
  */
-import { type Compare, DeleteRangeRequest } from "../base/proto/index.js";
-import { SessionError } from "./errors.js";
-import {
-  createOrRead,
-  headOf,
-  isCreatedAt,
-  pairIn,
-  withoutTimeout,
-  sessionKey,
-  prefixOf,
-  waitForHead,
-  readOf,
-  revisionInQueue,
-  type WaitOptions,
-} from "./session-queue.js";
+import type { Compare } from "../base/proto/index.js";
+import { Place, prefixOf, type WaitOptions } from "./session-queue.js";
 import type { Session } from "./session.js";
 
 export class Mutex {
   readonly session: Session;
   /** This session's key in the queue; the oldest key holds the lock. */
   readonly key: Uint8Array;
-  readonly #prefix: Uint8Array;
-  /** Create revision of the key; undefined while this session is not in the queue. */
-  #created: number | undefined;
-  #heldSince = 0;
+  /** @internal */
+  readonly place: Place;
 
   constructor(session: Session, name: string | Uint8Array) {
     this.session = session;
-    this.#prefix = prefixOf(name);
-    this.key = sessionKey(this.#prefix, session);
+    this.place = new Place("mutex", session, prefixOf(name));
+    this.key = this.place.key;
   }
 
   /** A store revision at which the lock was held; 0 before that. Later holders have larger revisions. */
   get revision(): number {
-    return this.#heldSince;
+    return this.place.revision;
   }
 
   /** Condition for transactions that may run only while this session's key exists. */
   get isHeld(): Compare {
-    return isCreatedAt(this.key, this.#created ?? -1);
+    return this.place.exists;
   }
 
   /**
@@ -53,40 +38,16 @@ export class Mutex {
    * @throws SessionError `SESSION_OVER`; the signal's reason, after leaving the queue; RpcError
    */
   async lock(options: WaitOptions = {}): Promise<void> {
-    if (await this.#enqueue(options)) return;
-    try {
-      await waitForHead(this.session, this.#prefix, this.#created!, options);
-      const revision = await revisionInQueue(this.session, this.key, this.#created!, options);
-      if (revision === undefined) throw new SessionError("SESSION_OVER", "mutex: session is expired");
-      this.#heldSince = revision;
-    } catch (error) {
-      await this.unlock().catch(() => undefined); // report the first error; the key is deleted with the lease at the latest
-      throw error;
-    }
+    await this.place.takeOrLeave(undefined, true, options);
   }
 
-  /** Acquires the lock if it is free. @returns whether this session holds it @throws RpcError */
-  async tryLock(options: WaitOptions = {}): Promise<boolean> {
-    if (await this.#enqueue(options)) return true;
-    await this.unlock();
-    return false;
+  /** Acquires the lock if it is free. @returns whether this session holds it @throws as `lock` */
+  tryLock(options: WaitOptions = {}): Promise<boolean> {
+    return this.place.takeOrLeave(undefined, false, options);
   }
 
-  /** Releases the lock, or leaves the queue. @throws RpcError */
-  async unlock(): Promise<void> {
-    await this.session.client.deleteRange({ ...DeleteRangeRequest.create(), key: this.key });
-    this.#created = undefined;
-  }
-
-  /** Joins the queue. @returns whether this session is first */
-  async #enqueue(options: WaitOptions): Promise<boolean> {
-    const request = createOrRead(this.session, this.key, new Uint8Array(0), readOf(headOf(this.#prefix)));
-    const answer = await this.session.client.txn(request, withoutTimeout(options));
-    const revision = answer.header?.revision ?? 0;
-    this.#created = pairIn(answer, 0)?.createRevision ?? revision;
-    const owner = pairIn(answer, 1)?.createRevision;
-    if (owner !== undefined && owner !== this.#created) return false;
-    this.#heldSince = revision;
-    return true;
+  /** Releases the lock, or leaves the queue. @throws RpcError; after an outage, the release is repeated in the background */
+  unlock(): Promise<void> {
+    return this.place.leave();
   }
 }

@@ -4,11 +4,13 @@
  *
  * Invariant: without a renewal for a whole TTL the session has ended. `ended` resolves once and is final.
  */
+import type { LeaseKeepAliveResponse } from "../base/proto/index.js";
 import type { Client } from "./client.js";
-import { isTransient } from "./errors.js";
+import { isRejection, SessionError } from "./errors.js";
 import { type CoveredLease, leaseDeputies } from "./lease-deputy.js";
 import { LeaseRenewal } from "./lease-renewal.js";
-import { monotonicNow } from "./timers.js";
+import { insist, repeat } from "./repeat.js";
+import { manyListeners, monotonicNow, within } from "./timers.js";
 
 /** The default of etcd's client. */
 const TTL_SECONDS_DEFAULT = 60;
@@ -23,6 +25,8 @@ export interface SessionOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+type Lease = Pick<LeaseKeepAliveResponse, "ID" | "TTL">;
+
 export class Session {
   readonly client: Client;
   readonly leaseId: bigint;
@@ -30,32 +34,54 @@ export class Session {
   readonly ended: Promise<void>;
   readonly #ttlSeconds: number;
   readonly #covered: CoveredLease | undefined;
-  readonly #renewal = new LeaseRenewal({
-    renewals: (signal) => this.#renewals(signal),
-    onFailure: isTransient,
+  readonly #renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
+    open: (listener) => this.client.renewals.open(listener),
+    onRenewed: ({ TTL }) => void (this.#covered?.onRenewed(TTL), this.#onKnown?.()),
+    onFailure: (error) => !isRejection(error),
     onLoss: () => this.orphan(),
     renewedUntil: () => this.#covered?.renewedUntil(),
   });
-  #end: () => void = () => undefined;
+  readonly #end = manyListeners();
+  /** Called when it is known until when the lease lasts. */
+  #onKnown: (() => void) | undefined;
 
   private constructor(client: Client, leaseId: bigint, ttlSeconds: number) {
     this.client = client;
     this.leaseId = leaseId;
     this.#ttlSeconds = ttlSeconds;
     this.#covered = leaseDeputies.get(client)?.cover(leaseId, ttlSeconds);
-    this.ended = new Promise((resolve) => (this.#end = resolve));
+    this.ended = new Promise((resolve) => this.signal.addEventListener("abort", () => resolve()));
+    this.#renewal.start(leaseId, ttlSeconds);
   }
 
   /** @throws RpcError when the lease is not granted */
   static async open(client: Client, options: SessionOptions = {}): Promise<Session> {
     const { ttlSeconds = 0, leaseId, signal } = options;
     const ttl = ttlSeconds > 0 ? ttlSeconds : TTL_SECONDS_DEFAULT;
-    const call = { timeoutMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
-    const granted = leaseId === undefined ? await client.leaseGrant({ ID: 0n, TTL: ttl }, call) : undefined;
-    const session = new Session(client, granted?.ID ?? leaseId!, granted?.TTL ?? ttl);
-    session.#renewal.expireAt(monotonicNow() + session.#ttlSeconds * 1000);
-    void session.#renewal.run();
-    return session;
+    if (leaseId !== undefined) return Session.of(client, { ID: leaseId, TTL: ttl }, -Infinity, signal);
+    return repeat(async () => {
+      const sentAt = monotonicNow();
+      const granted = await client.leaseGrant({ ID: 0n, TTL: ttl }, { timeoutMs: Infinity, signal });
+      return Session.of(client, granted, sentAt, signal);
+    }, signal);
+  }
+
+  /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. @internal */
+  static async of(client: Client, { ID, TTL }: Lease, sentAt: number, signal?: AbortSignal): Promise<Session> {
+    const session = new Session(client, ID, TTL);
+    try {
+      if (monotonicNow() - sentAt < (TTL * 1000) / 3) session.#renewal.onRenewed(sentAt, TTL);
+      else await within(new Promise<void>((resolve) => (session.#onKnown = resolve)), Infinity, signal);
+      return session;
+    } catch (error) {
+      session.orphan();
+      throw error;
+    }
+  }
+
+  /** Aborted with `SESSION_OVER` when `ended` resolves. @internal */
+  get signal(): AbortSignal {
+    return this.#end.signal;
   }
 
   get isOver(): boolean {
@@ -66,22 +92,18 @@ export class Session {
   orphan(): void {
     this.#renewal.stop();
     this.#covered?.stop();
-    this.#end();
+    this.#onKnown?.();
+    this.#end.abort(new SessionError("SESSION_OVER", "session expired"));
   }
 
   /**
    * Revokes the lease, which deletes the keys attached to it. @throws RpcError when the server did not confirm it;
-   * the lease then expires
+   * after an outage, the revocation is repeated in the background
    */
   async close(): Promise<void> {
     this.orphan();
-    await this.client.leaseRevoke(this.leaseId, { timeoutMs: this.#ttlSeconds * 1000 });
-  }
-
-  async *#renewals(signal: AbortSignal): AsyncGenerator<number> {
-    for await (const { TTL } of this.client.leaseKeepAlive(this.leaseId, signal)) {
-      this.#covered?.onRenewed(TTL);
-      yield monotonicNow() + TTL * 1000;
-    }
+    const first = this.client.leaseRevoke(this.leaseId, { timeoutMs: this.#ttlSeconds * 1000 });
+    void insist(first, () => this.client.leaseRevoke(this.leaseId));
+    await first;
   }
 }

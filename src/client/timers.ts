@@ -34,7 +34,7 @@ export async function within<Result>(
 ): Promise<Result | undefined> {
   let end!: () => void;
   const ended = new Promise<undefined>((resolve) => (end = () => resolve(undefined)));
-  const timer = startTimer(deadline - monotonicNow(), end);
+  const timer = deadline === Infinity ? undefined : startTimer(deadline - monotonicNow(), end);
   if (signal?.aborted === true) end();
   signal?.addEventListener("abort", end);
   try {
@@ -52,4 +52,26 @@ export function manyListeners(): AbortController {
   const controller = new AbortController();
   setMaxListeners(Number.MAX_SAFE_INTEGER, controller.signal);
   return controller;
+}
+
+/** @returns a function that stops the timer */
+export function after(delayMs: number, run: () => void): () => void {
+  const timer = startTimer(delayMs, run);
+  return () => stopTimer(timer);
+}
+
+/** Runs `work` with a signal that is aborted with the first of these. */
+export async function untilAny<Result>(
+  signals: readonly (AbortSignal | undefined)[],
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const stop = new AbortController();
+  const abort = (): void => stop.abort(signals.find((signal) => signal?.aborted)!.reason);
+  for (const signal of signals) signal?.throwIfAborted();
+  for (const signal of signals) signal?.addEventListener("abort", abort);
+  try {
+    return await work(stop.signal);
+  } finally {
+    for (const signal of signals) signal?.removeEventListener("abort", abort);
+  }
 }

@@ -50,6 +50,8 @@ const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: 
 
 /** No endpoint was reached in time, or all have rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
 export class UnreachableError extends UnsentError {
+  /** Whether TLS is certainly set up wrongly, so that waiting does not help. @internal */
+  isRejected = false;
   override readonly name = "UnreachableError";
   /**
    * Why, for each endpoint: `HOST:PORT: connection refused`, or `HOST:PORT through proxy HOST:PORT: connection refused`.

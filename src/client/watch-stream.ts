@@ -1,17 +1,20 @@
 /**
- * Watches on one gRPC stream that survive reconnects: when the stream is lost, each continues at its revision on the
- * next one, at any endpoint that answers. Every watch of `walnut/client` and `walnut/etcd3` is one of these.
+ * The watches of a client, on one gRPC stream. When the stream is lost, each continues at its revision on the next one,
+ * at any endpoint that answers.
  *
  * Invariants:
- * - `next` of a subscription is the revision after the last one whose events were all yielded: no gaps, no duplicates.
- *   Fragments are joined first, because the stream may be lost between them and all of them are then sent again.
+ * - `next` of a subscription is the revision after the last one whose events it has all received: no gaps, no
+ *   duplicates. Fragments are joined first, because the stream may be lost between them.
  * - The server confirms watches in the order in which they were requested, each before its first event.
- * - The stream is read only as fast as `answers` is.
+ * - A stream is always read, so that no watch waits for another.
+ * - A stream whose token has expired keeps its watches, because their revisions may have been compacted meanwhile. Only
+ *   new watches go to a new stream.
  */
 import type { StreamCall } from "../net/channel/index.js";
 import { GrpcStatus } from "../net/grpc/status.js";
 import { type Event, type WatchCreateRequest, WatchRequest, type WatchResponse } from "../base/proto/index.js";
-import { isTransient, RpcError } from "./errors.js";
+import { TOKEN_RENEWALS_MAX } from "./calls/login.js";
+import { isTransient, reasonOf, RpcError } from "./errors.js";
 import { pause } from "./timers.js";
 import { decodeWatchResponse } from "./watch-response.js";
 
@@ -21,13 +24,19 @@ export const WATCH_RETRY_MS = 100;
 /** The watch ID of the answer to a progress request, which concerns all watches of the stream. */
 export const ALL_WATCHES = -1;
 
+/** With more streams, the watches of the older ones move to the newest as soon as their revision is current. */
+const STREAMS_MAX = 16;
+
 /** A stream of encoded `WatchResponse`s. */
-export type WatchCall = Pick<StreamCall, "write" | "cancel"> & AsyncIterable<Uint8Array>;
+export interface WatchCall extends Pick<StreamCall, "write" | "cancel">, AsyncIterable<Uint8Array> {
+  /** Whether a new stream has another token, which may remove this reason to refuse a watch. */
+  readonly isStale?: ((reason: string) => Promise<boolean>) | undefined;
+}
 
 /** Opens streams for watch requests. */
 export interface WatchStreams {
   /** Opens a stream to any endpoint that answers. */
-  readonly open: () => Promise<WatchCall>;
+  readonly open: (signal?: AbortSignal) => Promise<WatchCall>;
   /** The error that has ended the last stream, or prevented it, as an `RpcError`. */
   readonly asError: (thrown: unknown) => Error;
 }
@@ -37,164 +46,195 @@ export interface Subscription {
   readonly request: WatchCreateRequest;
   /** The revision to continue at; 0 until the server has confirmed a watch of new changes. */
   next: number;
+  /** Gets each answer, a confirmation on each stream, and the error of each stream that is lost. */
+  receive(news: WatchResponse | Error, bytes: number): void;
+  /** The last call, unless the server has canceled the watch. */
+  fail(error: Error): void;
 }
 
-/** A subscription on the current stream. */
-interface Route<Watch> {
-  readonly subscription: Watch;
+/** A subscription on one stream. */
+interface Route {
+  readonly subscription: Subscription;
+  readonly stream: Stream;
   /** The server's ID of the watch; undefined until it is confirmed. */
   id: number | undefined;
   fragments: Event[];
+  bytes: number;
+  /** The number of requests for progress that are not answered yet. */
+  asked: number;
+  /** How many streams in a row have refused it because of their tokens. */
+  readonly refusals: number;
 }
 
-/** The current stream, and the watches that were requested on it. */
-interface OpenStream<Watch> {
-  readonly call: WatchCall;
+class Stream {
+  /** Undefined while it is being opened. */
+  call: WatchCall | undefined;
+  readonly routes = new Set<Route>();
   /** The oldest first; also those that were removed since. */
-  readonly unconfirmed: Route<Watch>[];
-  readonly confirmed: Map<number, Route<Watch>>;
+  readonly unconfirmed: Route[] = [];
+  readonly confirmed = new Map<number, Route>();
+  readonly closed = new AbortController();
+  isDraining = false;
+
+  send(requestUnion: NonNullable<WatchRequest["requestUnion"]>): void {
+    this.call?.write(WatchRequest.encode({ requestUnion }).finish());
+  }
 }
 
-export class WatchStream<Watch extends Subscription> {
-  readonly #streams: WatchStreams;
-  readonly #onLoss: (error: Error) => void;
-  /** All subscriptions; a route is undefined until its watch is requested. */
-  readonly #routes = new Map<Watch, Route<Watch> | undefined>();
-  #open: OpenStream<Watch> | undefined;
-  /** Ends the pause before the next stream when nobody needs one. */
-  #idle = new AbortController();
+export class SharedWatches {
+  readonly #source: WatchStreams;
+  readonly #overlap: number;
+  readonly #routes = new Map<Subscription, Route>();
+  /** All streams, the oldest first, and the one that takes new watches. A stream is closed with its last watch. */
+  readonly #streams = new Set<Stream>();
+  #current: Stream | undefined;
 
-  /** @param onLoss called when a stream was lost or could not be opened, before the next attempt */
-  constructor(streams: WatchStreams, onLoss: (error: Error) => void) {
-    this.#streams = streams;
-    this.#onLoss = onLoss;
+  /**
+   * @param needsProgress requests each watch one revision early: a server answers no request for progress while a watch
+   * of the stream begins at a revision that does not exist yet
+   */
+  constructor(source: WatchStreams, needsProgress = false) {
+    this.#source = source;
+    this.#overlap = Number(needsProgress);
   }
 
-  get isEmpty(): boolean {
-    return this.#routes.size === 0;
+  /** Watches from `subscription.next` on. */
+  add(subscription: Subscription, delayMs = 0, refusals = 0): void {
+    this.remove(subscription);
+    const stream = this.#current ?? this.#open(delayMs);
+    const route = { subscription, stream, id: undefined, fragments: [], bytes: 0, asked: 0, refusals };
+    this.#routes.set(subscription, route);
+    stream.routes.add(route);
+    if (stream.call !== undefined) this.#request(route);
   }
 
-  get subscriptions(): readonly Watch[] {
-    return [...this.#routes.keys()];
-  }
-
-  /** Watches from `subscription.next` on, while `answers` is read. */
-  add(subscription: Watch): void {
-    if (this.#open === undefined) this.#routes.set(subscription, undefined);
-    else this.#request(this.#open, subscription);
-  }
-
-  /** Nothing is yielded for it afterwards, unless it is added again. The stream is closed with the last one. */
-  remove(subscription: Watch): void {
-    const id = this.#routes.get(subscription)?.id;
-    if (!this.#routes.delete(subscription)) return;
-    if (this.isEmpty) {
-      this.#idle.abort();
-      this.disconnect();
-    } else if (id !== undefined && this.#open?.confirmed.delete(id) === true) {
-      this.#send({ $case: "cancelRequest", value: { watchId: id } });
-    }
-  }
-
-  /** Closes the current stream. The subscriptions continue on the next one, which has a new token. */
-  disconnect(): void {
-    const open = this.#open;
-    this.#open = undefined;
-    open?.call.cancel();
+  /** It receives nothing afterwards, unless it is added again. */
+  remove(subscription: Subscription): void {
+    const route = this.#routes.get(subscription);
+    if (route === undefined) return;
+    const { stream, id } = route;
+    this.#routes.delete(subscription);
+    stream.routes.delete(route);
+    if (stream.routes.size === 0) this.#close(stream);
+    else if (stream.confirmed.delete(id!)) stream.send({ $case: "cancelRequest", value: { watchId: id! } });
   }
 
   /** Requests the revision up to which all events were sent; it arrives as an answer if the stream is open. */
-  requestProgress(): void {
-    this.#send({ $case: "progressRequest", value: {} });
+  requestProgress(subscription: Subscription): void {
+    const route = this.#routes.get(subscription);
+    if (route?.stream.call === undefined) return;
+    route.asked++;
+    route.stream.send({ $case: "progressRequest", value: {} });
   }
 
-  /**
-   * The server's answers, each with its subscription, until there are no subscriptions. A watch is confirmed once on
-   * each stream. After an answer that cancels it, call `remove`, or `disconnect` to try again.
-   *
-   * @throws RpcError when the stream fails with an error that a retry cannot fix
-   */
-  async *answers(): AsyncGenerator<readonly [Watch, WatchResponse]> {
-    while (!this.isEmpty) {
-      this.#idle = new AbortController();
-      let open: OpenStream<Watch> | undefined;
-      try {
-        open = { call: await this.#streams.open(), unconfirmed: [], confirmed: new Map() };
-        this.#open = open;
-        if (this.isEmpty) return;
-        for (const subscription of this.#routes.keys()) this.#request(open, subscription);
-        for await (const message of open.call) {
-          const answer = await decodeWatchResponse(message);
-          if (this.#open !== open) break;
-          for (const route of this.#routesOf(open, answer)) {
-            if (this.#isCurrent(route) && complete(route, answer)) yield [route.subscription, answer];
-          }
-        }
-        throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
-      } catch (thrown) {
-        const isDisconnected = open !== undefined && this.#open !== open;
-        if (!isDisconnected && !this.isEmpty) this.#lose(this.#streams.asError(thrown));
-      } finally {
-        this.disconnect();
+  #open(delayMs: number): Stream {
+    const stream = (this.#current = new Stream());
+    for (const old of [...this.#streams.add(stream)].slice(0, -STREAMS_MAX)) {
+      old.isDraining = true;
+      old.send({ $case: "progressRequest", value: {} });
+    }
+    this.#read(stream, delayMs).catch((thrown: unknown) => this.#onLoss(stream, this.#source.asError(thrown)));
+    return stream;
+  }
+
+  #close(stream: Stream): void {
+    if (this.#current === stream) this.#current = undefined;
+    this.#streams.delete(stream);
+    stream.closed.abort();
+    stream.call?.cancel();
+    stream.call = undefined;
+  }
+
+  async #read(stream: Stream, delayMs: number): Promise<void> {
+    const { signal } = stream.closed;
+    if (delayMs > 0) await pause(delayMs, signal);
+    signal.throwIfAborted();
+    const call = await this.#source.open(signal);
+    if (signal.aborted) return call.cancel();
+    stream.call = call;
+    for (const route of stream.routes) this.#request(route);
+    for await (const message of call) this.#dispatch(stream, await decodeWatchResponse(message), message.length);
+    throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
+  }
+
+  #request(route: Route): void {
+    const { request, next } = route.subscription;
+    const startRevision = next > 1 ? next - this.#overlap : next;
+    try {
+      route.stream.send({ $case: "createRequest", value: { ...request, watchId: 0, startRevision } });
+      route.stream.unconfirmed.push(route);
+    } catch (error) {
+      this.remove(route.subscription);
+      route.subscription.fail(error as Error);
+    }
+  }
+
+  #onLoss(stream: Stream, error: Error): void {
+    const sizeOf = ({ subscription: { request } }: Route): number => request.key.length + request.rangeEnd.length;
+    const largest = stream.unconfirmed.reduce((most, route) => Math.max(most, sizeOf(route)), 0);
+    const [isPassing, isTooLarge] = [isTransient(error), reasonOf(error) === "REQUEST_TOO_LARGE"];
+    this.#close(stream);
+    for (const route of stream.routes) {
+      const { subscription } = route;
+      if (isPassing || (isTooLarge && sizeOf(route) < largest)) {
+        this.add(subscription, WATCH_RETRY_MS);
+        subscription.receive(error, 0);
+      } else {
+        this.remove(subscription);
+        subscription.fail(error);
       }
-      if (!this.isEmpty) await pause(WATCH_RETRY_MS, this.#idle.signal);
     }
   }
 
-  #lose(error: Error): void {
-    if (!isTransient(error)) throw error;
-    this.#onLoss(error);
-  }
-
-  #request({ unconfirmed }: OpenStream<Watch>, subscription: Watch): void {
-    // First, because a request that is too large throws, and must not be taken for the next one that is confirmed.
-    this.#send({ $case: "createRequest", value: { ...subscription.request, startRevision: subscription.next } });
-    const route = { subscription, id: undefined, fragments: [] };
-    this.#routes.set(subscription, route);
-    unconfirmed.push(route);
-  }
-
-  #send(requestUnion: NonNullable<WatchRequest["requestUnion"]>): void {
-    this.#open?.call.write(WatchRequest.encode({ requestUnion }).finish());
-  }
-
-  #isCurrent(route: Route<Watch>): boolean {
-    return this.#routes.get(route.subscription) === route;
-  }
-
-  /** The watches that an answer is for. Notes the ID of one that it confirms, and forgets that of one that it cancels. */
-  #routesOf({ unconfirmed, confirmed }: OpenStream<Watch>, answer: WatchResponse): readonly Route<Watch>[] {
+  #dispatch(stream: Stream, answer: WatchResponse, bytes: number): void {
     const { watchId, created, canceled } = answer;
-    if (watchId === ALL_WATCHES && !created) return [...confirmed.values(), ...unconfirmed];
-    const route = created ? unconfirmed.shift() : confirmed.get(watchId);
-    if (route === undefined) return []; // removed
-    if (canceled) {
-      if (route.id !== undefined) confirmed.delete(route.id);
-    } else if (created) {
-      route.id = watchId;
-      if (this.#isCurrent(route)) confirmed.set(watchId, route);
-      else this.#send({ $case: "cancelRequest", value: { watchId } }); // removed before its ID was known
+    if (watchId === ALL_WATCHES && !created) return this.#onProgress(stream, answer);
+    const route = created ? stream.unconfirmed.shift() : stream.confirmed.get(watchId);
+    if (route === undefined) return;
+    if (canceled) return void this.#onCanceled(route, answer);
+    if (!stream.routes.has(route)) return stream.send({ $case: "cancelRequest", value: { watchId } });
+    if (created) stream.confirmed.set((route.id = watchId), route);
+    route.fragments = route.fragments.concat(answer.events);
+    route.bytes += bytes;
+    if (answer.fragment) return;
+    const { subscription, fragments, bytes: total } = route;
+    [route.fragments, route.bytes] = [[], 0];
+    answer.events =
+      this.#overlap === 0 ? fragments : fragments.filter(({ kv }) => kv!.modRevision >= subscription.next);
+    const last = fragments.at(-1)?.kv?.modRevision;
+    if (last !== undefined) subscription.next = last + 1;
+    // The confirmation has the revision of the store, which a watch of old changes has not reached yet.
+    else if (!created || subscription.next === 0) advance(subscription, answer);
+    if (last === undefined || answer.events.length > 0) subscription.receive(answer, total);
+  }
+
+  #onProgress(stream: Stream, answer: WatchResponse): void {
+    for (const route of stream.routes) {
+      const { subscription, id, asked } = route;
+      if (id === undefined) continue; // the answer says nothing about a watch that the server does not have yet
+      if (asked > 0 || stream.isDraining) advance(subscription, answer);
+      if (stream.isDraining) this.add(subscription);
+      if (asked === 0) continue;
+      route.asked--;
+      subscription.receive(answer, 0);
     }
-    return [route];
+  }
+
+  async #onCanceled(route: Route, answer: WatchResponse): Promise<void> {
+    const { stream, subscription, id, refusals } = route;
+    stream.confirmed.delete(id!);
+    const isStale =
+      answer.created && refusals < TOKEN_RENEWALS_MAX && (await stream.call?.isStale?.(answer.cancelReason));
+    if (!stream.routes.has(route)) return;
+    if (isStale) {
+      if (this.#current === stream) this.#current = undefined;
+      return this.add(subscription, refusals * WATCH_RETRY_MS, refusals + 1);
+    }
+    this.remove(subscription);
+    subscription.receive(answer, 0);
   }
 }
 
-/**
- * Keeps a fragment. Puts the events of all fragments into the last one, and advances the subscription past them.
- *
- * @returns whether the answer is complete
- */
-function complete(route: Route<Subscription>, answer: WatchResponse): boolean {
-  if (answer.canceled || route.id === undefined) return true;
-  route.fragments = route.fragments.concat(answer.events);
-  if (answer.fragment) return false;
-  answer.events = route.fragments;
-  route.fragments = [];
-  const { subscription } = route;
-  const revision = answer.header?.revision ?? 0;
-  const last = answer.events.at(-1)?.kv?.modRevision;
-  if (last !== undefined) subscription.next = last + 1;
-  // The confirmation has the revision of the store, which a watch of old changes has not reached yet.
-  else if (!answer.created || subscription.next === 0) subscription.next = Math.max(subscription.next, revision + 1);
-  return true;
+function advance(subscription: Subscription, { header }: WatchResponse): void {
+  subscription.next = Math.max(subscription.next, (header?.revision ?? 0) + 1);
 }

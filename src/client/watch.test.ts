@@ -5,7 +5,7 @@ import { GrpcStatus } from "../net/grpc/index.js";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../base/proto/index.js";
 import { RpcError } from "./errors.js";
 import { decodeWatchResponse } from "./watch-response.js";
-import { type Subscription, type WatchCall, WatchStream } from "./watch-stream.js";
+import { SharedWatches, type WatchCall } from "./watch-stream.js";
 import { Watch } from "./watch.js";
 
 /** An answer with changes of keys at revisions. */
@@ -73,38 +73,34 @@ test("watches that share a stream get their own answers; one that is removed ear
       return true;
     },
   };
-  const shared = new WatchStream(
-    { open: () => Promise.resolve(call), asError: (error) => error as Error },
-    assert.ifError,
-  );
-  const [a, b, c, d] = ["a", "b", "c", "d"].map((key): Subscription => {
-    const subscription = { request: WatchCreateRequest.fromPartial({ key: Buffer.from(key) }), next: 0 };
+  const shared = new SharedWatches({ open: () => Promise.resolve(call), asError: (error) => error as Error });
+  const received: string[] = [];
+  const [a, b, , d] = ["a", "b", "c", "d"].map((key) => {
+    const request = WatchCreateRequest.fromPartial({ key: Buffer.from(key) });
+    const subscription = { request, next: 0, receive: () => received.push(key), fail: assert.ifError };
     shared.add(subscription);
     return subscription;
   });
-  const answers = shared.answers();
-  const receiverOf = async (...sent: readonly Partial<WatchResponse>[]): Promise<Subscription> => {
+  const receiversOf = async (...sent: readonly Partial<WatchResponse>[]): Promise<string> => {
     for (const each of sent) server.write(WatchResponse.encode({ ...answer(4, []), ...each }).finish());
-    return ((await answers.next()).value as [Subscription])[0];
+    await new Promise(setImmediate);
+    return received.splice(0).join();
   };
 
-  assert.equal(await receiverOf({ created: true, watchId: 0 }), a);
+  assert.equal(await receiversOf({ created: true, watchId: 0 }), "a");
   shared.remove(b!);
-  const ofRemoved = [
-    { created: true, watchId: 1 },
-    { ...answer(5, [["b", 5]]), watchId: 1 },
-  ];
-  assert.equal(await receiverOf(...ofRemoved, { created: true, canceled: true, watchId: -1 }), c);
-  shared.remove(c!);
-  assert.equal(await receiverOf({ created: true, watchId: 2 }), d);
-  assert.equal(await receiverOf({ ...answer(7, [["d", 6]]), watchId: 2 }), d);
+  assert.equal(await receiversOf({ created: true, watchId: 1 }, { ...answer(5, [["b", 5]]), watchId: 1 }), "");
+  assert.equal(await receiversOf({ created: true, canceled: true, watchId: -1 }), "c");
+  assert.equal(await receiversOf({ created: true, watchId: 2 }), "d");
+  assert.equal(await receiversOf({ ...answer(7, [["d", 6]]), watchId: 2 }), "d");
   assert.deepEqual([a!.next, d!.next], [5, 7]);
 
-  assert.deepEqual([await receiverOf({ ...answer(9, []), watchId: -1 }), await receiverOf()], [a, d]);
-  assert.deepEqual([a!.next, d!.next], [10, 10]);
+  shared.requestProgress(d!);
+  assert.equal(await receiversOf({ ...answer(9, []), watchId: -1 }), "d");
+  assert.deepEqual([a!.next, d!.next], [5, 10]);
   shared.remove(a!);
   shared.remove(d!);
-  assert.equal((await answers.next()).done, true);
+  assert.equal(server.destroyed, true);
   assert.deepEqual(asked, ["a", "b", "c", "d", 1, 0]);
 });
 

@@ -1,63 +1,53 @@
-/** The renewals of one lease, on as many streams as it takes. A renewal may be repeated. */
-import { LeaseDefinition, type LeaseKeepAliveResponse } from "../../base/proto/index.js";
+/** The renewals of one lease, for a loop. */
+import type { Optional } from "../../base/optional.js";
+import type { LeaseKeepAliveResponse } from "../../base/proto/index.js";
 import { GrpcStatus } from "../../net/grpc/status.js";
 import { isTransient, RpcError } from "../errors.js";
-import { renewOnStream } from "../lease-renewal.js";
-import { monotonicNow, pause } from "../timers.js";
+import { type LeaseLoss, LeaseRenewal } from "../lease-renewal.js";
+import { after } from "../timers.js";
+import type { SharedRenewals } from "./shared-renewals.js";
 import type { Streams } from "./streams.js";
 import { LEADER_WAIT_MS } from "./unary-calls.js";
-import { wire } from "./wire.js";
 
-/** Pause between streams that fail without a renewal. */
-const RETRY_MS = 100;
+/** The first renewal gets this much more time than a call, so that a failed connection reports its own reason. */
+const CONNECT_REPORT_MS = 500;
 
 /** See `Client.leaseKeepAlive`. */
 export async function* keepLeaseAlive(
-  streams: Streams,
+  { parts, options }: Streams,
+  renewals: SharedRenewals,
   id: bigint,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LeaseKeepAliveResponse> {
-  const { selection, login } = streams.parts;
-  let giveUpAt = monotonicNow() + Math.min(streams.options.callTimeoutMs, LEADER_WAIT_MS);
-  for (;;) {
-    let hasRenewed = false;
-    try {
-      for await (const response of renewOnNewStream(streams, id, signal)) {
-        hasRenewed = true;
-        giveUpAt = monotonicNow() + response.TTL * 1000;
-        yield response;
-      }
-      return;
-    } catch (error) {
-      signal?.throwIfAborted();
-      // Newer versions of etcd check the token at each renewal, so a stream can outlive it.
-      const isRemedied = (hasRenewed && login.canRemedy(error)) || (selection.hasChoice && isTransient(error));
-      if (!isRemedied || monotonicNow() + RETRY_MS >= giveUpAt) throw error;
-    }
-    if (!hasRenewed) await pause(RETRY_MS, signal);
-  }
-}
-
-async function* renewOnNewStream(
-  streams: Streams,
-  id: bigint,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<LeaseKeepAliveResponse> {
-  const { path, encode, decode } = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive, streams.options);
-  const stream = await streams.openLasting(path, signal);
-  async function* responses(): AsyncGenerator<LeaseKeepAliveResponse> {
-    for await (const bytes of stream) yield decode(bytes);
-    // Only a response says that the lease has ended.
-    throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
-  }
-  const cancel = (): void => stream.cancel();
+  const state: Optional<{ unread?: LeaseKeepAliveResponse; error?: Error; loss?: LeaseLoss; due?: () => void }> = {};
+  const firstMs = Math.min(options.callTimeoutMs, parts.selection.hasChoice ? LEADER_WAIT_MS : Infinity);
+  let wake = (): void => undefined;
+  const update = (change: typeof state): void => void (Object.assign(state, change), wake());
+  const renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
+    open: (listener) => renewals.open(listener),
+    onRenewed: (unread) => update({ unread, error: undefined }),
+    onFailure: (error) => (update({ error, due: undefined }), parts.selection.hasChoice && isTransient(error)),
+    onLoss: (loss) => update({ loss }),
+    // Only the loop sends renewals, so one that is not read any more keeps no lease.
+    startTimer: (delayMs, due) => after(delayMs, () => update({ due })),
+  });
+  const stop = (): void => void (renewal.stop(), wake());
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", stop);
   try {
+    renewal.start(id, (firstMs + CONNECT_REPORT_MS) / 1000);
+    while (!renewal.isOver) {
+      const { unread, due } = state;
+      state.unread = state.due = undefined;
+      due?.();
+      if (unread === undefined) await new Promise<void>((resolve) => (wake = resolve));
+      else yield unread;
+    }
     signal?.throwIfAborted();
-    signal?.addEventListener("abort", cancel);
-    const send = (): void => void stream.write(encode({ ID: id }));
-    yield* renewOnStream(send, responses(), ({ TTL }) => TTL);
+    if (state.loss !== "not-found")
+      throw state.error ?? new RpcError(GrpcStatus.deadlineExceeded, "no renewal in time");
   } finally {
-    signal?.removeEventListener("abort", cancel);
-    cancel();
+    signal?.removeEventListener("abort", stop);
+    stop();
   }
 }

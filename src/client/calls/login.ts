@@ -6,13 +6,16 @@
 import type { Metadata } from "../../net/channel/index.js";
 import { GrpcStatus } from "../../net/grpc/status.js";
 import type { ClientOptions } from "../client-options.js";
-import { LoginError, RpcError, UnsentError } from "../errors.js";
+import { isTransient, LoginError, RpcError, UnsentError } from "../errors.js";
 import { within } from "../timers.js";
 
 type User = NonNullable<ClientOptions["user"]>;
 
 /** The API version that etcd's client 3.5 sends. */
 const CLIENT_API_VERSION = "3.5";
+
+/** How often a call is retried with a new token. Users and roles may change each time. */
+export const TOKEN_RENEWALS_MAX = 5;
 
 /** Errors for a token that is missing, invalid, expired, or older than the last change of users and roles. */
 const NEEDS_NEW_TOKEN: readonly string[] = [
@@ -41,6 +44,7 @@ export class Login {
   readonly #authenticate: (user: User) => Promise<{ readonly token: string }>;
   #known: Credentials | undefined;
   #pending: Promise<Credentials> | undefined;
+  #check: Promise<unknown> | undefined;
 
   constructor({ user, token = "" }: ClientOptions, authenticate: (user: User) => Promise<{ readonly token: string }>) {
     // Like etcd's client, requests no token without a password.
@@ -72,6 +76,22 @@ export class Login {
   /** The next call gets a new token, unless another one has already replaced these credentials. */
   forget(credentials: Credentials | undefined): void {
     if (this.#user !== undefined && this.#known === credentials) this.#known = undefined;
+  }
+
+  /**
+   * Whether a watch was refused because these credentials have expired. Older versions of etcd call that a denied
+   * permission. A read tells the difference, and unlike a login it costs the server no hash of the password.
+   */
+  async isStale(credentials: Credentials, reason: string, read: () => Promise<unknown>): Promise<boolean> {
+    if (this.#user === undefined) return false;
+    if (NEEDS_NEW_TOKEN.some((text) => reason.includes(text))) this.forget(credentials);
+    else if (reason.includes("permission denied")) await this.#check; // it may have begun before the token expired
+    else return false;
+    if (this.#known !== credentials) return true;
+    this.#check ??= read()
+      .catch(isTransient)
+      .finally(() => (this.#check = undefined));
+    return (await this.#check) === true || this.#known !== credentials;
   }
 
   async #logIn(user: User): Promise<Credentials> {

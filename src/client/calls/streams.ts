@@ -2,9 +2,10 @@
 import { WatchDefinition } from "../../base/proto/index.js";
 import type { ClientOptions } from "../client-options.js";
 import { asRpcError, isMemberFault } from "../errors.js";
-import { limitedStream } from "../message-limits.js";
+import { checkRequest, checkResponse } from "../message-limits.js";
 import { monotonicNow } from "../timers.js";
 import type { WatchStreams } from "../watch-stream.js";
+import type { Credentials } from "./login.js";
 import { MemberStream } from "./member-stream.js";
 import type { ClientParts } from "./unary-calls.js";
 import { type Method, type Service, wire } from "./wire.js";
@@ -18,24 +19,33 @@ export class Streams {
     this.parts = parts;
   }
 
-  /**
-   * Opens a stream without an end that requires a leader: a member without one would send nothing, and no error.
-   * It keeps the token that it starts with, so it gets a new one, which lasts as long as possible.
-   */
-  async openLasting(path: string, signal?: AbortSignal): Promise<MemberStream> {
+  /** Opens a stream without an end that requires a leader: a member without one would send nothing, and no error. */
+  async openLasting(path: string, signal?: AbortSignal): Promise<{ call: MemberStream; credentials: Credentials }> {
     const { selection, login } = this.parts;
     const deadline = this.#deadline();
     await selection.choose(false, deadline, signal); // so that an unreachable cluster is not reported as a failed login
-    login.forget(login.known);
-    const { requiringLeader: metadata } = await login.credentials(deadline, signal);
+    const credentials = await login.credentials(deadline, signal);
     const member = await selection.choose(false, deadline, signal);
-    const call = member.channel.stream({ path, metadata, deadline: Number.POSITIVE_INFINITY });
-    return new MemberStream(member, call, path, selection);
+    const call = member.channel.stream({ path, metadata: credentials.requiringLeader, deadline: Infinity });
+    return { call: new MemberStream(member, call, path, selection), credentials };
   }
 
-  forWatches(): WatchStreams {
-    const { path } = wire(WatchDefinition, WatchDefinition.methods.watch, this.options);
-    return { open: async () => limitedStream(await this.openLasting(path), this.options), asError: asRpcError };
+  /** @param read makes any call with the token, which replaces an expired one */
+  forWatches(read: () => Promise<unknown>): WatchStreams {
+    const { options, parts } = this;
+    const { path } = wire(WatchDefinition, WatchDefinition.methods.watch, options);
+    const open: WatchStreams["open"] = async (signal) => {
+      const { call, credentials } = await this.openLasting(path, signal);
+      return {
+        cancel: () => call.cancel(),
+        write: (message) => call.write(checkRequest(message, options)),
+        isStale: (reason) => parts.login.isStale(credentials, reason, read),
+        async *[Symbol.asyncIterator]() {
+          for await (const message of call) yield checkResponse(message, options);
+        },
+      };
+    };
+    return { open, asError: asRpcError };
   }
 
   /** A read from any member. It is sent to another one if its member fails before the first response. */

@@ -16,7 +16,7 @@ import type { Work } from "../members/open-work.js";
 import type { Selection } from "../members/selection.js";
 import { checkOptions } from "../options.js";
 import { monotonicNow, pause } from "../timers.js";
-import { ANONYMOUS, type Credentials, type Login } from "./login.js";
+import { ANONYMOUS, type Credentials, type Login, TOKEN_RENEWALS_MAX } from "./login.js";
 import { areCallsTraced, type CallTrace, traceCall } from "./tracing.js";
 import { isReadMethod, isReadRequest, type Method, type Service, wire } from "./wire.js";
 
@@ -26,9 +26,6 @@ export interface ClientParts {
   readonly selection: Selection;
   readonly login: Login;
 }
-
-/** How often a call is retried with a new token. Users and roles may change each time. */
-const TOKEN_RENEWALS_MAX = 5;
 
 /** How long a call waits for a leader at most: as long as etcd holds a request when it has none. */
 export const LEADER_WAIT_MS = 7_000;

@@ -10,8 +10,8 @@ import type { CallOptions, Client } from "../client.js";
 import { hadNoEffect, isClosed, RpcError } from "../errors.js";
 import { checkOptions } from "../options.js";
 import { monotonicNow, pause } from "../timers.js";
+import { SharedWatches } from "../watch-stream.js";
 import { asEtcdError, EtcdError, isWorthRepeating } from "./errors.js";
-import { SharedWatches } from "./shared-watches.js";
 
 export type { CallOptions } from "../client.js";
 
@@ -38,7 +38,8 @@ type Call<Result> = (
 export class Connection {
   readonly client: Client;
   readonly timeoutMs: number;
-  readonly watches: SharedWatches;
+  /** Mirrors have a stream of their own: a server reports progress only when all watches of a stream have caught up. */
+  readonly mirrors: SharedWatches;
   /** Called by `close`, before the connection is closed. */
   readonly releases = new Set<() => Promise<void>>();
   #isClosed = false;
@@ -46,7 +47,7 @@ export class Connection {
   constructor(client: Client, timeoutMs: number) {
     this.client = client;
     this.timeoutMs = timeoutMs;
-    this.watches = new SharedWatches(client);
+    this.mirrors = new SharedWatches(client.watchStreams(), true);
   }
 
   /** @throws EtcdError `CLIENT_CLOSED` */
@@ -96,7 +97,6 @@ export class Connection {
   /** Ends what was started with this connection, and closes it. Waits at most for a call's timeout. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.watches.close();
     await Promise.all([...this.releases].map((release) => release().catch(() => undefined)));
     this.client.close();
   }

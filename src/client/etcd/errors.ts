@@ -1,5 +1,6 @@
 /** The errors of `Etcd`, from those of its calls. */
 import { CodedError } from "../../base/errors.js";
+import type { WatchResponse } from "../../base/proto/index.js";
 import { GrpcStatus } from "../../net/grpc/status.js";
 import type { ErrorReason } from "../calls/error-meanings.js";
 import {
@@ -68,4 +69,14 @@ function describe(error: RpcError, isRead: boolean): [code: EtcdErrorCode, detai
   if (hadNoEffect(error) || (isRead && reasonOf(error) === "DATABASE_FULL")) return ["CALL_REJECTED", text];
   if (isRead) return ["CALL_TIMEOUT", `no answer in time: ${text}`];
   return ["WRITE_UNCERTAIN", `the write may have been executed, read before you repeat it: ${text}`];
+}
+
+/** Why the server has canceled a watch. @param next the revision at which it was to continue */
+export function cancellationOf({ compactRevision, cancelReason }: WatchResponse, next: number): EtcdError {
+  if (compactRevision > 0) {
+    const detail = `changes from revision ${next} on are requested, and the oldest kept is ${compactRevision}`;
+    return new EtcdError("REVISION_COMPACTED", `${detail}: read the keys again, then watch`);
+  }
+  const code = cancelReason.includes("permission denied") ? "PERMISSION_DENIED" : "CALL_REJECTED";
+  return new EtcdError(code, cancelReason || "the server canceled the watch");
 }

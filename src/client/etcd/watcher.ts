@@ -1,14 +1,15 @@
 /** One watch of a program: its changes as an async iterator. */
 import { describeError } from "../../base/errors.js";
 import { type Event, Event_EventType, WatchCreateRequest } from "../../base/proto/index.js";
-import { startTimer, stopTimer } from "../timers.js";
+import { isClosed } from "../errors.js";
+import { monotonicNow, within } from "../timers.js";
+import type { Watch } from "../watch.js";
 import type { CallOptions, Connection } from "./connection.js";
 import type { Entry, KeyRange, View } from "./entries.js";
-import { EtcdError } from "./errors.js";
+import { asEtcdError, cancellationOf, EtcdError } from "./errors.js";
 import { type InvalidValueOptions, reporterOf, skipInvalid } from "./invalid-values.js";
 import { pagesOf } from "./listing.js";
 import { textOf } from "./values.js";
-import type { SharedWatch } from "./shared-watches.js";
 
 /** A key was put: its new value, as in `Entry`. */
 export interface PutChange<Value> extends Entry<Value> {
@@ -49,52 +50,29 @@ export interface WatchCallbackOptions extends WatchOptions {
 
 export const WATCH_OPTIONS = ["current", "fromRevision", "previous", "onInvalid"] as const;
 
-/** A watch with more unread events is paused at the server, and continued when they are read. */
-const UNREAD_MAX = 10_000;
-
 /**
  * The changes of a key or a range, in order, without gaps and without duplicates, also when the connection is lost in
  * between. Leaving the loop, `close` and the end of the client close the watch. A put of an invalid value is
  * left out.
  */
 export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
-  readonly #connection: Connection;
   readonly #view: View<Value, never>;
-  readonly #subscription: SharedWatch;
+  readonly #watch: Watch;
   readonly #skipInvalid: (error: unknown) => undefined;
-  #unread: Event[] = [];
+  #unread: readonly Event[] = [];
   #read = 0;
-  #isPaused = false;
+  #filling: Promise<void> | undefined;
   /** Whether it has ended without the changes that were not read yet. */
   #isStopped = false;
   #end: { readonly error: unknown } | undefined;
-  /** Wakes those that wait for an event, the confirmation or the end. */
-  #wake: (() => void)[] = [];
-  #isConfirmed = false;
   readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => this.#stop(this.#signal!.reason);
 
-  private constructor(
-    connection: Connection,
-    view: View<Value, never>,
-    keys: string | Uint8Array | KeyRange,
-    { previous = false, fromRevision = 0, signal, ...others }: WatchOptions,
-  ) {
-    this.#connection = connection;
+  private constructor(watch: Watch, view: View<Value, never>, options: WatchOptions) {
+    this.#watch = watch;
     this.#view = view;
-    this.#skipInvalid = skipInvalid(reporterOf(others));
-    const options = { prevKv: previous, fragment: true, progressNotify: true };
-    this.#subscription = {
-      request: { ...WatchCreateRequest.create(), ...view.range(keys), ...options },
-      next: fromRevision,
-      confirm: () => {
-        this.#isConfirmed = true;
-        this.#wakeAll();
-      },
-      deliver: (events) => this.#deliver(events),
-      fail: (error) => this.#finish(error),
-    };
-    this.#signal = signal;
+    this.#skipInvalid = skipInvalid(reporterOf(options));
+    this.#signal = options.signal;
   }
 
   /**
@@ -109,13 +87,20 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
     keys: string | Uint8Array | KeyRange,
     options: WatchOptions,
   ): Promise<Watcher<Value>> {
-    const watcher = new Watcher(connection, view, keys, options);
-    if (options.current === true) await watcher.#readCurrent(options);
+    const { current, fromRevision, previous: prevKv = false, timeoutMs = connection.timeoutMs } = options;
+    if (current === true && fromRevision !== undefined)
+      throw new TypeError("watch: use either current or fromRevision");
+    const request = { ...WatchCreateRequest.create(), ...view.range(keys), prevKv, fragment: true };
+    const entries: Event[] = [];
+    request.startRevision = fromRevision ?? 0;
+    for await (const { kvs, revision } of current === true ? pagesOf(connection, request, options) : []) {
+      for (const kv of kvs) entries.push({ type: Event_EventType.PUT, kv, prevKv: undefined });
+      request.startRevision = revision + 1;
+    }
     connection.assertOpen();
-    options.signal?.throwIfAborted();
-    options.signal?.addEventListener("abort", watcher.#abort);
-    connection.watches.add(watcher.#subscription);
-    await watcher.#confirmed(options.timeoutMs ?? connection.timeoutMs);
+    const watcher = new Watcher(connection.client.watch(request), view, options);
+    watcher.#unread = entries;
+    await watcher.#confirm(monotonicNow() + timeoutMs);
     return watcher;
   }
 
@@ -124,8 +109,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
     for (;;) {
       const event = this.#unread[this.#read];
       if (event !== undefined) {
-        this.#unread[this.#read++] = undefined as never; // releases its memory
-        if (this.#read === this.#unread.length) this.#refill();
+        if (++this.#read === this.#unread.length) [this.#unread, this.#read] = [[], 0];
         const change = await this.#changeOf(event);
         if (change === undefined || this.#isStopped) continue;
         return { done: false, value: change };
@@ -136,7 +120,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
         if (error !== undefined) throw error as Error;
         return { done: true, value: undefined };
       }
-      await this.#woken();
+      await (this.#filling ??= this.#fill());
     }
   }
 
@@ -161,67 +145,45 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
     return Promise.resolve();
   }
 
-  async #readCurrent(options: WatchOptions): Promise<void> {
-    if (options.fromRevision !== undefined) throw new TypeError("watch: use either current or fromRevision");
-    const subscription = this.#subscription;
-    for await (const { kvs, revision } of pagesOf(this.#connection, subscription.request, options)) {
-      for (const kv of kvs) this.#unread.push({ type: Event_EventType.PUT, kv, prevKv: undefined });
-      subscription.next = revision + 1;
+  async #confirm(deadline: number): Promise<void> {
+    try {
+      for (let loss: Error | undefined; ;) {
+        const news = await within(this.#watch.read(), deadline, this.#signal);
+        this.#signal?.throwIfAborted();
+        if (news === undefined)
+          throw loss ?? new EtcdError("CALL_TIMEOUT", "the server did not confirm the watch in time");
+        if (news instanceof Error) loss = news;
+        else if (news.canceled) throw cancellationOf(news, this.#watch.next);
+        else return this.#signal?.addEventListener("abort", this.#abort);
+      }
+    } catch (error) {
+      this.close();
+      throw asEtcdError(error, true);
     }
   }
 
-  async #confirmed(timeoutMs: number): Promise<void> {
-    const late = (): void => {
-      const { lastError } = this.#connection.watches;
-      this.#finish(lastError ?? new EtcdError("CALL_TIMEOUT", "the server did not confirm the watch in time"));
-    };
-    const timer = timeoutMs === Number.POSITIVE_INFINITY ? undefined : startTimer(timeoutMs, late);
-    while (!this.#isConfirmed && this.#end === undefined) await this.#woken();
-    stopTimer(timer);
-    if (!this.#isConfirmed && this.#end?.error !== undefined) throw this.#end.error as Error;
-  }
-
-  #deliver(events: readonly Event[]): void {
-    if (this.#end !== undefined) return;
-    for (const event of events) this.#unread.push(event);
-    this.#wakeAll();
-    if (this.#unread.length - this.#read <= UNREAD_MAX) return;
-    this.#isPaused = true;
-    this.#connection.watches.remove(this.#subscription);
-  }
-
-  #refill(): void {
-    this.#unread = [];
-    this.#read = 0;
-    if (!this.#isPaused || this.#end !== undefined) return;
-    this.#isPaused = false;
-    this.#connection.watches.add(this.#subscription);
+  async #fill(): Promise<void> {
+    try {
+      const news = await this.#watch.read();
+      if (news === undefined || news instanceof Error || this.#isStopped) return;
+      if (news.canceled) throw cancellationOf(news, this.#watch.next);
+      this.#unread = news.events;
+    } catch (error) {
+      this.#finish(isClosed(error) ? undefined : asEtcdError(error, true));
+    } finally {
+      this.#filling = undefined;
+    }
   }
 
   #stop(error: unknown): void {
-    this.#isStopped = true;
+    [this.#isStopped, this.#unread] = [true, []];
     this.#finish(error);
-    this.#unread = [];
-    this.#read = 0;
   }
 
   #finish(error: unknown): void {
-    if (this.#end !== undefined) return;
-    const isClosed = error instanceof EtcdError && error.code === "CLIENT_CLOSED" && this.#isConfirmed;
-    this.#end = { error: isClosed ? undefined : error };
+    this.#end ??= { error };
     this.#signal?.removeEventListener("abort", this.#abort);
-    this.#connection.watches.remove(this.#subscription);
-    this.#wakeAll();
-  }
-
-  #woken(): Promise<void> {
-    return new Promise((resolve) => this.#wake.push(resolve));
-  }
-
-  #wakeAll(): void {
-    const waiting = this.#wake;
-    this.#wake = [];
-    for (const wake of waiting) wake();
+    this.#watch.close();
   }
 
   /** Undefined for a put of an invalid value. */

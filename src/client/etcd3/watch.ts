@@ -83,15 +83,9 @@ export class WatchBuilder {
   create(): Promise<Watcher> {
     const watcher = this.watcher();
     return new Promise((resolve, reject) => {
-      const settle = (end: () => void) => (): void => {
-        watcher.off("connected", connected);
-        watcher.off("error", failed);
-        end();
-      };
-      const connected = settle(() => resolve(watcher));
-      const failed = (error: Error): void => settle(() => reject(error))();
-      watcher.on("connected", connected);
-      watcher.on("error", failed);
+      const closed = (): void => reject(new ClientClosedError("Watch"));
+      watcher.once("error", reject).once("end", closed);
+      watcher.once("connected", () => resolve(watcher.off("error", reject).off("end", closed)));
     });
   }
 }

@@ -55,6 +55,7 @@ export class Members {
   ): Promise<void> {
     if (await connectsInTime(members, deadline, signal)) return;
     const cause = new UnreachableError(members.map(({ attempt }) => attempt));
+    cause.isRejected = areRejected(members);
     if (deadline >= callDeadline) throw cause;
     const endpoints = members.map(({ name }) => name).join(", ");
     const within = areRejected(members) ? "" : ` within ${this.#options.connectTimeoutMs} ms`;

@@ -16,6 +16,7 @@ export function countedStreams(streams: WatchStreams, accepts: (bytes: number) =
       const call = await streams.open();
       return {
         write: (message) => call.write(message),
+        isStale: call.isStale,
         cancel: () => call.cancel(),
         async *[Symbol.asyncIterator]() {
           for await (const message of call) {

@@ -34,6 +34,7 @@ export async function* observeLeaders(
         const revision = leader?.modRevision ?? 0;
         if (revision !== last) yield leader;
         last = revision;
+        options = { ...options, timeoutMs: Infinity }; // like a watch, it outlasts any outage once it has begun
       }
       return;
     } catch (error) {

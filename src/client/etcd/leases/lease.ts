@@ -1,7 +1,9 @@
 /** Leases that are renewed while the program runs, and say when they are lost. */
 import { type CallOptions, type Connection } from "../connection.js";
 import { EtcdError } from "../errors.js";
+import { insist } from "../../repeat.js";
 import { Session } from "../../session.js";
+import { monotonicNow, within } from "../../timers.js";
 import { describe } from "../values.js";
 
 /** Options of a lease. */
@@ -42,8 +44,8 @@ export class Lease {
     connection.releases.add(this.#release);
     this.lost = new Promise((resolve) => (this.#resolveLost = resolve));
     void session.ended.then(() => {
-      connection.releases.delete(this.#release);
-      this.#reportLoss(`the lease ${this.id.toString(16)} has ended, and its keys`);
+      if (this.#released === undefined) connection.releases.delete(this.#release);
+      this.lose(`the lease ${this.id.toString(16)} has ended, and its keys`);
     });
   }
 
@@ -52,10 +54,11 @@ export class Lease {
     const { ttlSeconds = TTL_SECONDS_DEFAULT } = options;
     if (!(ttlSeconds > 0)) throw new RangeError(`ttlSeconds must be positive, found ${describe(ttlSeconds)}`);
     // Safe to repeat, unlike other writes: a lease that nobody renews expires.
-    const granted = await connection.read((client, limits) => {
-      return client.leaseGrant({ ID: 0n, TTL: Math.ceil(ttlSeconds) }, limits);
+    const session = await connection.read(async (client, limits) => {
+      const sentAt = monotonicNow();
+      const granted = await client.leaseGrant({ ID: 0n, TTL: Math.ceil(ttlSeconds) }, limits);
+      return Session.of(client, granted, sentAt, options.signal);
     }, options);
-    const session = await Session.open(connection.client, { leaseId: granted.ID, ttlSeconds: granted.TTL });
     return new Lease(connection, session);
   }
 
@@ -70,17 +73,18 @@ export class Lease {
   }
 
   /**
-   * Revokes the lease, which deletes its keys. Does not fail: a server that cannot be reached deletes them when the
-   * lease expires.
+   * Revokes the lease, which deletes its keys. Does not fail, and waits for two seconds at most: during an outage, the
+   * revocation is repeated in the background.
    */
-  release(): Promise<void> {
+  async release(): Promise<void> {
     this.#released ??= this.#revoke();
-    return this.#released;
+    await within(this.#released, monotonicNow() + Math.min(this.#connection.timeoutMs, REVOKE_MS_MAX));
   }
 
   /** Stops the renewals, as a crash would: the lease and its keys remain until the lease expires. */
   abandon(): void {
     this.#released ??= Promise.resolve();
+    this.#connection.releases.delete(this.#release);
     this.#session.orphan();
     this.#ended.abort(new EtcdError("CLIENT_CLOSED", "the lease was abandoned"));
   }
@@ -90,13 +94,8 @@ export class Lease {
     return this.release();
   }
 
-  /** Reports the lease as lost and revokes it, because what it was granted for is gone. @internal */
+  /** Reports the lease as lost, also when only what it was granted for is gone. @internal */
   lose(detail: string): void {
-    this.#reportLoss(detail);
-    void this.release();
-  }
-
-  #reportLoss(detail: string): void {
     if (this.#ended.signal.aborted || this.#released !== undefined) return;
     const error = new EtcdError("LEASE_LOST", detail);
     this.#ended.abort(error);
@@ -104,11 +103,13 @@ export class Lease {
   }
 
   async #revoke(): Promise<void> {
-    if (this.#session.isOver) return;
+    const { client, releases } = this.#connection;
+    releases.add(this.#release);
     this.#session.orphan();
     this.#ended.abort(new EtcdError("CLIENT_CLOSED", "the lease was released"));
-    const timeoutMs = Math.min(this.#connection.timeoutMs, REVOKE_MS_MAX);
-    await this.#connection.client.leaseRevoke(this.id, { timeoutMs }).catch(() => undefined);
+    const revoke = (): Promise<unknown> => client.leaseRevoke(this.id, { timeoutMs: REVOKE_MS_MAX, idempotent: true });
+    await insist(revoke(), revoke);
+    releases.delete(this.#release);
   }
 }
 

@@ -1,18 +1,18 @@
 /** Locks and leaderships of a program. Each has a lease and a key of its own, and ends with either. */
 import type { Compare } from "../../../base/proto/index.js";
 import { Election } from "../../election.js";
-import { isTransient, SessionError } from "../../errors.js";
+import { reasonOf, SessionError } from "../../errors.js";
+import { untilDeleted } from "../../key-changes.js";
 import { Mutex } from "../../mutex.js";
-import { pause, startTimer, stopTimer } from "../../timers.js";
+import { REPEAT_MS } from "../../repeat.js";
+import type { Session } from "../../session.js";
+import { LEAVE_MS, type Place } from "../../session-queue.js";
+import { after, monotonicNow, pause, untilAny, within } from "../../timers.js";
 import type { Connection } from "../connection.js";
 import type { View } from "../entries.js";
 import { asEtcdError, EtcdError } from "../errors.js";
 import { textOf } from "../values.js";
 import { Lease, type LeaseOptions } from "./lease.js";
-import { untilDeleted } from "./own-key.js";
-
-/** Pause before a lost lock is queued for again. */
-const RETRY_MS = 200;
 
 /** Something that one client at a time holds: a lock, or the leadership of an election. */
 abstract class Held {
@@ -95,12 +95,7 @@ export class Leadership<Input> extends Held {
 
 /** Waits for a lock. @throws EtcdError `CALL_TIMEOUT` when it was not free in time; the signal's reason */
 export async function acquireLock(connection: Connection, name: Uint8Array, options: LeaseOptions): Promise<Lock> {
-  return withLease(connection, options, async (lease, signal) => {
-    const mutex = new Mutex(lease.session, name);
-    await mutex.lock({ signal });
-    loseWithKey(connection, lease, mutex);
-    return new Lock(lease, mutex);
-  });
+  return new Lock(...(await acquire(connection, (session) => new Mutex(session, name), options))!);
 }
 
 /** @returns undefined when another client holds the lock */
@@ -109,15 +104,9 @@ export async function tryLock(
   name: Uint8Array,
   options: LeaseOptions,
 ): Promise<Lock | undefined> {
-  return withLease(connection, options, async (lease, signal) => {
-    const mutex = new Mutex(lease.session, name);
-    if (await mutex.tryLock({ signal })) {
-      loseWithKey(connection, lease, mutex);
-      return new Lock(lease, mutex);
-    }
-    await lease.release();
-    return undefined;
-  });
+  const once = { ...options, timeoutMs: options.timeoutMs ?? connection.timeoutMs, waits: false };
+  const held = await acquire(connection, (session) => new Mutex(session, name), once);
+  return held && new Lock(...held);
 }
 
 /** Waits until elected. @throws EtcdError; the signal's reason */
@@ -130,52 +119,60 @@ export async function campaign<Input>(
 ): Promise<Leadership<Input>> {
   const bytes = view.format.encode(value);
   await view.check({ key: name, value: bytes });
-  return withLease(connection, options, async (lease, signal) => {
-    const election = new Election(lease.session, name);
-    await election.campaign(bytes, { signal });
-    loseWithKey(connection, lease, election);
-    return new Leadership(lease, election, view);
-  });
-}
-
-/** The next one in the queue holds it as soon as the key is gone, whereas a renewal would notice late, or never. */
-function loseWithKey(connection: Connection, lease: Lease, { key, revision }: Mutex | Election): void {
-  void untilDeleted(connection, key, revision, lease.signal).then((isDeleted) => {
-    if (isDeleted) lease.lose(`the key ${JSON.stringify(textOf(key))} was deleted, by a call or with its lease`);
-  });
+  const held = await acquire(connection, (session) => new Election(session, name), { ...options, value: bytes });
+  return new Leadership(...held!, view);
 }
 
 /**
- * Grants a lease for `work`, and releases it when the work fails. When the connection or the lease is lost, it starts
- * again with a new lease, at the end of the queue. Waits without a timeout by default.
+ * Joins a queue with a lease of its own, which is released unless it reaches the head. When that lease is lost, it
+ * starts again at the end of the queue. Waits without a timeout by default.
  */
-async function withLease<Result>(
+async function acquire<Queue extends Mutex | Election>(
   connection: Connection,
-  { ttlSeconds, timeoutMs = Number.POSITIVE_INFINITY, signal }: LeaseOptions,
-  work: (lease: Lease, signal: AbortSignal) => Promise<Result>,
-): Promise<Result> {
-  const stop = new AbortController();
-  const abort = (): void => stop.abort(signal!.reason);
-  signal?.throwIfAborted();
-  signal?.addEventListener("abort", abort);
-  const late = new EtcdError("CALL_TIMEOUT", `another client held it for ${timeoutMs} ms`);
-  const timer = timeoutMs === Number.POSITIVE_INFINITY ? undefined : startTimer(timeoutMs, () => stop.abort(late));
+  queueOf: (session: Session) => Queue,
+  options: LeaseOptions & { readonly value?: Uint8Array; readonly waits?: boolean },
+): Promise<[Lease, Queue] | undefined> {
+  const { ttlSeconds, timeoutMs = Infinity, signal, value, waits = true } = options;
+  const [deadline, late] = [monotonicNow() + timeoutMs, new AbortController()];
+  const stopTimer = timeoutMs === Infinity ? undefined : after(timeoutMs, () => late.abort());
   try {
-    for (;;) {
-      const options = { ...(ttlSeconds === undefined ? {} : { ttlSeconds }), signal: stop.signal };
-      const lease = await Lease.grant(connection, options);
+    for (; ; await pause(REPEAT_MS, signal)) {
+      signal?.throwIfAborted();
+      const lease = await Lease.grant(connection, { ttlSeconds, signal, timeoutMs: deadline - monotonicNow() });
+      const queue = queueOf(lease.session);
+      const { place } = queue;
       try {
-        return await work(lease, stop.signal);
+        if (await untilAny([signal, late.signal], (stop) => place.take(value, waits, { signal: stop }))) {
+          void loseWithKey(connection, lease, place);
+          return [lease, queue];
+        }
+        return void (await lease.release());
       } catch (error) {
-        const isLost = isTransient(error) || (error instanceof SessionError && error.code === "SESSION_OVER");
-        await lease.release();
+        await within(lease.release(), monotonicNow() + LEAVE_MS);
+        signal?.throwIfAborted();
+        if (late.signal.aborted) throw timeoutOf(place, timeoutMs);
+        const isLost =
+          error instanceof SessionError ? error.code === "SESSION_OVER" : reasonOf(error) === "LEASE_NOT_FOUND";
         if (!isLost) throw asEtcdError(error, false);
       }
-      await pause(RETRY_MS, stop.signal);
-      stop.signal.throwIfAborted();
     }
   } finally {
-    stopTimer(timer);
-    signal?.removeEventListener("abort", abort);
+    stopTimer?.();
   }
+}
+
+function timeoutOf({ obstacle }: Place, timeoutMs: number): unknown {
+  if (obstacle instanceof Error) return asEtcdError(obstacle, true);
+  const reason = obstacle === "holder" ? "another client held it for" : "the server did not respond within";
+  return new EtcdError("CALL_TIMEOUT", `${reason} ${timeoutMs} ms`);
+}
+
+/**
+ * The next one in the queue holds it as soon as the key is gone, whereas a renewal would notice late, or never. A lease
+ * that was lost in an outage may still exist at the server, so it is revoked, too.
+ */
+async function loseWithKey({ client }: Connection, lease: Lease, { key, revision }: Place): Promise<void> {
+  void lease.lost.then(() => lease.release());
+  if (await untilDeleted(client, key, revision, lease.signal))
+    lease.lose(`the key ${JSON.stringify(textOf(key))} was deleted, by a call or with its lease`);
 }

@@ -6,6 +6,8 @@
  * - A restore replaces only a key of one of its own leases: two programs with the same key would take turns for ever.
  */
 import { EventEmitter } from "node:events";
+import { RangeRequest } from "../../../base/proto/index.js";
+import { nextChange } from "../../key-changes.js";
 import { callListeners } from "../../listeners.js";
 import { pause } from "../../timers.js";
 import { type CallOptions, checkCallOptions, type Connection } from "../connection.js";
@@ -14,7 +16,6 @@ import { EtcdError } from "../errors.js";
 import { Transaction } from "../transaction.js";
 import { BYTES, textOf } from "../values.js";
 import { Lease, type LeaseOptions } from "./lease.js";
-import { nextChange, readKey } from "./own-key.js";
 
 const RETRY_MS = { first: 100, max: 2_000 };
 
@@ -38,7 +39,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   #value: Uint8Array;
   #lease: Lease | undefined;
   /** The leases that the key may be attached to: one that this client has given up may still exist at the server. */
-  readonly #leaseIds = new Set<bigint>();
+  readonly #leases = new Map<bigint, Lease>();
   #error: Error | undefined;
   #lastPut: Promise<unknown> = Promise.resolve();
   readonly #ended = new AbortController();
@@ -111,10 +112,10 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     });
   }
 
-  /** Deletes the key for good. Does not fail: a server that cannot be reached deletes it when the lease expires. */
+  /** Deletes the key for good. Does not fail: during an outage, it is repeated in the background. */
   async release(): Promise<void> {
     this.#end("released");
-    await this.#lease?.release();
+    await Promise.all([...this.#leases.values()].map((lease) => lease.release()));
   }
 
   /** Stops the renewals, as a crash would: the key remains until the lease has expired. */
@@ -131,12 +132,15 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   /** Looks at the key after each change of it or of the lease. Does not fail. @param revision of the first put */
   async #keep(revision: number): Promise<void> {
     const { signal } = this.#ended;
+    const { client } = this.#connection;
     for (let seen = revision; !signal.aborted;) {
       const lease = this.#lease!;
       // Without a lease it waits for the key of another client to go.
       const hasLease = !lease.signal.aborted || this.#error === undefined;
-      const change = await nextChange(this.#connection, this.#key, seen, hasLease ? lease.signal : signal);
-      if (change === "delete") this.#onLoss(this.#lossOf("was deleted, by a call or with its lease"));
+      const until = hasLease ? lease.signal : signal;
+      // After a failure, the read that follows tells what has happened.
+      const change = await nextChange(client, this.#key, seen, until).catch(() => pause(RETRY_MS.max, until));
+      if (change === "deleted") this.#onLoss(this.#lossOf("was deleted, by a call or with its lease"));
       else if (this.#lease!.signal.aborted) this.#onLoss(this.#lossOf("has lost its lease"));
       seen = await this.#restoreAtLast();
     }
@@ -161,8 +165,12 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   async #restore(): Promise<number> {
     const { signal } = this.#ended;
     for (;;) {
-      const { kv, revision } = await readKey(this.#connection, this.#key, signal);
-      if (kv !== undefined && !this.#leaseIds.has(kv.lease)) {
+      const request = { ...RangeRequest.create(), key: this.#key };
+      const { kvs, header } = await this.#connection.read((client, limits) => client.range(request, limits), {
+        signal,
+      });
+      const [[kv], { revision }] = [kvs, header!];
+      if (kv !== undefined && !this.#leases.has(kv.lease)) {
         this.#onLoss(this.#lossOf("was overwritten by another client"));
         return revision;
       }
@@ -190,8 +198,8 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
         const put = transaction.put(this.#key, value, { lease });
         const { succeeded, revision } = await put.commit({ ...options, idempotent: true });
         if (!succeeded) return undefined;
-        this.#leaseIds.clear();
-        this.#leaseIds.add(lease.id);
+        this.#leases.clear();
+        this.#leases.set(lease.id, lease);
         this.#onPresent();
         return revision;
       } catch (error) {
@@ -209,7 +217,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     const lease = await Lease.grant(this.#connection, { ...options, ...this.#ttl });
     if (signal.aborted) await lease.release();
     signal.throwIfAborted();
-    this.#leaseIds.add(lease.id);
+    this.#leases.set(lease.id, lease);
     return (this.#lease = lease);
   }
 

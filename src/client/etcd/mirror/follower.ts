@@ -6,16 +6,13 @@
  * - The contents are those of the range at one revision. Values are decoded first, then applied without a pause.
  * - After each connection it is in sync only when it has reached a revision that was read after the watch was
  *   confirmed, and has as many keys as the server.
- * - It has a stream of its own. A server answers a request for progress only when all watches of the stream have
- *   caught up, and a slow mirror does not hold up other watches.
  */
 import { WatchCreateRequest, type WatchResponse } from "../../../base/proto/index.js";
 import { pause, startTimer, stopTimer, type Timer } from "../../timers.js";
 import { UnreachableError } from "../../unreachable.js";
-import { type Subscription, WatchStream } from "../../watch-stream.js";
-import { asEtcdError, EtcdError } from "../errors.js";
+import { Watch } from "../../watch.js";
+import { asEtcdError, cancellationOf, EtcdError } from "../errors.js";
 import type { ListOptions } from "../listing.js";
-import { cancellationOf } from "../shared-watches.js";
 import type { Change } from "../watcher.js";
 import { Contents } from "./contents.js";
 import type { Source } from "./source.js";
@@ -40,7 +37,7 @@ export class Follower<Value> {
   readonly #listener: FollowerListener<Value>;
   #mustRead = true;
   #clusterId: bigint | undefined;
-  #stream: WatchStream<Subscription> | undefined;
+  #current: Watch | undefined;
   /** The newest revision that somebody waits for. */
   #wanted = 0;
   #progressTimer: Timer | undefined;
@@ -95,8 +92,8 @@ export class Follower<Value> {
 
   #requestProgress(): void {
     stopTimer(this.#progressTimer);
-    if (this.#stream === undefined || this.contents.revision >= this.#wanted) return;
-    this.#stream.requestProgress();
+    if (this.#current === undefined || this.contents.revision >= this.#wanted) return;
+    this.#current.requestProgress();
     this.#progressTimer = startTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
   }
 
@@ -104,39 +101,36 @@ export class Follower<Value> {
     const { signal } = this.#options;
     const { connection, range } = this.#source;
     const request = { ...WatchCreateRequest.create(), ...range, fragment: true, progressNotify: true };
-    const subscription = { request, next: this.contents.revision + 1 };
-    const stream = new WatchStream<Subscription>(connection.client.watchStreams(), (cause) => {
-      const reason = cause instanceof UnreachableError ? cause.reason : cause.message;
-      this.#fail(new EtcdError("NOT_CONNECTED", `the watch of the mirror is interrupted: ${reason}`, { cause }));
-    });
-    const close = (): void => stream.remove(subscription);
+    const watch = new Watch({ ...request, startRevision: this.contents.revision + 1 }, connection.mirrors);
+    const close = (): void => watch.close();
     signal.throwIfAborted();
     signal.addEventListener("abort", close);
-    stream.add(subscription);
-    this.#stream = stream;
+    this.#current = watch;
     try {
       /** The revision at which it is in sync again; undefined while it is. */
       let goal: number | undefined;
-      for await (const [, answer] of stream.answers()) {
-        if (answer.canceled) throw this.#startOver(cancellationOf(answer, subscription.next));
-        if (answer.created) goal = await this.#readGoal();
-        else await this.#apply(answer, subscription.next - 1);
+      for (let news; (news = await watch.read()) !== undefined;) {
+        if (news instanceof Error) this.#fail(interruptionBy(news));
+        else if (news.canceled) throw this.#startOver(cancellationOf(news, watch.next));
+        else if (news.created) goal = await this.#readGoal();
+        else await this.#apply(news);
         while (goal !== undefined && this.contents.revision >= goal) {
           goal = (await this.#confirmSync()) ? undefined : await this.#readGoal();
         }
       }
     } finally {
       signal.removeEventListener("abort", close);
-      this.#stream = undefined;
+      close();
+      this.#current = undefined;
       stopTimer(this.#progressTimer);
     }
   }
 
-  async #apply({ events }: WatchResponse, revision: number): Promise<void> {
+  async #apply({ events, header }: WatchResponse): Promise<void> {
     const updates = await this.#source.updatesOf(events);
     this.#options.signal.throwIfAborted();
     const changes = updates.flatMap((update) => this.contents.apply(update) ?? []);
-    this.contents.revision = revision;
+    this.contents.revision = events.at(-1)?.kv!.modRevision ?? Math.max(this.contents.revision, header!.revision);
     this.#listener.advanced(changes);
   }
 
@@ -182,6 +176,11 @@ export class Follower<Value> {
   #fail(error: unknown): void {
     if (!this.#options.signal.aborted) this.#listener.failed(asEtcdError(error, true) as Error);
   }
+}
+
+function interruptionBy(cause: Error): EtcdError {
+  const reason = cause instanceof UnreachableError ? cause.reason : cause.message;
+  return new EtcdError("NOT_CONNECTED", `the watch of the mirror is interrupted: ${reason}`, { cause });
 }
 
 function unlessCompacted(error: unknown): undefined {

@@ -2,40 +2,38 @@
  * A candidacy in an election.
  *
  * Invariants:
- * - The candidate's key exists as long as its lease. When the lease is lost, so is the leadership: `error` is emitted.
- * - A lost connection does not end a candidacy: its steps can be repeated without harm until the lease ends.
+ * - The leadership ends with its lease or its key: `error` is emitted.
+ * - No outage ends a candidacy. A candidate that loses its lease or its key joins again, at the end of the queue.
  */
 import { EventEmitter } from "node:events";
+import { SessionError } from "../../errors.js";
+import { isCurable, REPEAT_MS } from "../../repeat.js";
+import { Place } from "../../session-queue.js";
 import { pause } from "../../timers.js";
 import { callListeners, reportError } from "../listeners.js";
-import { ClientClosedError, isRecoverableError, NotCampaigningError } from "../errors/errors.js";
+import { ClientClosedError, EtcdLeaseInvalidError, NotCampaigningError } from "../errors/errors.js";
 import { toBuffer } from "../keys.js";
 import type { ElectionStore } from "./election-store.js";
 import type { Lease } from "./lease.js";
 
-/** Pause before a step is repeated. */
-const RETRY_MS = 200;
+/** How often `proclaim` checks whether the key exists yet. */
+const JOIN_POLL_MS = 20;
 
 /** A candidacy, and the leadership if it succeeds. */
 export class Campaign extends EventEmitter {
   readonly #store: ElectionStore;
-  readonly #lease: Lease;
+  #lease: Lease;
+  #place: Place | undefined;
   #value: Buffer;
-  /** The create revision of this candidate's key, as soon as the key exists. */
-  readonly #joined: Promise<string>;
   #state: "candidate" | "elected" | "over" = "candidate";
-  #end: () => void = () => undefined;
-  /** Resolves when the candidacy is over. */
-  readonly #ended = new Promise<void>((resolve) => (this.#end = resolve));
+  #error: Error | undefined;
 
   constructor(store: ElectionStore, value: string | Buffer, ttl: number) {
     super();
     this.#store = store;
     this.#value = toBuffer(value);
     this.#lease = store.lease(ttl);
-    this.#lease.on("lost", (error) => this.#fail(error));
-    this.#joined = this.#join();
-    this.#joined.then((revision) => this.#waitForTurn(revision)).catch((error: Error) => this.#fail(error));
+    this.#run(ttl).catch((error: Error) => this.#fail(error));
   }
 
   /** This candidate leads. */
@@ -49,6 +47,7 @@ export class Campaign extends EventEmitter {
   /** Resolves when this candidate leads. Never settles after `resign`. */
   wait(): Promise<this> {
     if (this.#state === "elected") return Promise.resolve(this);
+    if (this.#error !== undefined) return Promise.reject(this.#error);
     return new Promise((resolve, reject) => {
       this.once("error", reject);
       this.once("elected", () => {
@@ -63,16 +62,9 @@ export class Campaign extends EventEmitter {
     if (this.#state === "over") throw new NotCampaigningError();
     const bytes = toBuffer(value);
     if (bytes.equals(this.#value)) return;
-    const revision = await this.#joined;
-    const key = await this.#lease.grant();
-    const { succeeded } = await this.#store
-      .if(key, "Create", "==", revision)
-      .then(this.#store.put(key).value(bytes).lease(key))
-      .commit();
-    if (!succeeded) {
-      void this.#leave();
-      throw new NotCampaigningError();
-    }
+    while (this.#state === "candidate" && this.#place?.created === undefined) await pause(JOIN_POLL_MS);
+    // A candidate whose key is gone joins again with the new value.
+    if ((await this.#place?.put(bytes)) !== true && this.#state !== "candidate") throw new NotCampaigningError();
     this.#value = bytes;
   }
 
@@ -85,81 +77,40 @@ export class Campaign extends EventEmitter {
   async resign(): Promise<void> {
     if (this.#state === "over") return;
     this.#state = "over";
-    this.#end();
     await this.#lease.revoke();
   }
 
-  async #leave(): Promise<void> {
+  async #run(ttl: number): Promise<void> {
+    while (!(await this.#isElected())) {
+      this.#place = undefined;
+      if (this.#state === "candidate") void this.#lease.revoke().catch(() => undefined);
+      await pause(REPEAT_MS);
+      if (this.#state === "over") return;
+      this.#lease = this.#store.lease(ttl);
+    }
+    this.#state = "elected";
+    this.#lease.on("lost", (error) => this.#fail(error));
+    void this.#lease.holdKey(this.#place!.key, this.#place!.revision);
+    callListeners(() => void this.emit("elected"));
+  }
+
+  /** Waits with the present lease. @returns false if another lease may succeed */
+  async #isElected(): Promise<boolean> {
     try {
-      await this.resign();
-    } catch {
-      // Without an answer, the key is deleted with the lease.
-    }
-  }
-
-  /** Creates the key, or finds it if the answer to an earlier attempt was lost. */
-  async #join(): Promise<string> {
-    const key = await this.#lease.grant();
-    const { succeeded, header, responses } = await this.#persist(() =>
-      this.#store
-        .if(key, "Create", "==", 0)
-        .then(this.#store.put(key).value(this.#value).lease(key))
-        .else(this.#store.get(key))
-        .commit(),
-    );
-    return succeeded ? header.revision : responses[0]!.response_range.kvs[0]!.create_revision;
-  }
-
-  /** Waits until no older key exists. Each candidate waits for the one before it only. */
-  async #waitForTurn(created: string): Promise<void> {
-    while (this.#state === "candidate") {
-      const { kvs, header } = await this.#persist(() =>
-        this.#store
-          .getAll()
-          .maxCreateRevision(String(BigInt(created) - 1n))
-          .sort("Create", "Descend")
-          .limit(1)
-          .exec(),
-      );
-      const [before] = kvs;
-      if (before !== undefined) await this.#untilDeleted(before.key, header.revision);
-      else if (this.#state === "candidate") {
-        this.#state = "elected";
-        callListeners(() => void this.emit("elected"));
-      }
-    }
-  }
-
-  async #untilDeleted(key: Buffer, revision: string): Promise<void> {
-    const watcher = this.#store
-      .watch()
-      .key(key)
-      .only("delete")
-      .startRevision(String(BigInt(revision) + 1n))
-      .watcher();
-    await new Promise<void>((resolve) => {
-      watcher.on("delete", () => resolve());
-      watcher.on("error", () => resolve()); // for example compacted: read again
-      watcher.on("end", resolve);
-      void this.#ended.then(resolve);
-    });
-    await watcher.cancel();
-  }
-
-  async #persist<T>(step: () => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await step();
-      } catch (error) {
-        if (this.#lease.revoked() || !isRecoverableError(error as Error)) throw error;
-      }
-      await pause(RETRY_MS);
+      this.#place = new Place("election", await this.#lease.candidate(), this.#store.prefix, 10);
+      return (await this.#place.take(this.#value, true)) && !this.#lease.revoked();
+    } catch (error) {
+      const isGone =
+        error instanceof SessionError ? error.code === "SESSION_OVER" : error instanceof EtcdLeaseInvalidError;
+      if (isGone || isCurable(error) || (this.#place !== undefined && this.#lease.revoked())) return false;
+      throw error;
     }
   }
 
   #fail(error: Error): void {
     if (this.#state === "over") return;
-    void this.#leave();
+    this.#error = error;
+    void this.resign().catch(() => undefined);
     if (error instanceof ClientClosedError && this.listenerCount("error") === 0) return;
     reportError(this, error);
   }

@@ -5,15 +5,12 @@
  * the leader is the candidate whose key is the oldest.
  */
 import { EventEmitter } from "node:events";
-import { pause } from "../../timers.js";
+import { repeat } from "../../repeat.js";
 import { callListeners, reportError } from "../listeners.js";
-import { ClientClosedError, isRecoverableError } from "../errors/errors.js";
+import { ClientClosedError } from "../errors/errors.js";
 import type { IKeyValue } from "../rpc/messages.js";
 import type { Watcher } from "../watch.js";
 import type { ElectionStore } from "./election-store.js";
-
-/** Pause before the candidates are read again. */
-const RETRY_MS = 200;
 
 /** Follows the leader of an election, until it is canceled. */
 export class ElectionObserver extends EventEmitter {
@@ -92,15 +89,9 @@ export class ElectionObserver extends EventEmitter {
   }
 
   async #restart(): Promise<void> {
-    while (!this.#over) {
-      try {
-        return await this.#start();
-      } catch (error) {
-        if (error instanceof ClientClosedError) return;
-        if (!isRecoverableError(error as Error)) return reportError(this, error as Error);
-      }
-      await pause(RETRY_MS);
-    }
+    await repeat(async () => this.#over || this.#start(), undefined).catch((error: Error) => {
+      if (!(error instanceof ClientClosedError)) reportError(this, error);
+    });
   }
 
   #update(): void {

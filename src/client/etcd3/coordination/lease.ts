@@ -1,13 +1,16 @@
 /**
  * A lease that is renewed as long as the program runs.
  *
- * Invariants:
- * - Its TTL counts from when a renewal was sent, so that it is lost here before it expires at the server.
- * - Renewals emit `lost` once, and not after `revoke`, `release` or the closing of the client. As in `etcd3`, each `put`
- *   or `keepaliveOnce` that finds the lease gone emits it, too.
+ * Invariant: renewals emit `lost` once, and not after `revoke`, `release` or the closing of the client. As in `etcd3`,
+ * each `put` or `keepaliveOnce` that finds the lease gone emits it, too.
  */
 import { EventEmitter } from "node:events";
-import { type LeaseLoss, LeaseRenewal } from "../../lease-renewal.js";
+import type { RenewalLine, RenewalListener } from "../../calls/shared-renewals.js";
+import { isRejection } from "../../errors.js";
+import { untilDeleted } from "../../key-changes.js";
+import { LeaseRenewal } from "../../lease-renewal.js";
+import { insist, isCurable } from "../../repeat.js";
+import type { Candidate } from "../../session-queue.js";
 import { monotonicNow } from "../../timers.js";
 import { PutBuilder } from "../builders/write-builders.js";
 import { callListeners } from "../listeners.js";
@@ -16,10 +19,13 @@ import type { KeySpace } from "../keys.js";
 import type { ICallOptions } from "../options.js";
 import type { ICallable } from "../rpc/callable.js";
 import type { ConnectionPool } from "../rpc/connection-pool.js";
+import { integerOf } from "../rpc/field-values.js";
 import type { ILeaseKeepAliveResponse } from "../rpc/messages.js";
 import { KVClient, LeaseClient } from "../rpc/services.js";
 import { withNames } from "../rpc/with-names.js";
-import { RenewalStream } from "./renewal-stream.js";
+import { startProgramTimer } from "./program-timer.js";
+
+const NOT_RENEWED = "the lease could not be renewed and has expired";
 
 /** States of a lease. */
 export const LeaseState = withNames({ Pending: 0, Alive: 1, Revoked: 2 });
@@ -42,21 +48,17 @@ export class Lease extends EventEmitter {
   readonly #namespace: KeySpace;
   readonly #callOptions: ICallOptions;
   readonly #forget: () => void;
-  /** As granted; 0 until then. */
-  #ttlMs = 0;
+  readonly #ended = new AbortController();
   #state: LeaseState = LeaseState.Pending;
   /** Empty until the lease is granted. */
   #id = "";
-  readonly #renewal = new LeaseRenewal({
-    renewals: (signal) => this.#renewals(signal),
-    onFailure: (error) => {
-      this.#emitEvent("keepaliveFailed", error);
-      return true;
-    },
-    onLoss: (loss) => this.#onLoss(loss),
+  readonly #renewal = new LeaseRenewal<ILeaseKeepAliveResponse>({
+    open: (listener) => this.#openLine(listener),
+    onRenewed: (response) => this.#emitEvent("keepaliveSucceeded", response),
+    onFailure: (error) => (this.#emitEvent("keepaliveFailed", error), !isRejection(error.cause)),
+    onLoss: (loss) => this.#lose(new EtcdLeaseInvalidError(loss === "not-found" ? this.#id : NOT_RENEWED)),
+    startTimer: startProgramTimer,
   });
-  /** When the last successful renewal was sent. */
-  #renewedAt = 0;
 
   /** @param ttl in seconds, at least 1; a fraction is dropped */
   constructor(pool: ConnectionPool, namespace: KeySpace, ttl: number, options?: ILeaseOptions) {
@@ -80,6 +82,18 @@ export class Lease extends EventEmitter {
     return this.#state;
   }
 
+  /** The lease as a candidate in a queue, as soon as it is granted. @internal */
+  async candidate(): Promise<Candidate> {
+    return { client: this.#pool.queueClient, leaseId: BigInt(await this.grant()), signal: this.#ended.signal };
+  }
+
+  /** Makes this the lease of a lock: it is lost with the key, and revoked when it is lost. @internal */
+  async holdKey(key: Uint8Array, revision: number): Promise<void> {
+    this.once("lost", () => void this.revoke().catch(() => undefined));
+    if (await untilDeleted(this.#pool.queueClient, key, revision, this.#ended.signal))
+      this.#lose(new EtcdLeaseInvalidError(`the key ${Buffer.from(key).toString()} was deleted`));
+  }
+
   /** The ID of the lease, as soon as it is granted. */
   async grant(): Promise<string> {
     const granted = await this.leaseID;
@@ -87,7 +101,7 @@ export class Lease extends EventEmitter {
     return granted;
   }
 
-  /** Ends the lease, which deletes its keys. */
+  /** Ends the lease, which deletes its keys. If that fails in an outage, it is repeated in the background. */
   async revoke(options: ICallOptions = this.#callOptions): Promise<void> {
     this.release();
     const id = await this.leaseID;
@@ -95,7 +109,10 @@ export class Lease extends EventEmitter {
     try {
       await this.#client.leaseRevoke({ ID: id }, options);
     } catch (error) {
-      if (!(error instanceof EtcdLeaseInvalidError)) throw error;
+      if (error instanceof EtcdLeaseInvalidError) return;
+      const again = (): Promise<unknown> => this.#client.leaseRevoke({ ID: id });
+      if (isCurable(error) || options?.signal?.aborted === true) void insist(again(), again);
+      throw error;
     }
   }
 
@@ -104,6 +121,7 @@ export class Lease extends EventEmitter {
     this.#state = LeaseState.Revoked;
     this.#forget();
     this.#renewal.stop();
+    this.#ended.abort();
   }
 
   /** Puts a key that is deleted when the lease ends. */
@@ -124,7 +142,7 @@ export class Lease extends EventEmitter {
     });
     stream.end();
     if (response.TTL === "0") throw this.#reportLoss(new EtcdLeaseInvalidError(id));
-    this.#renewal.expireAt(this.#endAfter(sentAt));
+    this.#renewal.onRenewed(sentAt, Number(response.TTL ?? this.ttl));
     return response;
   }
 
@@ -153,10 +171,9 @@ export class Lease extends EventEmitter {
       if (this.revoked()) return ID;
       this.#id = ID;
       this.#state = LeaseState.Alive;
-      this.#ttlMs = Number(TTL ?? ttl) * 1000; // the server may grant more
       if (autoKeepAlive) {
-        this.#renewal.expireAt(this.#endAfter(sentAt));
-        void this.#renewal.run();
+        this.#renewal.start(BigInt(integerOf(ID) ?? 0), Number(TTL ?? ttl)); // the server may grant more
+        this.#renewal.onRenewed(sentAt, Number(TTL ?? ttl));
       }
       return ID;
     } catch (error) {
@@ -164,39 +181,17 @@ export class Lease extends EventEmitter {
     }
   }
 
-  /** The renewals of one stream, with their events. */
-  async *#renewals(signal: AbortSignal): AsyncGenerator<number> {
-    const renewals = new RenewalStream(await this.#client.leaseKeepAlive(), {
-      id: this.#id,
-      intervalMs: this.#ttlMs / 3,
-      onSend: () => this.#emitEvent("keepaliveFired"),
-    });
-    const close = (): void => renewals.close();
-    signal.addEventListener("abort", close);
-    try {
-      if (signal.aborted) return;
-      this.#emitEvent("keepaliveEstablished");
-      for await (const { sentAt, response } of renewals) {
-        if (response.TTL === "0" || this.revoked()) return;
-        yield this.#endAfter(sentAt);
-        this.#emitEvent("keepaliveSucceeded", response);
-      }
-    } finally {
-      signal.removeEventListener("abort", close);
-      close();
-    }
-  }
-
-  /** Notes a successful renewal. @returns when the lease ends; `keepaliveOnce` may have sent a later one */
-  #endAfter(sentAt: number): number {
-    this.#renewedAt = Math.max(this.#renewedAt, sentAt);
-    return this.#renewedAt + this.#ttlMs;
-  }
-
-  #onLoss(loss: LeaseLoss): void {
-    this.#lose(
-      new EtcdLeaseInvalidError(loss === "expired" ? "the lease could not be renewed and has expired" : this.#id),
-    );
+  /** The stream may be that of a mock. */
+  async #openLine(listener: RenewalListener<ILeaseKeepAliveResponse>): Promise<RenewalLine> {
+    const stream = await this.#client.leaseKeepAlive();
+    stream.on("error", (error) => listener.onError(error));
+    stream.on("data", (response) => listener.onResponse(response));
+    if (!this.revoked()) this.#emitEvent("keepaliveEstablished");
+    const send = (): void => {
+      this.#emitEvent("keepaliveFired");
+      if (!this.revoked()) stream.write({ ID: this.#id }); // a listener may have released the lease
+    };
+    return { send, close: () => stream.cancel() };
   }
 
   #lose<E extends Error>(error: E): E {

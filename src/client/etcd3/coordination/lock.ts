@@ -5,10 +5,12 @@
  * Invariant: after a failed `acquire` the lock is free, or held by someone else. If the server did not answer, the lease
  * is revoked; at the latest it ends with its TTL.
  */
+import { LEAVE_MS } from "../../session-queue.js";
+import { monotonicNow, within } from "../../timers.js";
 import { ComparatorBuilder } from "../builders/comparator-builder.js";
 import { PutBuilder } from "../builders/write-builders.js";
-import { EtcdLockFailedError } from "../errors/errors.js";
-import type { KeySpace } from "../keys.js";
+import { EtcdLeaseInvalidError, EtcdLockFailedError } from "../errors/errors.js";
+import { type KeySpace, toBuffer } from "../keys.js";
 import type { ICallOptions } from "../options.js";
 import type { ConnectionPool } from "../rpc/connection-pool.js";
 import { KVClient } from "../rpc/services.js";
@@ -16,10 +18,7 @@ import { Lease } from "./lease.js";
 
 const TTL_SECONDS_DEFAULT = 30;
 
-/**
- * A lock that one client at a time can hold. A holder that is cut off may believe that it holds the lock for up to the
- * TTL after others can take it.
- */
+/** A lock that one client at a time can hold. */
 export class Lock {
   readonly #pool: ConnectionPool;
   readonly #namespace: KeySpace;
@@ -62,14 +61,16 @@ export class Lock {
     const id = await lease.grant();
     try {
       const put = new PutBuilder(kv, this.#namespace, this.#key).value("").lease(id);
-      const { succeeded } = await new ComparatorBuilder(kv, this.#namespace)
+      const { succeeded, header } = await new ComparatorBuilder(kv, this.#namespace)
         .and(this.#key, "Create", "==", 0)
         .then(put)
         .options(this.#callOptions)
         .commit();
       if (!succeeded) throw new EtcdLockFailedError(`someone else holds the lock ${this.#key.toString()}`);
+      if (lease.revoked()) throw new EtcdLeaseInvalidError(id); // the response has come too late
+      void lease.holdKey(this.#namespace.applyKey(toBuffer(this.#key)), Number(header?.revision));
     } catch (error) {
-      await lease.revoke().catch(() => undefined); // not renewed any more, it ends with its TTL
+      await within(lease.revoke({}), monotonicNow() + LEAVE_MS).catch(() => undefined);
       throw error;
     }
     this.#lease = lease;
@@ -85,7 +86,7 @@ export class Lock {
   release(): Promise<void> {
     const { lease } = this;
     if (lease === undefined) throw new Error("the lock was not acquired");
-    const revoked = lease.revoke(); // without the deadline of `acquire`
+    const revoked = lease.revoke({}); // without the deadline and the signal of `acquire`
     // In a `finally`, its failure would hide that of `acquire`.
     return lease === this.#lease ? revoked : revoked.catch(() => undefined);
   }
@@ -96,7 +97,7 @@ export class Lock {
     try {
       return await fn(this);
     } finally {
-      // What was done is done: without an answer, the lock ends with its TTL.
+      // What was done is done: without an answer, the release is repeated in the background.
       await this.release().catch(() => undefined);
     }
   }

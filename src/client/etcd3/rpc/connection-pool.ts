@@ -7,7 +7,12 @@
  */
 import { Readable } from "node:stream";
 import type { Optional } from "../../../base/optional.js";
-import { Client } from "../../index.js";
+import { KVDefinition } from "../../../base/proto/index.js";
+import type { Method as Codecs } from "../../calls/wire.js";
+import { type CallOptions, Client } from "../../index.js";
+import type { Candidate } from "../../session-queue.js";
+import { within } from "../../timers.js";
+import { Watch } from "../../watch.js";
 import { type Method, methodOf } from "../../../base/proto/descriptors.js";
 import { ClientClosedError, GRPCUnavailableError } from "../errors/errors.js";
 import { errorOfCall } from "../errors/casts.js";
@@ -27,21 +32,8 @@ import { bufferOf, decodeMessage, encodeMessage, type Message } from "./codec.js
 import { KeepAliveStream } from "./keep-alive-stream.js";
 import { headerOf, WatchStream } from "./watch-stream.js";
 
-/** Calls that change nothing, and may be repeated on another host. */
-const READS: ReadonlySet<string> = new Set([
-  "range",
-  "leaseTimeToLive",
-  "leaseLeases",
-  "memberList",
-  "status",
-  "hash",
-  "hashKV",
-  "authStatus",
-  "userGet",
-  "userList",
-  "roleGet",
-  "roleList",
-]);
+/** With a mock, no server is asked to watch the key of a lock. */
+const NO_STREAMS = { open: () => new Promise<never>(() => undefined), asError: errorOfCall };
 
 interface Stream {
   cancel(): void;
@@ -115,6 +107,26 @@ export class ConnectionPool implements ICallable<string> {
     return fn({ resource: this.#hosts[0]!, client: this.#streams, metadata: {} });
   }
 
+  /** The calls of locks and elections. Like all others, they obey the program's mock, fault policy and call options. */
+  readonly queueClient: Candidate["client"] = {
+    range: (request, options) => this.#execKv("range", KVDefinition.methods.range, request, options),
+    txn: (request, options) => this.#execKv("txn", KVDefinition.methods.txn, request, options),
+    deleteRange: (request) => this.#execKv("deleteRange", KVDefinition.methods.deleteRange, request),
+    watch: (request) => (this.#mock === undefined ? this.#client.watch(request) : new Watch(request, NO_STREAMS)),
+  };
+
+  async #execKv<Request, Response>(
+    name: string,
+    { requestType, responseType }: Codecs<Request, Response>,
+    request: Request,
+    { signal }: CallOptions = {},
+  ): Promise<Response> {
+    const method = unaryMethod("KV", name);
+    const params = method.requestType.decode(requestType.encode(request).finish());
+    const response = await within(this.exec<Message>("KV", name, params), Infinity, signal);
+    return responseType.decode(method.responseType.encode(response!).finish());
+  }
+
   /** Does nothing: the client itself notices which hosts answer. */
   markFailed(_host: string, _error: Error): void {}
 
@@ -123,11 +135,7 @@ export class ConnectionPool implements ICallable<string> {
     const call = timeoutOf(resolveCallOptions(options, this.callOptionsFactory, context));
     const method = unaryMethod(service, name);
     try {
-      const isRead = READS.has(name);
-      return (await this.#client.call({ fullName: `etcdserverpb.${service}` }, method, params, {
-        ...call,
-        isRead,
-      })) as R;
+      return (await this.#client.call({ fullName: `etcdserverpb.${service}` }, method, params, call)) as R;
     } catch (error) {
       if (this.#closed) throw new ClientClosedError(service);
       throw errorOfCall(error);
@@ -170,14 +178,17 @@ export class ConnectionPool implements ICallable<string> {
   }
 }
 
-interface UnaryMethod {
-  readonly name: string;
-  readonly requestType: {
-    encode(message: Message): ReturnType<typeof encodeMessage>;
-    decode(bytes: Uint8Array): Message;
-  };
-  readonly responseType: { decode(bytes: Uint8Array): Message };
+interface Codec {
+  encode(message: Message): ReturnType<typeof encodeMessage>;
+  decode(bytes: Uint8Array): Message;
 }
+
+type UnaryMethod = Readonly<{ name: string; requestType: Codec; responseType: Codec }>;
+
+const codecOf = (type: Method["request"]): Codec => ({
+  encode: (message) => encodeMessage(type, message),
+  decode: (bytes) => decodeMessage(type, bytes),
+});
 
 const methods = new Map<string, UnaryMethod>();
 
@@ -189,14 +200,7 @@ function unaryMethod(service: ServiceName, name: string): UnaryMethod {
   const described: Method | undefined = methodOf(path);
   if (described?.kind !== "unary") throw new TypeError(`the service ${service} has no call "${name}"`);
   const { request, response } = described;
-  const method = {
-    name: path.slice(path.lastIndexOf("/") + 1),
-    requestType: {
-      encode: (message: Message) => encodeMessage(request, message),
-      decode: (bytes: Uint8Array) => decodeMessage(request, bytes),
-    },
-    responseType: { decode: (bytes: Uint8Array) => decodeMessage(response, bytes) },
-  };
+  const method = { name: path.split("/").at(-1)!, requestType: codecOf(request), responseType: codecOf(response) };
   methods.set(path, method);
   return method;
 }

@@ -1,0 +1,78 @@
+/** Follows one key, such as that of a lock, which other clients can delete at any time. */
+import { Event_EventType, RangeRequest, WatchCreateRequest, type WatchResponse } from "../base/proto/index.js";
+import type { Client } from "./client.js";
+import { isClosed, SessionError } from "./errors.js";
+import { repeat } from "./repeat.js";
+import { pause } from "./timers.js";
+
+/** Pause after a key could not be read or watched for another reason than an outage. */
+const DENIED_RETRY_MS = 1_000;
+
+/**
+ * What `Watch.read` returns, until the history is compacted.
+ *
+ * @throws the signal's reason; SessionError `WATCH_LOST` when the server canceled it for another reason; RpcError
+ */
+export async function* changesOf(
+  client: Pick<Client, "watch">,
+  request: Partial<WatchCreateRequest>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<WatchResponse | Error> {
+  const watch = client.watch({ ...WatchCreateRequest.create(), ...request });
+  const close = (): void => watch.close();
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", close);
+  try {
+    for (let news; (news = await watch.read()) !== undefined;) {
+      if (news instanceof Error || !news.canceled) yield news;
+      else if (news.compactRevision === 0) throw new SessionError("WATCH_LOST", news.cancelReason);
+    }
+    signal?.throwIfAborted();
+  } finally {
+    signal?.removeEventListener("abort", close);
+    close();
+  }
+}
+
+/**
+ * Waits for a change of a key after `revision`. Unless it has seen a deletion, the key must be read again. That includes
+ * a lost connection, after which older versions of etcd leave out a deletion at the revision of a compaction.
+ *
+ * @throws as `changesOf`
+ */
+export async function nextChange(
+  client: Pick<Client, "watch">,
+  key: Uint8Array,
+  revision: number,
+  signal: AbortSignal,
+  onFailure: (error: Error) => void = () => undefined,
+): Promise<"deleted" | "unknown"> {
+  let loss: Error | undefined;
+  for await (const news of changesOf(client, { key, startRevision: revision + 1 }, signal)) {
+    if (news instanceof Error) onFailure((loss = news));
+    else if (news.events.some(({ type }) => type === Event_EventType.DELETE)) return "deleted";
+    else if (!news.created || loss !== undefined) break;
+  }
+  return "unknown";
+}
+
+/** Waits until a key that existed at `revision` is deleted. Does not fail. @returns false if the signal or the client's end came first */
+export async function untilDeleted(
+  client: Pick<Client, "range" | "watch">,
+  key: Uint8Array,
+  revision: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (let seen = revision; !signal.aborted;) {
+    try {
+      if ((await nextChange(client, key, seen, signal)) === "deleted") return true;
+      const { kvs, header } = await repeat(() => client.range({ ...RangeRequest.create(), key }, { signal }), signal);
+      if ((kvs[0]?.createRevision ?? Infinity) > revision) return true;
+      seen = header!.revision;
+    } catch (error) {
+      if (isClosed(error)) break;
+      await pause(DENIED_RETRY_MS, signal);
+    }
+  }
+  return false;
+}

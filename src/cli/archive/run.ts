@@ -121,7 +121,10 @@ async function listen(address: string, page: () => string): Promise<Server> {
   });
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen(Number(url.port || 80), url.hostname.replace(/^\[|\]$/g, ""), resolve);
+    server.listen(
+      { port: Number(url.port || 80), host: url.hostname.replace(/^\[|\]$/g, ""), exclusive: true },
+      resolve,
+    );
   });
   return server;
 }

@@ -194,8 +194,10 @@ function listen(server: net.Server, address: Address): Promise<void> {
       server.off("error", reject);
       resolve();
     });
-    if (address.kind === "unix") server.listen(address.path, BACKLOG);
-    else server.listen(address.port, listeningHost(address.host), BACKLOG);
+    const place =
+      address.kind === "unix" ? { path: address.path } : { port: address.port, host: listeningHost(address.host) };
+    // Workers of `node:cluster` would otherwise share the socket, also that of port 0.
+    server.listen({ ...place, backlog: BACKLOG, exclusive: true });
   });
 }
 

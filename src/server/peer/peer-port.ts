@@ -263,7 +263,8 @@ function bind(server: net.Server, { host, port, secure, socketPath }: PeerAddres
       const why = cause.code === "EADDRINUSE" ? "the port is in use by another process" : cause.message;
       reject(new PeerError("PEER_LISTEN_FAILED", `cannot listen on ${url}: ${why}`, { cause }));
     });
-    server.listen(socketPath === undefined ? { host: listeningHost(host), port } : { path: socketPath }, () => {
+    const place = socketPath === undefined ? { host: listeningHost(host), port } : { path: socketPath };
+    server.listen({ ...place, exclusive: true }, () => {
       // Later errors are failed accepts, such as "too many open files": the client gets a reset, and the server continues.
       server.removeAllListeners("error");
       server.on("error", () => undefined);

@@ -79,7 +79,7 @@ export async function serveExplorer(
   });
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ port, host: "127.0.0.1" }, resolve);
+    server.listen({ port, host: "127.0.0.1", exclusive: true }, resolve);
   });
   return {
     url: `http://127.0.0.1:${addressOf(server).port}/${secret}/`,

@@ -39,7 +39,7 @@ export class NodeNetwork implements Network {
     return new Promise((resolve, reject) => {
       const server = net.createServer({ noDelay: true }, (socket) => onConnection(new NodeConnection(socket)));
       server.once("error", (error) => reject(wrap(error, `listening on ${describe(address)}`)));
-      server.listen(optionsOf(address), () => {
+      server.listen({ ...optionsOf(address), exclusive: true }, () => {
         // From here on the system reports failed accepts (no descriptor left); they are not fatal, the client gets a reset.
         server.removeAllListeners("error");
         server.on("error", () => undefined);

@@ -9,6 +9,14 @@ import { CodedError, invariant } from "./errors.js";
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
+/** For arguments of untyped programs: text or a wider array would be copied as other bytes. @throws TypeError */
+export function checkBytes(value: unknown, what: string): asserts value is Uint8Array {
+  // The tag also identifies the arrays of another realm, such as that of a test runner.
+  if (value instanceof Uint8Array || (value as Uint8Array | undefined)?.[Symbol.toStringTag] === "Uint8Array") return;
+  const found = value === null ? "null" : typeof value;
+  throw new TypeError(`${what} must be a Uint8Array, found ${found}; convert text with Buffer.from()`);
+}
+
 /** Thrown by readers for invalid bytes. `offset` counts from the start of the given span. */
 export class WireError extends CodedError<"WIRE_TRUNCATED" | "WIRE_MALFORMED" | "WIRE_OUT_OF_RANGE" | "WIRE_TOO_DEEP"> {
   override readonly name = "WireError";

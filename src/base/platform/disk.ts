@@ -221,6 +221,7 @@ function lastSeparator(path: string): number {
 export function parentPath(path: string): string {
   const root = WINDOWS_ROOT.exec(path)?.[0] ?? "/";
   const cut = lastSeparator(path);
+  if (cut < 0) return ".";
   return cut < root.length ? root : path.slice(0, cut);
 }
 

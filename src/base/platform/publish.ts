@@ -2,7 +2,7 @@
  * Creates named files: writes a temporary file, syncs it, renames it and syncs the folder. All named files are created this way, so
  * that after a crash a file is either complete or does not exist.
  */
-import { parentPath, type Disk, type DiskFile } from "./disk.js";
+import { DiskError, parentPath, type Disk, type DiskFile, type LockKind } from "./disk.js";
 
 /**
  * Publishes a file. `write` writes the contents of the temporary file; it is synced here. When anything fails, the temporary file is
@@ -30,4 +30,20 @@ export async function publishFile(
     throw error;
   }
   await disk.syncFolder(parentPath(final));
+}
+
+/**
+ * Opens and locks a temporary file that a rival may want too, or that a crash has left. A rival may have renamed it meanwhile, so check that the
+ * final name is still free before the first write.
+ *
+ * @returns undefined if a rival has locked it
+ */
+export async function claimFile(disk: Disk, path: string, kind: LockKind): Promise<DiskFile | undefined> {
+  const file = await disk.open(path, "create").catch((error: unknown) => {
+    if (error instanceof DiskError && error.code === "DISK_EXISTS") return disk.open(path, "write");
+    throw error;
+  });
+  if (file.tryLock(kind)) return file;
+  await file.close();
+  return undefined;
 }

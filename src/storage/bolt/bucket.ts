@@ -7,7 +7,7 @@
  *
  * Ascending keys, such as etcd's revisions, are appended to the last leaf without a search.
  */
-import { compareBytes } from "../../base/bytes.js";
+import { checkBytes, compareBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import type { KeyPositionCache } from "./key-position-cache.js";
 import type { Steps } from "../../base/steps.js";
@@ -285,6 +285,7 @@ export class Bucket implements CursorTarget {
   }
 
   #leafOf(key: Uint8Array, once = false): TreePage {
+    checkBytes(key, "a key");
     let page = this.rootPage();
     for (let depth = 0; !page.leaf; depth++) {
       this.pages.checkDepth(depth, page);
@@ -310,6 +311,7 @@ export class Bucket implements CursorTarget {
    * are not added to it.
    */
   forEach(from: Uint8Array | undefined, to: Uint8Array | undefined, visit: Visit): void {
+    if (to !== undefined) checkBytes(to, "the end of a range");
     const cursor = new Cursor(this, "passed");
     let more = from === undefined ? cursor.first() : cursor.seek(from);
     for (; more; more = cursor.next()) {
@@ -342,8 +344,8 @@ export class Bucket implements CursorTarget {
 
   /** The nested bucket with this name. */
   bucket(name: Uint8Array): Bucket | undefined {
-    const known = this.#nested.get(latin1FromBytes(name));
     const leaf = this.#leafOf(name);
+    const known = this.#nested.get(latin1FromBytes(name));
     if (known !== undefined) return known;
     const index = leaf.search(name);
     if (index < 0 || !leaf.isBucketAt(index)) return undefined;
@@ -378,12 +380,14 @@ export class Bucket implements CursorTarget {
 
   /** Sets a key's value; both are copied. */
   put(key: Uint8Array, value: Uint8Array): void {
+    checkBytes(value, "a value");
     this.#checkSizes(key, value.length);
     this.#putKept(key, this.#owner.keep(value));
   }
 
   /** Like `put`, but does not copy the value, which must not change any more: for views of another database's pages. */
   putView(key: Uint8Array, value: Uint8Array): void {
+    checkBytes(value, "a value");
     this.#checkSizes(key, value.length);
     this.#putKept(key, value);
   }
@@ -398,6 +402,9 @@ export class Bucket implements CursorTarget {
 
   #checkSizes(key: Uint8Array, valueBytes: number): void {
     this.#assertWritable();
+    checkBytes(key, "a key");
+    if (!Number.isInteger(valueBytes) || valueBytes < 0)
+      throw this.#error("BOLT_OUT_OF_RANGE", `a value of ${valueBytes} bytes`);
     if (key.length === 0) throw this.#error("BOLT_KEY_EMPTY", "a key must not be empty");
     if (key.length > KEY_BYTES_MAX) {
       throw this.#error("BOLT_KEY_TOO_LARGE", `a key of ${key.length} bytes, the limit is ${KEY_BYTES_MAX}`);
@@ -446,6 +453,8 @@ export class Bucket implements CursorTarget {
 
   #prune(from: Uint8Array, to: Uint8Array | undefined, judge: Judge, use: "passed" | "lent"): Uint8Array | undefined {
     this.#assertWritable();
+    checkBytes(from, "the start of a range");
+    if (to !== undefined) checkBytes(to, "the end of a range");
     const deleted: number[] = [];
     for (let low: Uint8Array | undefined = from; low !== undefined;) {
       const start: Uint8Array = low;

@@ -4,7 +4,7 @@
  * The cursor remains usable after changes to the bucket, by its own `delete` or others: it finds its position again by the current
  * key. `next` then moves to the first key greater than that one.
  */
-import { compareBytes } from "../../base/bytes.js";
+import { checkBytes, compareBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { BoltError } from "./errors.js";
 import { Page, type PairVisitor, type TreePage } from "./page.js";
@@ -86,6 +86,7 @@ export class Cursor {
 
   /** Moves to the first key that is greater than or equal to `key`; false when there is none. */
   seek(key: Uint8Array): boolean {
+    checkBytes(key, "a key");
     this.#begin();
     let page = this.#bucket.rootPage();
     for (;;) {

@@ -1,7 +1,7 @@
 /** Opens and creates bolt files. */
 import { silentLog, type Log } from "../../base/platform/log.js";
-import type { Disk, DiskFile } from "../../base/platform/disk.js";
-import { publishFile } from "../../base/platform/publish.js";
+import { parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { claimFile } from "../../base/platform/publish.js";
 import { checkFile, freeListOf } from "./check.js";
 import { BoltDatabase, CACHE_BYTES_DEFAULT, type BoltDependencies, type OpenedFile } from "./database.js";
 import { BoltError } from "./errors.js";
@@ -53,6 +53,7 @@ export interface BoltOptions {
 
 /** Suffix of the temporary file for a new database. etcd, too, removes `db.tmp*` when it starts. */
 const TEMPORARY_SUFFIX = ".tmp.create";
+const BEING_CREATED = "another process is creating the database; stop it first";
 
 /**
  * Opens a bolt file, and creates it when it does not exist.
@@ -225,10 +226,7 @@ async function maybeCreate(disk: Disk, path: string, pageSize: number, isWorking
   const found = await disk.stat(path);
   if (found !== undefined && found.size > 0) return;
   if (found !== undefined) await rejectLocked(disk, path);
-  if (!isWorkingCopy) {
-    await publishFile(disk, path + TEMPORARY_SUFFIX, path, (file) => writeInitialPages(file, pageSize));
-    return;
-  }
+  if (!isWorkingCopy) return createDurably(disk, path, pageSize);
   const file = await disk.open(path, "replace");
   try {
     await writeInitialPages(file, pageSize);
@@ -237,13 +235,31 @@ async function maybeCreate(disk: Disk, path: string, pageSize: number, isWorking
   }
 }
 
+/** Of two callers, only one creates the file: a second file would replace one that has commits. */
+async function createDurably(disk: Disk, path: string, pageSize: number): Promise<void> {
+  const temporary = path + TEMPORARY_SUFFIX;
+  const file = await claimFile(disk, temporary, "database");
+  if (file === undefined) throw new BoltError("BOLT_LOCKED", { path }, BEING_CREATED);
+  let isNamed = false;
+  try {
+    if (((await disk.stat(path))?.size ?? 0) > 0) return;
+    await file.truncate(0);
+    await writeInitialPages(file, pageSize);
+    await file.sync();
+    await disk.rename(temporary, path);
+    isNamed = true;
+    await disk.syncFolder(parentPath(path));
+  } finally {
+    if (!isNamed) await disk.removeFile(temporary).catch(() => undefined); // the first failure is the one to report
+    await file.close();
+  }
+}
+
 /** An empty file may belong to another process that is about to write it. */
 async function rejectLocked(disk: Disk, path: string): Promise<void> {
   const file = await disk.open(path, "write");
   try {
-    if (!file.tryLock("database")) {
-      throw new BoltError("BOLT_LOCKED", { path }, "another process is creating the database; stop it first");
-    }
+    if (!file.tryLock("database")) throw new BoltError("BOLT_LOCKED", { path }, BEING_CREATED);
   } finally {
     await file.close();
   }

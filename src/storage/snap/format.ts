@@ -4,7 +4,7 @@
  * Decoding is strict: it accepts only what a writer produces. The checksum covers the snapshot but not the envelope around it, so
  * the envelope must be identical to a newly encoded one. Every changed bit and every truncation is rejected with an error code.
  */
-import { equalBytes, WireError } from "../../base/bytes.js";
+import { checkBytes, equalBytes, WireError } from "../../base/bytes.js";
 import { crc32c } from "../../base/crc32c.js";
 import { describeError, invariant } from "../../base/errors.js";
 import { hexText } from "../../base/text.js";
@@ -50,6 +50,7 @@ function safeName(parsed: SnapshotName): SnapshotName | undefined {
 
 /** The bytes of a `.snap` file. */
 export function encodeSnapshotFile(snapshot: Snapshot): Uint8Array {
+  checkBytes(snapshot.data, "the data of a snapshot");
   const data = encodeSnapshot(snapshot);
   return encodeSnapshotEnvelope({ crc: crc32c(0, data), data });
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test, type TestContext } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { CRASH_MODES, exploreCrashes, Marks, recordingLog, SimDisk, type RecordingLog } from "../../../sim/index.js";
@@ -261,4 +262,23 @@ test("the newest snapshot and its database survive a power failure at every oper
     },
   });
   assert.ok(explored.places > 60, JSON.stringify(explored));
+});
+
+test("random snapshots and databases, valid or not, are kept or rejected", async (t) => {
+  const random = new SeededRandom(1);
+  const wrong = [-1, 1.5, NaN, 2 ** 53, "1", "text", null, undefined, 3n, ["a"], Uint16Array.of(300)];
+  for (let round = 0; round < 300; round++) {
+    const { store, disk } = fixture(t);
+    const given = snapshot(random.between(1, 200), random.between(1, 9));
+    const name = random.pick(["data", "index", "term", "confState", undefined]);
+    if (name !== undefined) Object.assign(name === "data" ? given : given.metadata, { [name]: random.pick(wrong) });
+    const saves = await Promise.allSettled([store.save(given), store.save(given)]);
+    for (const { status } of saves) assert.equal(status, name === undefined ? "fulfilled" : "rejected", name);
+    await assert.rejects(
+      store.saveDatabase(1, Readable.from([Buffer.from("a"), random.pick(wrong) ?? "b"])),
+      TypeError,
+    );
+    assert.deepEqual(await store.loadNewestAny(), name === undefined ? given : undefined);
+    assert.equal((await disk.list(FOLDER)).length, Number(name === undefined));
+  }
 });

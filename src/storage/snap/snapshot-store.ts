@@ -5,6 +5,7 @@
  * is loaded; a damaged one is renamed to `.snap.broken`, never removed, and the next older one is tried; a read error of the disk is
  * an error, not damage.
  */
+import { checkBytes } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { hexText } from "../../base/text.js";
 import { joinPath, publishFile, type Disk, type Log } from "../../base/platform/index.js";
@@ -42,13 +43,13 @@ export interface SnapshotStoreOptions {
   readonly timings?: SnapshotTimings | undefined;
 }
 
-/** Prefix of temporary files; etcd, too, removes them when it starts. */
 /** A database that is being received. */
 interface Receipt {
   readonly index: number;
   state: "receiving" | "publishing" | "superseded";
 }
 
+/** Prefix of temporary files; etcd, too, removes them when it starts. */
 const TEMPORARY_PREFIX = "tmp";
 /** Prefix of the files that an interrupted defragmentation leaves. */
 const DEFRAGMENT_PREFIX = "db.tmp";
@@ -78,7 +79,9 @@ export class SnapshotStore {
     const began = this.#now();
     const bytes = encodeSnapshotFile(snapshot);
     const encoded = this.#now();
-    const temporary = this.#path(`${TEMPORARY_PREFIX}-${hexText(term, 16)}-${hexText(index, 16)}`);
+    const temporary = this.#path(
+      `${TEMPORARY_PREFIX}-${hexText(term, 16)}-${hexText(index, 16)}-${++this.#temporaryCount}`,
+    );
     await publishFile(this.#disk, temporary, this.#path(snapshotName(term, index)), (file) => file.write([bytes], 0));
     this.#timings?.onSnapshot(encoded - began, this.#now() - encoded);
   }
@@ -164,6 +167,7 @@ export class SnapshotStore {
     const temporary = this.#path(`${TEMPORARY_PREFIX}-${hexText(index, 16)}-db-${++this.#temporaryCount}`);
     await publishFile(this.#disk, temporary, path, async (file) => {
       for await (const chunk of stream) {
+        checkBytes(chunk, "a part of a database");
         await file.write([chunk], size);
         size += chunk.length;
       }

@@ -130,7 +130,7 @@ export class LogRules {
   isReset = false;
   /** Whether an entry after the last state has a higher term: its save is not complete. */
   aheadOfState = false;
-  readonly #fields: EntryFields;
+  readonly fields: EntryFields;
   readonly #openAt: number;
   readonly #firstIndex: number;
   readonly #runs = new TermRuns();
@@ -146,7 +146,7 @@ export class LogRules {
    * @param firstIndex index in the name of the first segment that is read: the log before it ended at the previous index
    */
   constructor(fields: EntryFields, openAt: number, firstIndex: number) {
-    this.#fields = fields;
+    this.fields = fields;
     this.#openAt = openAt;
     this.#firstIndex = firstIndex;
   }
@@ -184,7 +184,7 @@ export class LogRules {
 
   /** Checks the entry in `fields` and updates the state of the log. */
   checkEntry(): Violation | undefined {
-    const { index, term, type } = this.#fields;
+    const { index, term, type } = this.fields;
     const violation =
       index === this.last! + 1 && term === this.#lastTerm && type === EntryType.normal && this.#unexplainedCommit === 0
         ? undefined
@@ -197,7 +197,7 @@ export class LogRules {
   }
 
   #checkUnusualEntry(index: number, term: number): Violation | undefined {
-    const { type, dataStart, dataEnd } = this.#fields;
+    const { type, dataStart, dataEnd } = this.fields;
     if (index < 1 || term < 1) return wrong(`an entry of index ${index} and term ${term}, both begin at 1`);
     if (this.#unexplainedCommit > 0) {
       return wrong(
@@ -239,6 +239,10 @@ export class LogRules {
     if (state === undefined || !this.#isCanonical(state, data)) {
       return wrong("a state record that is not term, vote and commit");
     }
+    return this.checkHardState(state);
+  }
+
+  checkHardState(state: HardState): HardState | Violation {
     const last = this.state;
     if (state.term < 1) return wrong(`a state of term 0 with vote ${state.vote} and commit ${state.commit}`);
     if (last !== undefined) {

@@ -4,11 +4,12 @@
  * A log is created atomically: in `FOLDER.tmp`, which is then renamed. Opening one for writing first locks its segments, reads
  * it strictly, and changes nothing before the whole log has been checked.
  */
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { checkBytes, EMPTY_BYTES } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { SECTOR_BYTES, SEGMENT_BYTES } from "../../base/limits.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { DiskError, joinPath, parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { claimFile } from "../../base/platform/publish.js";
 import { EMPTY_HARD_STATE, type Entry, type EntryType, type HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { RecordEncoder } from "./encoder.js";
@@ -112,7 +113,7 @@ export async function listSegments(disk: Disk, folder: string): Promise<SegmentN
  * Creates a log and opens it for writing. Its parent folder must exist.
  *
  * @param metadata written at the head of each segment; identifies the member and the cluster
- * @throws WalError `WAL_EXISTS`, `WAL_WRITE_FAILED`; DiskError `DISK_UNSUPPORTED` for a mount point
+ * @throws WalError `WAL_EXISTS`, `WAL_LOCKED` while another call creates it, `WAL_WRITE_FAILED`; DiskError `DISK_UNSUPPORTED` for a mount point
  */
 export async function createWal(
   dependencies: WalDependencies,
@@ -121,6 +122,8 @@ export async function createWal(
   options: WalOptions = {},
 ): Promise<WalWriter> {
   const { disk } = dependencies;
+  checkBytes(metadata, "the metadata");
+  folder = withoutLastSlash(folder);
   await requireFree(disk, folder);
   const temporary = `${folder}.tmp`;
   const name = segmentName(0, 0);
@@ -130,21 +133,29 @@ export async function createWal(
   encoder.metadata(metadata);
   encoder.snapshot({ index: 0, term: 0, confState: undefined });
   let file: DiskFile | undefined;
+  let isNamed = false;
   try {
-    await disk.removeTree(temporary); //                          left by a crash during an earlier attempt
     await disk.makeFolder(temporary);
-    file = await disk.open(joinPath(temporary, name), "create");
-    if (!file.tryLock("segment")) throw new WalError("WAL_LOCKED", `${temporary}/${name} is locked`, { segment: name });
+    file = await claimFile(disk, joinPath(temporary, name), "segment");
+    if (file === undefined)
+      throw new WalError("WAL_LOCKED", `${folder} is being created by another call`, { segment: name });
+    await requireFree(disk, folder);
+    await file.truncate(0); //                                    a crash during an earlier attempt may have left files
+    for (const left of await disk.list(temporary))
+      if (left.name !== name) await disk.removeTree(joinPath(temporary, left.name));
     await writeZeros(file, encoder.length, segmentBytes); //      allocates the space: a full disk is detected here
     await file.write([encoder.view()], 0);
     await file.sync(); //                                         the head is durable before its name,
     await disk.syncFolder(temporary); //                          and its name before the name of the folder
     await disk.rename(temporary, folder);
+    isNamed = true;
     await disk.syncFolder(parentPath(folder)); //                 from here on the log exists
   } catch (error) {
-    await file?.close().catch(() => undefined); // the first failure is the one to report
-    await disk.removeTree(temporary).catch(() => undefined);
-    await setAside(disk, folder);
+    encoder.release();
+    // Only the holder of the lock may remove anything. The first failure is the one to report.
+    if (isNamed) await setAside(disk, folder);
+    else if (file !== undefined) await disk.removeTree(temporary).catch(() => undefined);
+    await file?.close().catch(() => undefined);
     if (error instanceof WalError) throw error;
     throw new WalError(
       "WAL_WRITE_FAILED",
@@ -166,6 +177,8 @@ export async function createWal(
   return new WalWriter(dependencies, folder, start, options);
 }
 
+const withoutLastSlash = (folder: string): string => folder.replace(/(?<=[^/])\/+$/, "");
+
 /** The folder may exist without segments, as a crash leaves it; other files in it are not ours to remove. */
 async function requireFree(disk: Disk, folder: string): Promise<void> {
   if ((await disk.stat(folder)) === undefined) return;
@@ -174,7 +187,7 @@ async function requireFree(disk: Disk, folder: string): Promise<void> {
     const detail = `cannot create a log in ${folder}: it is a mount point, and a log is created and repaired by renaming its folder; use a folder inside the volume, such as --wal-dir ${inside}`;
     throw new DiskError("DISK_UNSUPPORTED", folder, detail);
   }
-  await removeStalePipelineFiles(disk, folder);
+  if (!(await walExists(disk, folder))) await removeStalePipelineFiles(disk, folder);
   const [occupant] = await disk.list(folder);
   if (occupant === undefined) return;
   const finding = `cannot create a log in ${folder}: it contains ${occupant.name}`;
@@ -481,9 +494,18 @@ export async function openWal(
     const fileSize = await rewriteSegment(segments.at(-1)!, end, options.segmentBytes ?? SEGMENT_BYTES);
     await removeStalePipelineFiles(disk, folder);
     await disk.syncFolder(folder);
-    await disk.syncFolder(parentPath(folder)); // the process that created the log may have died before the folder's name was durable
-    const { metadata, crc, offset, hardState, lastIndex } = end;
-    const start = { segments, metadata, crc, offset, fileSize, hardState, lastIndex: Math.max(lastIndex, at.index) };
+    await disk.syncFolder(parentPath(withoutLastSlash(folder))); // the process that created the log may have died before the folder's name was durable
+    const { metadata, crc, offset, hardState, lastIndex, rules } = end;
+    const start = {
+      segments,
+      metadata,
+      crc,
+      offset,
+      fileSize,
+      hardState,
+      rules,
+      lastIndex: Math.max(lastIndex, at.index),
+    };
     const writer = new WalWriter(dependencies, folder, start, options);
     return { writer, contents: { ...contents, repaired: repaired.changed ? repaired : undefined } };
   } catch (error) {

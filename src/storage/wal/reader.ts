@@ -96,6 +96,8 @@ export interface LogEnd {
   readonly lastIndex: number;
   readonly damagedTail: DamagedTail | undefined;
   readonly counts: LogCounts;
+  /** They continue with the next record. */
+  readonly rules: LogRules;
 }
 
 /** How much of a log has been read. */
@@ -217,6 +219,7 @@ class LogRun {
       lastIndex: this.#rules.last ?? this.#segments[0]!.index - 1,
       damagedTail: end.damage,
       counts: this.#counts,
+      rules: this.#rules,
     };
   }
 

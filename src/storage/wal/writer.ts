@@ -29,6 +29,8 @@ import type { Entry, HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { ENTRY_OVERHEAD_MAX, RecordEncoder } from "./encoder.js";
 import { WalError, type WalErrorCode } from "./errors.js";
+import type { LogRules } from "./log-rules.js";
+import { SaveCheck } from "./save-check.js";
 import { segmentName, segmentsAmong, type SegmentName } from "./segment-names.js";
 import { SegmentPipeline } from "./segment-pipeline.js";
 
@@ -68,6 +70,8 @@ export interface WriterStart {
   readonly fileSize: number;
   readonly hardState: HardState | undefined;
   readonly lastIndex: number;
+  /** Set if the log was read. */
+  readonly rules?: LogRules | undefined;
 }
 
 /** What a writer has put into the files. */
@@ -122,6 +126,7 @@ export class WalWriter {
   readonly #metadata: Uint8Array;
   readonly #pipeline: SegmentPipeline;
   readonly #encoder: RecordEncoder;
+  readonly #check: SaveCheck;
   /** Open segments, oldest first; the last one is being written. */
   #segments: LockedSegment[];
   #offset: number;
@@ -142,6 +147,8 @@ export class WalWriter {
   #queue: Waiting[] = [];
   #running: Promise<void> | undefined;
   #failed: WalError | undefined;
+  /** The error of an invalid save. Earlier saves are still written; later ones may depend on it, and are rejected. */
+  #invalid: Error | undefined;
   #closing: Promise<void> | undefined;
   readonly #releases = new Set<Promise<void>>();
 
@@ -154,12 +161,13 @@ export class WalWriter {
     this.#slowSyncMs = options.slowSyncMs ?? SLOW_FSYNC_MS;
     this.#onSync = options.onSync;
     this.#onEncoded = options.onEncoded;
-    this.#metadata = start.metadata;
+    this.#metadata = new Uint8Array(start.metadata);
     this.#encoder = new RecordEncoder(start.crc);
     this.#segments = [...start.segments];
     this.#offset = start.offset;
     this.#fileSize = start.fileSize;
-    this.#state = start.hardState;
+    this.#state = start.hardState && copyOf(start.hardState);
+    this.#check = new SaveCheck(start.lastIndex, this.#state, start.rules);
     this.#lastIndex = start.lastIndex;
     const ahead = options.prepareNextSegment ?? true;
     this.#pipeline = new SegmentPipeline(this.#disk, this.#clock, folder, this.#segmentBytes, ahead);
@@ -183,7 +191,7 @@ export class WalWriter {
 
   /** The failure that poisoned this log, if there was one. */
   get failed(): Error | undefined {
-    return this.#failed;
+    return this.#failed ?? this.#invalid;
   }
 
   /** Index of the last entry or snapshot passed to this writer. */
@@ -194,16 +202,21 @@ export class WalWriter {
   /**
    * Appends entries and then the state. Resolves when they are durable; there is no sync when there are no entries and neither term
    * nor vote changed (etcd's rule). Saves resolve in the order of the calls, including one without contents: what the caller does
-   * next may depend on the earlier saves.
+   * next may depend on the earlier saves. The entries must not change until then.
    *
-   * @throws WalError `FSYNC_FAILED`, `WAL_WRITE_FAILED`, and `WAL_POISONED` from then on; `WAL_CLOSED`
+   * @throws TypeError or InvariantError for what `openWal` would not return; WalError `FSYNC_FAILED`, `WAL_WRITE_FAILED`, and `WAL_POISONED` from then on; `WAL_CLOSED`
    */
   save(hardState: HardState | undefined, entries: readonly Entry[], { alone }: SaveOptions = {}): Promise<void> {
     const rejection = this.#rejection();
     if (rejection !== undefined) return rejection;
-    const given = hardState !== undefined && isEmpty(hardState) ? undefined : hardState;
+    const given = hardState === undefined || isEmpty(hardState) ? undefined : copyOf(hardState);
+    try {
+      this.#check.save(given, entries);
+    } catch (error) {
+      return Promise.reject((this.#invalid = error as Error));
+    }
     if (given === undefined && entries.length === 0 && this.#running === undefined) return Promise.resolve();
-    const save: Save = { kind: "save", hardState: given, entries };
+    const save: Save = { kind: "save", hardState: given, entries: entries.slice() };
     if (entries.length === 0 && this.#running === undefined && !this.#mustSync(save)) return this.#saveNow(save);
     return alone === true && this.#mayWriteNow(entries) ? this.#saveNow(save) : this.#push(save);
   }
@@ -214,12 +227,16 @@ export class WalWriter {
       snapshot.index === 0 || snapshot.confState !== undefined,
       () => `the snapshot of index ${snapshot.index} is saved without its configuration`,
     );
-    return this.#enqueue({ kind: "snapshot", snapshot });
+    try {
+      return this.#rejection() ?? this.#push({ kind: "snapshot", snapshot: this.#check.snapshot(snapshot) });
+    } catch (error) {
+      return Promise.reject((this.#invalid = error as Error));
+    }
   }
 
   /** Makes everything saved durable, including a change of only the commit index. */
   sync(): Promise<void> {
-    return this.#enqueue({ kind: "sync" });
+    return this.#rejection() ?? this.#push({ kind: "sync" });
   }
 
   /**
@@ -281,7 +298,7 @@ export class WalWriter {
     }
   }
 
-  /** Writes and syncs everything pending, and closes all files. A poisoned log is closed without writing. */
+  /** Writes and syncs everything pending, and closes all files. After a failed write or sync, it writes nothing. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -305,6 +322,10 @@ export class WalWriter {
 
   #rejection(): Promise<never> | undefined {
     if (this.#failed !== undefined) return Promise.reject(this.#poisoned());
+    if (this.#invalid !== undefined) {
+      const finding = `${this.#folder} accepts no more writes, because an earlier save was invalid (${this.#invalid.message})`;
+      return Promise.reject(new WalError("WAL_POISONED", { finding, advice: "close the log and open it again" }));
+    }
     if (this.#closing !== undefined) return Promise.reject(new WalError("WAL_CLOSED", `${this.#folder} was closed`));
     return undefined;
   }
@@ -314,10 +335,6 @@ export class WalWriter {
     const finding = `${this.#folder} accepts no more writes, because an earlier write or sync failed (${first.message})`;
     const place = first.segment === undefined ? {} : { segment: first.segment };
     return new WalError("WAL_POISONED", { finding, advice: "restart this member" }, place, { cause: first });
-  }
-
-  #enqueue(operation: Operation): Promise<void> {
-    return this.#rejection() ?? this.#push(operation);
   }
 
   #push(operation: Operation): Promise<void> {
@@ -452,10 +469,8 @@ export class WalWriter {
   }
 
   #encodeEntry(entry: Entry): void {
-    const { index, term } = entry;
-    if (index > this.#lastIndex + 1 || index <= 0 || term <= 0) throw invalidEntry(entry, this.#lastIndex);
     this.#encoder.entry(entry);
-    this.#lastIndex = index;
+    this.#lastIndex = entry.index;
   }
 
   /** etcd's rule: entries, or a new term or vote. */
@@ -470,11 +485,6 @@ export class WalWriter {
     const mustSync = this.#mustSync(save);
     const { hardState: state } = save;
     if (state === undefined) return mustSync;
-    const before = this.#state;
-    if (before !== undefined) {
-      invariant(state.term >= before.term, () => `term falls from ${before.term} to ${state.term}`);
-      invariant(state.commit >= before.commit, () => `commit falls from ${before.commit} to ${state.commit}`);
-    }
     this.#state = state;
     this.#statePending = true;
     return mustSync;
@@ -594,11 +604,8 @@ export class WalWriter {
   }
 }
 
-/** Describes an invalid entry after `lastIndex`. A separate function, so that valid entries allocate nothing in the loop. */
-function invalidEntry({ index, term }: Entry, lastIndex: number): InvariantError {
-  if (index > lastIndex + 1) return new InvariantError(`entry ${index} after ${lastIndex}: a gap in the log`);
-  return new InvariantError(index > 0 ? `entry ${index} of term ${term}` : `entry of index ${index}`);
-}
+/** A caller may change its object for the next save. */
+const copyOf = ({ term, vote, commit }: HardState): HardState => ({ term, vote, commit });
 
 function isEmpty(state: HardState): boolean {
   return state.term === 0 && state.vote === 0n && state.commit === 0;

@@ -12,7 +12,7 @@
  *   codecs (`fast/`, `wal.ts`, `raft.ts`), which throw.
  */
 import { Arena } from "../arena.js";
-import { EMPTY_BYTES, plainView, tagOfVarint, WireError } from "../bytes.js";
+import { checkBytes, EMPTY_BYTES, plainView, tagOfVarint, WireError } from "../bytes.js";
 import { TXN_LEVELS_MAX } from "../limits.js";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../text.js";
 import { bigintOf, requestIdOf } from "./request-id.js";
@@ -164,6 +164,7 @@ export class BinaryWriter {
       const start = JSON.stringify((value as string).slice(0, 50));
       throw new TypeError(`expected bytes, found a string (${start}): convert it with Buffer.from()`);
     }
+    if (!(value instanceof Uint8Array) && !isByteList(value)) checkBytes(value, "a key or a value");
     this.uint32(value.length);
     this.#reserve(value.length);
     this.#buffer.set(value, this.#length);
@@ -175,6 +176,8 @@ export class BinaryWriter {
     return this.bytes(utf8FromText(value));
   }
 }
+
+const isByteList = (value: unknown): boolean => Array.isArray(value) && value.every((item) => item === (item & 0xff));
 
 /** Reads the fields of a message and of its nested messages. */
 export class BinaryReader {

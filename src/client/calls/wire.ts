@@ -1,7 +1,8 @@
 /** The methods of etcd's services: their paths and codecs, and which of them change nothing. */
 import type { BinaryWriter } from "../../base/proto/binary.js";
-import { AlarmRequest, AlarmRequest_AlarmAction, TxnRequest } from "../../base/proto/index.js";
+import { AlarmRequest, AlarmRequest_AlarmAction, DeleteRangeRequest, TxnRequest } from "../../base/proto/index.js";
 import { checkRequest, checkResponse, type MessageLimits } from "../message-limits.js";
+import { checkOptions } from "../options.js";
 
 interface Codec<Message> {
   encode(message: Message): BinaryWriter;
@@ -32,9 +33,20 @@ export function wire<Request, Response>(
 ): Wire<Request, Response> {
   return {
     path: `/${service.fullName}/${method.name}`,
-    encode: (message) => checkRequest(method.requestType.encode(message).finish(), limits),
+    encode: (message) =>
+      checkRequest(method.requestType.encode(checkDeletes(method.requestType, message)).finish(), limits),
     decode: (bytes) => method.responseType.decode(checkResponse(bytes, limits)),
   };
+}
+
+/** @throws TypeError for a misnamed field, without which a delete would select other keys */
+function checkDeletes<Request>(type: unknown, message: Request): Request {
+  if (type === DeleteRangeRequest) checkOptions(message as object, ["key", "rangeEnd", "prevKv"], "delete");
+  if (type !== TxnRequest) return message;
+  for (const { request } of [...(message as TxnRequest).success, ...(message as TxnRequest).failure])
+    if (request?.$case === "requestDeleteRange") checkDeletes(DeleteRangeRequest, request.value);
+    else if (request?.$case === "requestTxn") checkDeletes(TxnRequest, request.value);
+  return message;
 }
 
 const READS: ReadonlySet<string> = new Set([

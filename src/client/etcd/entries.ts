@@ -1,7 +1,8 @@
 /** Keys with their values and revisions, as programs get them. */
 import { concatBytes } from "../../base/bytes.js";
 import type { KeyValue } from "../../base/proto/index.js";
-import { EVERYTHING_FROM, prefixEnd } from "../prefix-ranges.js";
+import { checkOptions } from "../options.js";
+import { EVERYTHING_FROM, prefixEnd, prefixRange } from "../prefix-ranges.js";
 import { InvalidValueError } from "./invalid-values.js";
 import { bytesOf, describe, type Format, textOf } from "./values.js";
 
@@ -45,15 +46,14 @@ export class View<Value, Input = Value> {
     return this.prefix.length === 0 ? bytes : concatBytes([this.prefix, bytes]);
   }
 
-  /** `key` and `rangeEnd` of etcd's requests. @throws TypeError */
-  range(keys: string | Uint8Array | KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
+  /** `key` and `rangeEnd` of etcd's requests. @param isForWrite rejects other names beside a prefix, too @throws TypeError */
+  range(keys: string | Uint8Array | KeyRange, isForWrite = false): { key: Uint8Array; rangeEnd: Uint8Array } {
     if (typeof keys === "string" || ArrayBuffer.isView(keys)) return { key: this.key(keys), rangeEnd: NO_END };
     if (typeof keys === "object" && keys !== null) {
-      if ("prefix" in keys) {
-        const prefix = this.key(keys.prefix);
-        return { key: prefix.length === 0 ? EVERYTHING_FROM : prefix, rangeEnd: prefixEnd(prefix) };
-      }
+      if ("prefix" in keys && isForWrite) checkOptions(keys, ["prefix"], "a range with a prefix");
+      if ("prefix" in keys) return prefixRange(this.key(keys.prefix));
       if ("from" in keys) {
+        checkOptions(keys, ["from", "to"], "a range");
         const from = this.key(keys.from);
         const rangeEnd = keys.to === undefined ? prefixEnd(this.prefix) : this.key(keys.to);
         return { key: from.length === 0 ? EVERYTHING_FROM : from, rangeEnd };

@@ -1,5 +1,5 @@
 /** The calls for keys: all of them, or those of a namespace; with values as text, bytes or JSON. */
-import { DeleteRangeRequest, type KeyValue, PutRequest, RangeRequest } from "../../base/proto/index.js";
+import { type KeyValue, PutRequest, RangeRequest } from "../../base/proto/index.js";
 import { type CallOptions, checkCallOptions, type Connection, WRITE_OPTIONS, type WriteOptions } from "./connection.js";
 import { type Entry, type KeyRange, View } from "./entries.js";
 import { type InvalidValueOptions, reporterOf, skipInvalid, throwAfterWrite } from "./invalid-values.js";
@@ -136,11 +136,7 @@ export class Keyspace<Value, Input = Value> {
   /** Deletes a key, or all keys of a range: `delete({ prefix: "jobs/" })`. */
   async delete(keys: string | Uint8Array | KeyRange, options: DeleteOptions = {}): Promise<DeleteResult<Value>> {
     checkCallOptions(options, "delete", DELETE_OPTIONS);
-    const request = {
-      ...DeleteRangeRequest.create(),
-      ...this.view.range(keys),
-      prevKv: options.previous ?? false,
-    };
+    const request = { ...this.view.range(keys, true), prevKv: options.previous ?? false };
     const answer = await this.connection.write((client, limits) => client.deleteRange(request, limits), options);
     const previous = await this.view.entries(answer.prevKvs, throwAfterWrite);
     return { deleted: answer.deleted, revision: answer.header!.revision, previous };

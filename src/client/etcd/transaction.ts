@@ -3,7 +3,6 @@ import {
   type Compare,
   Compare_CompareResult,
   Compare_CompareTarget,
-  DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   type RequestOp,
@@ -108,7 +107,7 @@ export class Transaction<
     operand: number,
   ): this;
   if(key: string | Uint8Array, target: ConditionTarget, operator: ConditionOperator, operand: unknown): this {
-    const result = OPERATORS[operator] as Compare_CompareResult | undefined;
+    const result = Object.hasOwn(OPERATORS, operator) ? OPERATORS[operator] : undefined;
     if (result === undefined) throw new TypeError(`the operator must be =, !=, < or >, found ${describe(operator)}`);
     const condition = { key: this.#view.key(key), rangeEnd: NONE, result, ...this.#operand(target, operand) };
     return this.#with({ conditions: [...this.#parts.conditions, condition] }) as this;
@@ -120,6 +119,7 @@ export class Transaction<
     value: Input,
     options: { readonly lease?: LeaseLike | undefined } = {},
   ): Transaction<Value, [...Results, undefined], Then, Input> {
+    checkCallOptions(options, "put", ["lease", ...WRITE_OPTIONS]);
     const put = {
       ...PutRequest.create(),
       key: this.#view.key(key),
@@ -148,7 +148,7 @@ export class Transaction<
 
   /** Deletes a key or a range. Its result is the number of deleted keys. */
   delete(keys: string | Uint8Array | KeyRange): Transaction<Value, [...Results, number], Then, Input> {
-    const range = { ...DeleteRangeRequest.create(), ...this.#view.range(keys) };
+    const range = { ...this.#view.range(keys, true), prevKv: false };
     return this.#do({ request: { $case: "requestDeleteRange", value: range } }, (response) => {
       return response.$case === "responseDeleteRange" ? response.value.deleted : 0;
     });

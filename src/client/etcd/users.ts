@@ -107,13 +107,13 @@ export class Users {
     if (permType === undefined) {
       throw new TypeError(`access is "read", "write" or "readwrite", found ${describe(access)}`);
     }
-    const request = { name: role, perm: { permType, ...KEYS.range(keys) } };
+    const request = { name: role, perm: { permType, ...KEYS.range(keys, true) } };
     await this.#change(methods.roleGrantPermission, request, options);
   }
 
   /** Removes the permission of a role for exactly these keys. */
   async disallow(role: string, keys: string | Uint8Array | KeyRange, options?: CallOptions): Promise<void> {
-    await this.#change(methods.roleRevokePermission, { role, ...KEYS.range(keys) }, options);
+    await this.#change(methods.roleRevokePermission, { role, ...KEYS.range(keys, true) }, options);
   }
 
   #change: Call = (method, request, options) => {

@@ -1,7 +1,7 @@
 /** Users and roles. */
 import { toBuffer } from "./keys.js";
 import type { ICallOptions } from "./options.js";
-import { Range } from "./range.js";
+import { Range, strictRange } from "./range.js";
 import type { Permission } from "./rpc/enums.js";
 import type { AuthClient } from "./rpc/services.js";
 
@@ -17,7 +17,7 @@ export interface IPermissionResult {
 }
 
 const rangeOf = (request: IPermissionRequest): Range =>
-  Range.from((request as { readonly range?: Range }).range ?? toBuffer((request as { readonly key: string }).key));
+  strictRange((request as { readonly range?: Range }).range ?? toBuffer((request as { readonly key: string }).key));
 
 /** A user or a role. */
 interface Named {

@@ -1,4 +1,5 @@
 /** A range of keys, from `start` up to but not including `end`. */
+import { checkOptions } from "../options.js";
 import { EMPTY, NO_END, prefixEndOf, toBuffer } from "./keys.js";
 
 /** What `Range.from` accepts. A string or a buffer is a single key. */
@@ -33,8 +34,8 @@ export class Range {
 
   /** All keys that begin with `prefix`; every key when it is empty. */
   static prefix(prefix: string | Buffer): Range {
-    if (prefix.length === 0) return new Range(NO_END, NO_END);
-    return new Range(prefix, prefixEndOf(toBuffer(prefix)));
+    if (Array.isArray(prefix) && prefix.length === 0) throw new TypeError("expected a prefix, found an empty array");
+    return new Range(toBuffer(prefix).length === 0 ? NO_END : prefix, prefixEndOf(toBuffer(prefix)));
   }
 
   /** The range that `value` describes. */
@@ -58,4 +59,11 @@ export class Range {
     if (compareBounds(limitOf(other), this.start) <= 0) return 1;
     return 0;
   }
+}
+
+/** Like `Range.from`, for keys to delete or to permit. @throws TypeError for a name that it would ignore */
+export function strictRange(value: Rangable): Range {
+  if (typeof value === "object" && !ArrayBuffer.isView(value))
+    checkOptions(value, "prefix" in value ? ["prefix"] : ["start", "end"], "a range");
+  return Range.from(value);
 }

@@ -1,7 +1,7 @@
 /** Puts and deletes. They are sent when they are awaited or executed, each time again. */
 import { type KeySpace, toBuffer } from "../keys.js";
 import type { ICallOptions } from "../options.js";
-import { type Rangable, Range } from "../range.js";
+import { type Rangable, Range, strictRange } from "../range.js";
 import type {
   IDeleteRangeRequest,
   IDeleteRangeResponse,
@@ -47,7 +47,7 @@ export class DeleteBuilder extends LazyCall<IDeleteRangeResponse> implements IOp
   }
 
   inRange(r: Rangable): this {
-    const { start, end } = Range.from(r);
+    const { start, end } = strictRange(r);
     this.#request.key = start;
     this.#request.range_end = end;
     return this;

@@ -3,14 +3,15 @@
  *
  * Fields have the names of etcd's definitions (`range_end`). In responses 64-bit integers are decimal strings, bytes are
  * buffers, enums are names, a missing message is `null`; of a oneof only the field that is set exists, and its name is
- * in a property with the name of the oneof. Requests may leave fields out or have unknown ones, and their values are
- * converted (`field-values.ts`).
+ * in a property with the name of the oneof. Requests may leave fields out, all but deletes may have unknown ones,
+ * and their values are converted (`field-values.ts`).
  *
  * Invariant: a request with a value that cannot be converted is not sent.
  */
 import { inspect } from "node:util";
 import { BinaryReader, BinaryWriter } from "../../../base/proto/binary.js";
 import type { EnumType, Field, MessageType } from "../../../base/proto/descriptors.js";
+import { checkOptions } from "../../options.js";
 import { warnIfMisspelt } from "../ignored.js";
 import { bytesOf, integerOf, textOf } from "./field-values.js";
 
@@ -23,6 +24,7 @@ export function encodeMessage(type: MessageType, message: object, writer = new B
     if (value === undefined || value === null) continue;
     const field = type.byName.get(name);
     if (field === undefined) {
+      if (shortName(type) === "DeleteRangeRequest") checkOptions({ [name]: value }, [...type.byName.keys()], "delete");
       warnIfMisspelt(`${shortName(type)} field`, name, type.byName.keys());
       continue;
     }

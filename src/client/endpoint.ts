@@ -20,3 +20,7 @@ export function parseEndpoint(text: string): Endpoint {
   const secure = scheme.endsWith("s") ? true : scheme === "http" ? false : undefined;
   return { text: trimmed, target: scheme.startsWith("unix") ? `unix:${address}` : address, secure };
 }
+
+/** Splits a list as in `ETCDCTL_ENDPOINTS`. The path of a socket may have commas. */
+export const splitEndpoints = (text: string): string[] =>
+  /^unix/.test(text) ? text.split(/,(?=unix)/) : text.replace(/,\s*$/, "").split(/\s*,\s*/);

@@ -65,10 +65,12 @@ export async function untilDeleted(
 ): Promise<boolean> {
   for (let seen = revision; !signal.aborted;) {
     try {
-      if ((await nextChange(client, key, seen, signal)) === "deleted") return true;
+      const change = await nextChange(client, key, seen, signal).catch(() => "failed");
+      if (change === "deleted") return true;
       const { kvs, header } = await repeat(() => client.range({ ...RangeRequest.create(), key }, { signal }), signal);
       if ((kvs[0]?.createRevision ?? Infinity) > revision) return true;
       seen = header!.revision;
+      if (change === "failed") await pause(DENIED_RETRY_MS, signal);
     } catch (error) {
       if (isClosed(error)) break;
       await pause(DENIED_RETRY_MS, signal);

@@ -18,7 +18,7 @@ import type {
   WatchStreamReceiver,
 } from "../server/member/index.js";
 
-/** The reason of canceled watchers. */
+/** The reason of canceled watchers. It also ends a `Registration`. */
 const RESET = new GrpcError(GrpcStatus.aborted, "walnut/testing: the server was reset");
 
 export class CurrentMember {

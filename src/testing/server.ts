@@ -103,6 +103,7 @@ export class TestEtcd extends FaultyCalls {
   reset(): Promise<void> {
     return this.#changes.run(async () => {
       this.faults.endAll();
+      await this.#holders.awaitRenewals(); // a registration ends only if its watch has arrived
       const before = this.#running;
       this.#running = await startMember(this.#resources, this.#platform, this.#beginning.mount());
       this.#currentMember.replace(this.#running.member, "other");

@@ -85,3 +85,13 @@ test("an abandoned key stays until its lease expires, and a failed call leaves n
   await assert.rejects(etcd.register("", "value"), /key is not provided/);
   assert.deepEqual([await etcd.get("key"), (await etcd.client.leaseLeases()).leases], [undefined, []]);
 });
+
+test("a registration ends with a reset, and does not reach the next test", WITHIN, async () => {
+  for (let round = 0; round < 20; round++) {
+    const registration = await etcd.register("key", "value", LONG);
+    await server.reset();
+    await until(() => !registration.isRegistered, "the registration has ended");
+    await assert.rejects(registration.update("again"), /CLIENT_CLOSED/);
+    assert.equal(await etcd.get("key"), undefined);
+  }
+});

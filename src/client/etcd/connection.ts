@@ -30,10 +30,7 @@ export const WRITE_OPTIONS = ["idempotent"] as const;
 
 const RETRY_MS = { first: 20, max: 500 };
 
-type Call<Result> = (
-  client: Client,
-  options: { timeoutMs: number; signal?: AbortSignal; idempotent?: boolean | undefined },
-) => Promise<Result>;
+type Call<Result> = (client: Client, options: WriteOptions) => Promise<Result>;
 
 export class Connection {
   readonly client: Client;
@@ -77,11 +74,7 @@ export class Connection {
     let uncertain: RpcError | undefined;
     for (let waitMs = RETRY_MS.first; ; waitMs = Math.min(2 * waitMs, RETRY_MS.max)) {
       try {
-        return await call(this.client, {
-          timeoutMs: deadline - monotonicNow(),
-          idempotent: isRepeatable,
-          ...(signal === undefined ? {} : { signal }),
-        });
+        return await call(this.client, { timeoutMs: deadline - monotonicNow(), idempotent: isRepeatable, signal });
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
         if (!isRead && !hadNoEffect(error)) uncertain = error;

@@ -1,4 +1,5 @@
 /** Options of the client and of its calls, and what they mean to the client below. */
+import { splitEndpoints } from "../endpoint.js";
 import type { Optional } from "../../base/optional.js";
 import type { ClientOptions } from "../index.js";
 import { warnIfMisspelt, warnOfIgnored } from "./ignored.js";
@@ -78,9 +79,7 @@ const KNOWN: Readonly<Record<keyof IOptions, true>> = {
 
 /** Each address of gRPC's lists, `ipv4:A,B` and `ipv6:A,B`, is a host. */
 export function hostsOf({ hosts }: Optional<IOptions>): readonly string[] {
-  return [hosts ?? DEFAULT_HOST]
-    .flat()
-    .flatMap((host) => (/^ipv[46]:(?!\d+$)/.test(host) ? host.slice("ipv4:".length).split(",") : [host]));
+  return [hosts ?? DEFAULT_HOST].flat().flatMap((host) => splitEndpoints(host.replace(/^ipv[46]:(?!\d+$)/, "")));
 }
 
 /** @throws TypeError without hosts */

@@ -8,7 +8,7 @@ import { EventEmitter } from "node:events";
 import { startTimer } from "../timers.js";
 import { WATCH_RETRY_MS } from "../watch-stream.js";
 import { knownName } from "./builders/known-name.js";
-import { callListeners, reportError } from "./listeners.js";
+import { emit, reportError } from "../listeners.js";
 import { castGrpcErrorMessage } from "./errors/casts.js";
 import { ClientClosedError, type EtcdError } from "./errors/errors.js";
 import { type KeySpace, toBuffer } from "./keys.js";
@@ -145,7 +145,7 @@ export class Watcher extends EventEmitter {
 
   /** Ends the watch. */
   async cancel(): Promise<void> {
-    this.#end(() => this.emit("end"));
+    this.#end();
   }
 
   async #open(): Promise<void> {
@@ -153,7 +153,7 @@ export class Watcher extends EventEmitter {
     try {
       this.#listen(await this.#client.watch());
     } catch (error) {
-      if (error instanceof ClientClosedError) this.#end(() => reportError(this, error));
+      if (error instanceof ClientClosedError) this.#end(error);
       else this.#reopen(error as Error);
     }
   }
@@ -170,28 +170,27 @@ export class Watcher extends EventEmitter {
     const emitter = stream as unknown as EventEmitter;
     emitter.on("data", (response: IWatchResponse) => this.#receive(response));
     emitter.on("disconnected", (error: Error) => this.#disconnected(error));
-    emitter.on("end", () => this.#end(() => this.emit("end")));
+    emitter.on("end", () => this.#end());
     emitter.on("error", (error: Error) => this.#reopen(error));
-    callListeners(() => void this.emit("connecting", this.request));
+    emit(this, "connecting", this.request);
     stream.write({ create_request: { ...this.request } });
   }
 
   #receive(response: IWatchResponse): void {
     if (this.#over) return;
-    if (response.canceled) return this.#end(() => reportError(this, reasonOf(response)));
+    if (response.canceled) return this.#end(reasonOf(response));
     if (response.created) {
       this.#id = response.watch_id;
       const start = Number(this.request.start_revision ?? 0);
       this.#delivered(this.#lastRevision ?? (start > 0 ? start - 1 : Number(response.header.revision)));
-      callListeners(() => void this.emit("connected", response));
-      return;
+      return emit(this, "connected", response);
     }
     for (const { type, kv, prev_kv: previous } of response.events) {
       kv.key = this.#namespace.unprefix(kv.key);
       if (previous) previous.key = this.#namespace.unprefix(previous.key);
-      callListeners(() => void this.emit(type === "Put" ? "put" : "delete", kv, previous));
+      emit(this, type === "Put" ? "put" : "delete", kv, previous);
     }
-    callListeners(() => void this.emit("data", response));
+    emit(this, "data", response);
     // While a watch catches up, the header is ahead of the events.
     this.#delivered(Number(response.events.at(-1)?.kv.mod_revision ?? response.header.revision));
   }
@@ -203,15 +202,15 @@ export class Watcher extends EventEmitter {
 
   #disconnected(error: Error): void {
     if (this.#over) return;
-    callListeners(() => void this.emit("disconnected", error));
+    emit(this, "disconnected", error);
     this.#id = null;
   }
 
-  #end(notify: () => void): void {
+  #end(error?: Error): void {
     if (this.#over) return;
     this.#over = true;
     this.#stream?.cancel();
-    callListeners(notify);
+    return error === undefined ? emit(this, "end") : reportError(this, error);
   }
 }
 

@@ -1,7 +1,7 @@
 /** The members of a client, one for each address, and waiting for a connection to them. */
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { ClientOptions } from "../client-options.js";
-import { parseEndpoint } from "../endpoint.js";
+import { parseEndpoint, splitEndpoints } from "../endpoint.js";
 import { asRpcError, UnsentError } from "../errors.js";
 import { manyListeners, monotonicNow } from "../timers.js";
 import { UnreachableError } from "../unreachable.js";
@@ -20,7 +20,7 @@ export class Members {
 
   /** Those of the client's endpoints, in their order. */
   get all(): readonly Member[] {
-    return (this.#all ??= [...new Set(this.#options.endpoints.map((endpoint) => this.at(endpoint)))]);
+    return (this.#all ??= [...new Set(this.#options.endpoints.flatMap(splitEndpoints).map((each) => this.at(each)))]);
   }
 
   at(text: string): Member {

@@ -145,6 +145,7 @@ export class TestCluster extends FaultyCalls {
     return this.#changes.run(async () => {
       this.faults.endAll();
       this.#partitions.set([]);
+      await this.#holders.awaitRenewals(); // a registration ends only if its watch has arrived
       await Promise.all(this.members.map((member) => member.disconnect()));
       // The time of the old members ends here, so that they do not end their streams for lack of a leader.
       const before = this.#clock;

@@ -15,7 +15,7 @@ export const KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";
 const GRANT = "/etcdserverpb.Lease/LeaseGrant";
 
 const PAUSE_MS = 1;
-/** For a message to arrive. A client that has one stream for each lease ends the wait earlier, by closing it. */
+/** For a message to arrive. A client that has no other lease ends the wait earlier, by closing its stream. */
 const DELIVERY_PAUSES = 50;
 /** For a client whose stream the server has broken to open another one, and the time after which it is no longer expected. */
 const RETURN_PAUSES = 1_000;

@@ -22,14 +22,18 @@ abstract class Held {
    */
   readonly lost: Promise<EtcdError>;
   readonly #lease: Lease;
+  readonly #place: Place;
 
-  constructor(lease: Lease) {
+  constructor(lease: Lease, queue: Mutex | Election) {
+    this.#place = queue.place;
     this.#lease = lease;
     this.lost = lease.lost;
   }
 
   /** The condition that this is still held, for `ifHeld` of a transaction. */
-  abstract get condition(): Compare;
+  get condition(): Compare {
+    return this.#place.exists;
+  }
 
   /** Aborted when this is no longer held: pass it to the work that only the holder may do. */
   get signal(): AbortSignal {
@@ -53,18 +57,7 @@ abstract class Held {
 }
 
 /** A lock that this client holds. */
-export class Lock extends Held {
-  readonly #mutex: Mutex;
-
-  constructor(lease: Lease, mutex: Mutex) {
-    super(lease);
-    this.#mutex = mutex;
-  }
-
-  get condition(): Compare {
-    return this.#mutex.isHeld;
-  }
-}
+export class Lock extends Held {}
 
 /** The leadership that this client has won. */
 export class Leadership<Input> extends Held {
@@ -72,13 +65,9 @@ export class Leadership<Input> extends Held {
   readonly #view: View<unknown, Input>;
 
   constructor(lease: Lease, election: Election, view: View<unknown, Input>) {
-    super(lease);
+    super(lease, election);
     this.#election = election;
     this.#view = view;
-  }
-
-  get condition(): Compare {
-    return this.#election.isLeading;
   }
 
   /** Changes the value that the others see. @throws EtcdError */

@@ -18,6 +18,8 @@ import { BYTES, textOf } from "../values.js";
 import { Lease, type LeaseOptions } from "./lease.js";
 
 const RETRY_MS = { first: 100, max: 2_000 };
+/** After this, the key would reach the next test. */
+const RESET = "walnut/testing: the server was reset";
 
 /** The events of a registration, with the arguments of their listeners. */
 export interface RegistrationEvents {
@@ -35,7 +37,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   readonly #connection: Connection;
   readonly #view: View<unknown, Input>;
   readonly #key: Uint8Array;
-  readonly #ttl: Pick<LeaseOptions, "ttlSeconds">;
+  #ttlSeconds: number | undefined;
   #value: Uint8Array;
   #lease: Lease | undefined;
   /** The leases that the key may be attached to: one that this client has given up may still exist at the server. */
@@ -45,19 +47,12 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
   readonly #ended = new AbortController();
   readonly #release = (): Promise<void> => this.release();
 
-  private constructor(
-    connection: Connection,
-    view: View<unknown, Input>,
-    key: Uint8Array,
-    value: Uint8Array,
-    ttl: Pick<LeaseOptions, "ttlSeconds">,
-  ) {
+  private constructor(connection: Connection, view: View<unknown, Input>, key: Uint8Array, value: Uint8Array) {
     super();
     this.#connection = connection;
     this.#view = view;
     this.#key = key;
     this.#value = value;
-    this.#ttl = ttl;
   }
 
   /** Use `etcd.register`. @internal */
@@ -69,8 +64,8 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     { ttlSeconds, ...call }: LeaseOptions,
   ): Promise<Registration<Input>> {
     const value = await encode(view, key, input);
-    const ttl = ttlSeconds === undefined ? {} : { ttlSeconds };
-    const registration = new Registration(connection, view, new Uint8Array(key), value, ttl);
+    const registration = new Registration(connection, view, new Uint8Array(key), value);
+    registration.#ttlSeconds = ttlSeconds;
     connection.releases.add(registration.#release);
     try {
       void registration.#keep((await registration.#put(value, undefined, call))!);
@@ -139,7 +134,9 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
       const hasLease = !lease.signal.aborted || this.#error === undefined;
       const until = hasLease ? lease.signal : signal;
       // After a failure, the read that follows tells what has happened.
-      const change = await nextChange(client, this.#key, seen, until).catch(() => pause(RETRY_MS.max, until));
+      const change = await nextChange(client, this.#key, seen, until).catch(({ message }: Error) =>
+        message.endsWith(RESET) ? this.abandon() : pause(RETRY_MS.max, until),
+      );
       if (change === "deleted") this.#onLoss(this.#lossOf("was deleted, by a call or with its lease"));
       else if (this.#lease!.signal.aborted) this.#onLoss(this.#lossOf("has lost its lease"));
       seen = await this.#restoreAtLast();
@@ -214,7 +211,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     const { signal } = this.#ended;
     signal.throwIfAborted();
     if (this.#lease?.signal.aborted === false) return this.#lease;
-    const lease = await Lease.grant(this.#connection, { ...options, ...this.#ttl });
+    const lease = await Lease.grant(this.#connection, { ...options, ttlSeconds: this.#ttlSeconds });
     if (signal.aborted) await lease.release();
     signal.throwIfAborted();
     this.#leases.set(lease.id, lease);

@@ -10,7 +10,7 @@ import { SessionError } from "../../errors.js";
 import { isCurable, REPEAT_MS } from "../../repeat.js";
 import { Place } from "../../session-queue.js";
 import { pause } from "../../timers.js";
-import { callListeners, reportError } from "../listeners.js";
+import { emit, reportError } from "../../listeners.js";
 import { ClientClosedError, EtcdLeaseInvalidError, NotCampaigningError } from "../errors/errors.js";
 import { toBuffer } from "../keys.js";
 import type { ElectionStore } from "./election-store.js";
@@ -91,7 +91,7 @@ export class Campaign extends EventEmitter {
     this.#state = "elected";
     this.#lease.on("lost", (error) => this.#fail(error));
     void this.#lease.holdKey(this.#place!.key, this.#place!.revision);
-    callListeners(() => void this.emit("elected"));
+    emit(this, "elected");
   }
 
   /** Waits with the present lease. @returns false if another lease may succeed */

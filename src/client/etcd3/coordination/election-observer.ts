@@ -6,7 +6,7 @@
  */
 import { EventEmitter } from "node:events";
 import { repeat } from "../../repeat.js";
-import { callListeners, reportError } from "../listeners.js";
+import { emit, reportError } from "../../listeners.js";
 import { ClientClosedError } from "../errors/errors.js";
 import type { IKeyValue } from "../rpc/messages.js";
 import type { Watcher } from "../watch.js";
@@ -76,15 +76,10 @@ export class ElectionObserver extends EventEmitter {
       .startRevision(String(BigInt(header.revision) + 1n))
       .watcher();
     this.#watcher = watcher;
-    watcher.on("put", (pair) => {
-      this.#candidates.set(pair.key.toString("latin1"), pair);
-      this.#update();
-    });
-    watcher.on("delete", ({ key }) => {
-      this.#candidates.delete(key.toString("latin1"));
-      this.#update();
-    });
-    watcher.on("disconnected", (error) => callListeners(() => void this.emit("disconnected", error)));
+    watcher.on("put", (pair) => this.#candidates.set(pair.key.toString("latin1"), pair));
+    watcher.on("delete", ({ key }) => this.#candidates.delete(key.toString("latin1")));
+    watcher.on("put", () => this.#update()).on("delete", () => this.#update());
+    watcher.on("disconnected", (error) => emit(this, "disconnected", error));
     watcher.on("error", () => void this.#restart()); // for example compacted
   }
 
@@ -102,6 +97,6 @@ export class ElectionObserver extends EventEmitter {
     }
     this.#leader = leader;
     const isSame = before === undefined || leader === undefined ? before === leader : before.value.equals(leader.value);
-    if (!isSame) callListeners(() => void this.emit("change", leader?.value.toString()));
+    if (!isSame) emit(this, "change", leader?.value.toString());
   }
 }

@@ -13,7 +13,7 @@ import { insist, isCurable } from "../../repeat.js";
 import type { Candidate } from "../../session-queue.js";
 import { monotonicNow } from "../../timers.js";
 import { PutBuilder } from "../builders/write-builders.js";
-import { callListeners } from "../listeners.js";
+import { emit } from "../../listeners.js";
 import { type EtcdError, EtcdLeaseInvalidError, GRPCCancelledError } from "../errors/errors.js";
 import type { KeySpace } from "../keys.js";
 import type { ICallOptions } from "../options.js";
@@ -54,8 +54,8 @@ export class Lease extends EventEmitter {
   #id = "";
   readonly #renewal = new LeaseRenewal<ILeaseKeepAliveResponse>({
     open: (listener) => this.#openLine(listener),
-    onRenewed: (response) => this.#emitEvent("keepaliveSucceeded", response),
-    onFailure: (error) => (this.#emitEvent("keepaliveFailed", error), !isRejection(error.cause)),
+    onRenewed: (response) => emit(this, "keepaliveSucceeded", response),
+    onFailure: (error) => (emit(this, "keepaliveFailed", error), !isRejection(error.cause)),
     onLoss: (loss) => this.#lose(new EtcdLeaseInvalidError(loss === "not-found" ? this.#id : NOT_RENEWED)),
     startTimer: startProgramTimer,
   });
@@ -186,9 +186,9 @@ export class Lease extends EventEmitter {
     const stream = await this.#client.leaseKeepAlive();
     stream.on("error", (error) => listener.onError(error));
     stream.on("data", (response) => listener.onResponse(response));
-    if (!this.revoked()) this.#emitEvent("keepaliveEstablished");
+    if (!this.revoked()) emit(this, "keepaliveEstablished");
     const send = (): void => {
-      this.#emitEvent("keepaliveFired");
+      emit(this, "keepaliveFired");
       if (!this.revoked()) stream.write({ ID: this.#id }); // a listener may have released the lease
     };
     return { send, close: () => stream.cancel() };
@@ -200,12 +200,8 @@ export class Lease extends EventEmitter {
 
   #reportLoss<E extends Error>(error: E): E {
     this.release();
-    this.#emitEvent("lost", error);
+    emit(this, "lost", error);
     return error;
-  }
-
-  #emitEvent(event: string, value?: unknown): void {
-    callListeners(() => void this.emit(event, value));
   }
 
   /** Makes the calls of puts, and notices when the server says that the lease has ended. */

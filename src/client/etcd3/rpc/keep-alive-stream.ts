@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { inspect } from "node:util";
 import type { Client } from "../../index.js";
 import type { RenewalLine } from "../../calls/shared-renewals.js";
-import { callListeners } from "../listeners.js";
+import { emit } from "../../listeners.js";
 import { errorOfCall } from "../errors/casts.js";
 import type { IDuplexStream } from "./callable.js";
 import { integerOf } from "./field-values.js";
@@ -23,7 +23,7 @@ export class KeepAliveStream
     super();
     this.#line = client.renewals.open({
       onResponse: ({ header, ID, TTL }) => {
-        this.#emitEvent("data", { header: headerOf(header), ID: String(ID), TTL: String(Math.max(TTL, 0)) });
+        emit(this, "data", { header: headerOf(header), ID: String(ID), TTL: String(Math.max(TTL, 0)) });
         if (this.#pending > 0 && --this.#pending === 0 && this.#ending) this.cancel();
       },
       // A program that waits for no response need not listen for errors.
@@ -55,11 +55,7 @@ export class KeepAliveStream
     if (this.#isOver) return;
     this.#ending = this.#isOver = true;
     this.#line.close();
-    this.#emitEvent(event, error);
-    this.#emitEvent("close");
-  }
-
-  #emitEvent(event: string, value?: unknown): void {
-    callListeners(() => void this.emit(event, value));
+    emit(this, event, error);
+    emit(this, "close");
   }
 }

@@ -11,10 +11,10 @@ import {
   type KeyValue,
   type ResponseHeader,
   WatchCreateRequest,
-  type WatchResponse,
+  WatchResponse,
 } from "../../../base/proto/index.js";
 import { messageType } from "../../../base/proto/descriptors.js";
-import { callListeners } from "../listeners.js";
+import { emit } from "../../listeners.js";
 import { errorOfCall } from "../errors/casts.js";
 import type { IDuplexStream } from "./callable.js";
 import { bufferOf, encodeMessage } from "./codec.js";
@@ -58,20 +58,17 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
     this.#ended = true;
     for (const watch of this.#watches.values()) watch.close();
     this.#watches.clear();
-    this.#emitEvent("end");
-    this.#emitEvent("close");
+    emit(this, "end");
+    emit(this, "close");
   }
 
   #create(create: IWatchCreateRequest): void {
     const request = WatchCreateRequest.decode(encodeMessage(CREATE_REQUEST, create).finish());
     const id = String(create.watch_id ?? this.#nextId++);
-    const watch = this.#client.watch(
-      { ...request, watchId: 0 },
-      {
-        connected: (answer) => this.#emitEvent("data", { ...responseOf(answer), watch_id: id }),
-        disconnected: (error) => this.#emitEvent("disconnected", errorOfCall(error)),
-      },
-    );
+    const watch = this.#client.watch(request, {
+      connected: (answer) => emit(this, "data", responseOf(id, answer)),
+      disconnected: (error) => emit(this, "disconnected", errorOfCall(error)),
+    });
     this.#watches.set(id, watch);
     void this.#forward(id, watch);
   }
@@ -81,45 +78,27 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
       for await (const answer of watch.answers()) {
         if (this.#watches.get(id) !== watch) return;
         if (answer.canceled) this.#watches.delete(id);
-        this.#emitEvent("data", { ...responseOf(answer), watch_id: id });
+        emit(this, "data", responseOf(id, answer));
       }
     } catch (error) {
-      if (!this.#watches.delete(id)) return;
-      this.#emitEvent("data", { ...canceled(id), cancel_reason: errorOfCall(error).message });
+      if (this.#watches.delete(id)) emit(this, "data", canceled(id, errorOfCall(error).message));
     }
   }
 
   #cancelWatch(id: string): void {
-    const watch = this.#watches.get(id);
-    if (watch === undefined) return;
-    this.#watches.delete(id);
-    watch.close();
-    this.#emitEvent("data", canceled(id));
-  }
-
-  #emitEvent(event: string, value?: unknown): void {
-    callListeners(() => void this.emit(event, value));
+    this.#watches.get(id)?.close();
+    if (this.#watches.delete(id)) emit(this, "data", canceled(id));
   }
 }
 
 /** The end of a watch that the server did not send. */
-function canceled(id: string): IWatchResponse {
-  return {
-    header: headerOf(undefined),
-    watch_id: id,
-    created: false,
-    canceled: true,
-    compact_revision: "0",
-    cancel_reason: "",
-    fragment: false,
-    events: [],
-  };
-}
+const canceled = (id: string, cancelReason = ""): IWatchResponse =>
+  responseOf(id, WatchResponse.create({ canceled: true, cancelReason }));
 
-function responseOf(answer: WatchResponse): IWatchResponse {
+function responseOf(id: string, answer: WatchResponse): IWatchResponse {
   return {
     header: headerOf(answer.header),
-    watch_id: String(answer.watchId),
+    watch_id: id,
     created: answer.created,
     canceled: answer.canceled,
     compact_revision: String(answer.compactRevision),

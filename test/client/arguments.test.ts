@@ -1,7 +1,8 @@
-/** A mistake in the selection of keys deletes and permits nothing. */
+/** Arguments as untyped programs pass them. A mistake in the selection of keys deletes and permits nothing. */
 import assert from "node:assert/strict";
 import test, { after } from "node:test";
 import { Etcd3 } from "../../src/client/etcd3/index.js";
+import { Etcd } from "../../src/client/index.js";
 import { startEtcd } from "../../src/testing/index.js";
 
 const server = await startEtcd();
@@ -57,3 +58,17 @@ for (const [name, inputs, call] of CALLS) {
     assert.deepEqual(await etcd3.role("role").permissions(), []);
   });
 }
+
+test("a timeout must be a number", async () => {
+  for (const timeoutMs of ["5000" as never, NaN]) {
+    assert.throws(() => new Etcd(server.url, { timeoutMs }), /Etcd: timeoutMs must be a number of milliseconds/);
+    await assert.rejects(etcd.lock("a", { timeoutMs }), /lock: timeoutMs must be a number of milliseconds/);
+  }
+});
+
+test("URLs may be separated by commas", async (t) => {
+  const urls = `http://127.0.0.1:1, ${server.url},`;
+  const [listed, listed3] = [new Etcd(urls), new Etcd3({ hosts: urls })];
+  t.after(() => (listed3.close(), listed.close()));
+  assert.deepEqual([await listed.get("a"), await listed3.get("a")], ["1", "1"]);
+});

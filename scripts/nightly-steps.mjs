@@ -83,6 +83,8 @@ export const STEPS = [
     campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
     campaign("incidents", "--seed SEED", "--seed SEED --trials 2"),
     campaign("client-failover", "", "--only 'leader is killed'"),
+    campaign("client-laws", "--seed SEED", "--seed SEED --rounds 1"),
+    campaign("client-crowd", "", "--count 200 --seconds 1"),
     campaign("moving-clients", "", "--clients 200 --only follower"),
     campaign("applications", "", "coredns --fault killed"),
   ].map(inClusters),

@@ -141,6 +141,16 @@ export const CAMPAIGNS = {
     "fails the member that clients use, in ten ways",
     "3 min",
   ),
+  "client-laws": program(
+    "dist/test/campaigns/client-laws/main.js",
+    "checks the locks, elections and watches of the three client interfaces under faults",
+    "5 min",
+  ),
+  "client-crowd": program(
+    "dist/test/campaigns/client-crowd.js",
+    "keeps 5,000 leases and 5,000 watches of one client through default nginx",
+    "4 min",
+  ),
   "moving-clients": program(
     "dist/test/campaigns/moving-clients.js",
     "kills the member of 5,000 clients with leases, which all move at once",

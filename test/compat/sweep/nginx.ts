@@ -8,6 +8,7 @@ import { eventually } from "../../support/cluster.js";
 import { freePort } from "../../support/ports.js";
 
 export const NGINX = "/usr/sbin/nginx";
+const NO_LIMITS = "client_max_body_size 0; keepalive_requests 1000000; http2_max_concurrent_streams 10000;";
 
 export interface Nginx {
   readonly grpcPort: number;
@@ -15,7 +16,7 @@ export interface Nginx {
   stop(): Promise<void>;
 }
 
-export async function startNginx(parent: string, upstreamPort: number): Promise<Nginx> {
+export async function startNginx(parent: string, upstreamPort: number, limits = NO_LIMITS): Promise<Nginx> {
   const folder = mkdtempSync(join(parent, "nginx-"));
   const [grpcPort, httpPort] = [await freePort(), await freePort()];
   writeFileSync(
@@ -24,7 +25,7 @@ export async function startNginx(parent: string, upstreamPort: number): Promise<
     events { worker_connections 16000; }
     http {
       ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`).join(" ")}
-      access_log off; client_max_body_size 0; keepalive_requests 1000000; http2_max_concurrent_streams 10000;
+      access_log off; ${limits}
       server { listen 127.0.0.1:${grpcPort} http2; location / { grpc_pass 127.0.0.1:${upstreamPort}; } }
       server {
         listen 127.0.0.1:${httpPort} backlog=4096;

@@ -5,6 +5,8 @@ const SCHEME = /^([a-z][a-z\d+.-]*):\/\//i;
 
 const COPY_FILES = "give a local path, and copy the files to or from that place with its own tools";
 
+export const SNAPSHOT_OF_BACKUP = "To get a snapshot from a backup, run `walnut recover URL --to end -o FILE`";
+
 /** Whether a text names a backup and not a path. It may still be invalid. */
 export function isBackupUrl(text: string): boolean {
   return /^(?:s3|file):\/\//i.test(text);

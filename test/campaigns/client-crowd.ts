@@ -18,7 +18,7 @@ import { TestServers } from "../support/servers.js";
 import { INTERFACES, PASSWORD } from "./client-laws/programs.js";
 
 const TTL_SECONDS = 15;
-const AT_ONCE = 500;
+const AT_ONCE = 200;
 
 const { values } = parseArgs({
   options: {

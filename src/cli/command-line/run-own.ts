@@ -2,7 +2,7 @@
 import { type Command as Parser, CommanderError } from "commander";
 import { escapeLines } from "../../base/control-characters.js";
 import { describeFailure } from "../../base/errors.js";
-import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
+import { isBackupUrl, SNAPSHOT_OF_BACKUP, urlAsPathFault } from "../../base/url-as-path.js";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { withoutPasswords } from "../given-passwords.js";
@@ -56,11 +56,9 @@ async function run(command: OwnCommand, parser: Parser): Promise<number | void> 
     const option = given.find((each) => each.long === long);
     if (option === undefined) continue;
     const path = String(flags[option.attributeName()]);
-    if (long === "--base" && isBackupUrl(path))
-      context.reject(
-        "--base takes the path of a snapshot. To get one from a backup, run `walnut recover URL --to end -o FILE`",
-      );
-    context.rejectUrl(long, path);
+    const fault = urlAsPathFault(path);
+    const hint = long === "--base" && isBackupUrl(path) ? `. ${SNAPSHOT_OF_BACKUP}` : "";
+    if (fault !== undefined) context.reject(`${long}: ${fault}${hint}`);
   }
   const args = await withClusterDir(command, parser.args, flags, context);
   const code = await command.load();

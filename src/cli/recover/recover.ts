@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { resolve, dirname } from "node:path";
+import { SNAPSHOT_OF_BACKUP } from "../../base/url-as-path.js";
 import type { Source } from "../../tools/inspect/source.js";
 import {
   type Recovered,
@@ -40,9 +41,7 @@ export async function recoverPoint(
   const source = await sourceAt(platform.disk, dir);
   checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
   if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder")
-    reject(
-      "--base takes a snapshot, not a folder. To get one from a backup, run `walnut recover URL --to end -o FILE`",
-    );
+    reject(`--base takes a snapshot, not a folder. ${SNAPSHOT_OF_BACKUP}`);
   const output = resolve(flags.output);
   const recovered = await recoverTo(platform, source, output, flags);
   if (flags.json) print(JSON.stringify({ output, ...recovered }));

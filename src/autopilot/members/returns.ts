@@ -35,6 +35,7 @@ export class Returns {
     const check = service && new BackupCheck(run, service, member, notes);
     const began = platform.clock.now();
     let seen: BackupFacts | undefined;
+    let weighing: Promise<BackupFacts> | undefined;
     let usesBackup = service !== undefined;
     let mayServeAlone = false;
     this.#caughtUpTo = undefined;
@@ -77,7 +78,8 @@ export class Returns {
           if (BACKUP_WAITS.includes(cause) && seen && verdict !== AWAITS_NEWER)
             await notes.save({ isBehindBackup: true });
           if (choices.length > 1 && seen?.end !== undefined && seen.counts === undefined) {
-            seen = await check!.weigh(seen);
+            weighing ??= check!.weigh(seen); // the others may elect a leader meanwhile
+            seen = (await run.within(STORE_TIMEOUT_MS, weighing)) ?? seen;
             break;
           }
           const other = cause === "forked" ? maybeOtherHistory(own, answers) : undefined;
@@ -92,7 +94,7 @@ export class Returns {
             else if (cause === "no-answer") mayServeAlone = true;
             else await handOver(run, notes, own.clusterId, seen);
           }
-          if (usesBackup) seen = undefined;
+          if (usesBackup) seen = weighing = undefined;
           break;
         }
         case "start":

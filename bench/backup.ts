@@ -132,5 +132,5 @@ for (const name of positionals.length > 0 ? positionals : PARTS.keys()) {
     console.log(`${name}: ${describeMachine(site.testServers.folder)}`);
     return part(site);
   };
-  await Site.with(run, { isDirect: part !== requests });
+  await Site.with(run, { isDirect: true });
 }

@@ -37,7 +37,7 @@ const CALLS: [string, unknown[], (wrong: never) => unknown][] = [
   ["delete in a transaction", RANGES, (keys) => etcd.transaction().delete(keys).commit()],
   ["delete in stm", RANGES, (keys) => etcd.stm((stm) => stm.delete(keys))],
   ["allow", RANGES, (keys) => etcd.users.allow("role", "write", keys)],
-  ["put in a transaction", [{ leaseId: 1n }], (options) => etcd.transaction().put("a", "2", options).commit()],
+  ["put in a transaction", [{ leaseId: 1 }], (options) => etcd.transaction().put("a", "2", options).commit()],
   ["deleteRange", REQUESTS, (request) => etcd.client.deleteRange(request)],
   [
     "deleteRange in a nested transaction",

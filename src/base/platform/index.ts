@@ -9,7 +9,7 @@ export * from "./clock.js";
 export * from "./disk.js";
 export * from "./log.js";
 export * from "./network.js";
-export * from "./publish.js";
+export { publishFile } from "./publish.js";
 export * from "./random.js";
 export * from "./pausing-clock.js";
 

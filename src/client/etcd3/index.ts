@@ -21,7 +21,7 @@ export { castGrpcError, castGrpcErrorMessage } from "./errors/casts.js";
 export * from "./errors/errors.js";
 export * from "./namespace.js";
 export { type CallOptionsFactory, type ICallOptions, type IFaultPolicy, type IOptions } from "./options.js";
-export * from "./range.js";
+export { type Rangable, Range } from "./range.js";
 export * from "./rpc/admin-messages.js";
 export type { CallContext } from "./rpc/call-context.js";
 export type {

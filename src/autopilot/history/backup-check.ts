@@ -5,16 +5,8 @@ import { mebibytes } from "../../base/units.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import {
-  BackupError,
-  isUnreadable,
-  UNCOUNTED,
-  type Ownership,
-  type BackupComparison,
-  type BackupService,
-  type StoredMember,
-  type WriteCounts,
-} from "../../backup/service/index.js";
+import { BackupError, isUnreadable, UNCOUNTED, type Ownership } from "../../backup/service/index.js";
+import type { BackupComparison, BackupService, StoredMember, WriteCounts } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
@@ -52,6 +44,12 @@ export interface BackupFacts extends BackupComparison {
   readonly owner?: Ownership["phase"] | "unasked" | undefined;
 }
 
+/** The entry that a member must have, by this look at the backup; undefined if its log lacks nothing, or that is unknown. */
+export function maybeAwaitedIndex({ relation, end }: Partial<BackupFacts> = {}): number | undefined {
+  if (relation === "behind") return end!.index;
+  return relation === "forked" || relation === "replaced" ? Number.MAX_SAFE_INTEGER : undefined;
+}
+
 export class BackupCheck {
   readonly #run: Run;
   readonly #service: BackupService;
@@ -59,7 +57,7 @@ export class BackupCheck {
   readonly #notes: Notes;
   /** A comparison that has timed out. It keeps running, so that even a slow store answers eventually. */
   #pending: Promise<BackupFacts> | undefined;
-  #hasFailed = false;
+  #last: BackupFacts | undefined;
   #isTooFarBehind = false;
   #counted: { readonly counts: WriteCounts; readonly at: number } | undefined;
   #question = new OwnerQuestion();
@@ -73,12 +71,12 @@ export class BackupCheck {
 
   /** @param final the last entry of the log that cannot be replaced @throws the cause of the run's end */
   async look(final: LogPoint): Promise<BackupFacts> {
-    this.#pending ??= this.#compare(final).finally(() => (this.#pending = undefined));
-    const facts = await this.#run.within(STORE_TIMEOUT_MS, this.#pending);
-    if (facts !== undefined) this.#hasFailed = facts.failure !== undefined;
+    const facts = await this.#run.within(STORE_TIMEOUT_MS, (this.#pending ??= this.#compare(final)));
+    if (facts !== undefined) [this.#last, this.#pending] = [facts, undefined];
+    else if (maybeAwaitedIndex(this.#last) !== undefined) return this.#last!; // a slow look must not withdraw an offer
     const failure = { code: "BACKUP_UNREACHABLE", detail: "the store has not answered in time" };
     const isReached = this.#service.state.isConditional !== undefined;
-    return facts ?? { ...this.#unknown(failure), isSlow: !this.#hasFailed, isReached };
+    return facts ?? { ...this.#unknown(failure), isSlow: !this.#last?.failure, isReached };
   }
 
   /** Adds what a person needs to choose between the log and the backup. It may read many megabytes. @throws the cause of the run's end */

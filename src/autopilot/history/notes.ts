@@ -21,7 +21,7 @@ export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOve
   /** See `SourceStatus`. */
   readonly uncheckedAfter?: number | undefined;
   /** Set while the member waits because the backup has moved on. A failure of the store must not end that wait. */
-  readonly isBehindBackup?: boolean | undefined;
+  readonly awaitedIndex?: number | undefined;
   /** The `--name` of the last start. */
   readonly name?: string | undefined;
   /** Whether the last start had `--force-new-cluster`. If this start has the flag too, it is a left-over. */
@@ -37,7 +37,7 @@ const notesContent = object<NotesContent>({
   listedUrls: list(text),
   isForceFlagSpent: flag,
   uncheckedAfter: optional(count),
-  isBehindBackup: optional(flag),
+  awaitedIndex: optional(count),
   name: optional(text),
   conflict: optional(text),
   takesOver: optional(list(text)),

@@ -67,7 +67,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "the store fails during a wait behind the backup",
     [],
     "wait backup-unread! continue",
-    { ...alone, ...backup("unknown"), isBehindBackup: true },
+    { ...alone, ...backup("unknown"), awaitedIndex: 20 },
   ],
   [
     "the store responds slowly",
@@ -86,6 +86,18 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     [],
     "wait behind-backup! continue set-aside",
     { ...alone, ...backup("behind", { counts: { own: 0, backup: 1, holder: undefined, damage: "no snapshot" } }) },
+  ],
+  [
+    "the backup vanishes during that wait",
+    gone,
+    "wait backup-unread! continue",
+    { ...backup("ahead", { end: undefined }), awaitedIndex: 20 },
+  ],
+  [
+    "the store fails, and a member has the awaited entries",
+    [silent(1), running(2, { leader: 0n }, { history: historyOf(2, 20) })],
+    "start",
+    { ...backup("unknown"), awaitedIndex: 20 },
   ],
   ["the others are ahead", [running(1, { storedIndex: 99 }), silent(2), starting(3)], "start"],
   ["it was seen as far as it is", [hasSeen(10), silent(2), starting(3)], "start"],

@@ -33,7 +33,7 @@ export interface ReturnFacts extends QuorumFacts {
   /** Undefined until the backup was checked. */
   readonly backup: BackupFacts | "none" | undefined;
   /** See `Notes`. */
-  readonly isBehindBackup?: boolean | undefined;
+  readonly awaitedIndex?: number | undefined;
   /** Where the backup ended when the last start took entries from it; undefined if it took none. */
   readonly caughtUpTo: number | undefined;
   /** See `ConflictFacts`. */
@@ -52,11 +52,9 @@ export type Return =
 export const BACKUP_UNREAD = "backup-unread";
 
 const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
-export const AWAITS_NEWER = waitFor(
-  "behind-backup",
-  "this member is behind the backup, and waits for a member that is not",
-);
+const AWAITS_NEWER = waitFor("behind-backup", "this member is behind the backup, and waits for a member that is not");
 const FORKED = "has another history than this member";
+const REPLACED = "belongs to a new cluster that has replaced this one, as after a restore";
 const RESTORED_AGAIN = {
   kind: "continue",
   sentence:
@@ -240,7 +238,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   if (backup === undefined) return { kind: "look" };
   if (backup === "none") return undefined;
   if (backup.owner === "asking") return BEFORE_FORCE;
-  switch (backup.relation) {
+  switch (backup.end === undefined && facts.awaitedIndex !== undefined ? "unknown" : backup.relation) {
     case "same":
     case "ahead":
       if (backup.owner !== "rejected" || facts.force === undefined) return undefined;
@@ -255,12 +253,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
     case "forked":
       return backupWait(facts, backup, "forked", FORKED);
     case "replaced":
-      return backupWait(
-        facts,
-        backup,
-        "replaced",
-        "belongs to a new cluster that has replaced this one, as after a restore",
-      );
+      return backupWait(facts, backup, "replaced", REPLACED);
   }
 }
 
@@ -273,7 +266,8 @@ function withoutAnswer(facts: ReturnFacts, backup: BackupFacts): Wait | undefine
   const wouldForce = facts.force !== undefined && !facts.isOnlyVoter;
   if (facts.waitedMs < (isSlow && (wouldForce || isReached) ? OVERDUE_MS : STORE_TIMEOUT_MS))
     return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
-  if (!wouldForce && !facts.isBehindBackup) return undefined;
+  if (!wouldForce && (facts.awaitedIndex === undefined || lagBefore(facts, facts.awaitedIndex) === "supplied"))
+    return undefined;
   const detail = failure?.detail ?? "it has lost its records";
   const isRead = owner === "unasked";
   const finding = isRead
@@ -287,22 +281,19 @@ function withoutAnswer(facts: ReturnFacts, backup: BackupFacts): Wait | undefine
 
 /** A copy of the cluster may have written the newer entries, so the member takes them only from another member, or on a person's order. */
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
-  const { own, members, answers, isOnlyVoter, force, caughtUpTo } = facts;
+  const { own, members, answers, force, caughtUpTo } = facts;
   const [{ failure }, end] = [backup, backup.end!];
   const wait = (clause: string): Wait => backupWait(facts, backup, "behind-backup", clause);
   if (isRestoredAgain(facts, backup)) return wait(FORKED);
   const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
   if (isMember && end.memberIds?.includes(own.memberId) === false)
     return wait("shows that the cluster has gone on without this member");
-  // A member that runs has passed this check. If a majority lacks the entries, it could elect a leader without them.
-  const holders = fellowsOf(own, answers.filter(runningOf)).filter(({ last }) => last.index >= end.index);
-  const others = fellowsOf(own, answers).filter(({ memberId }) => !holders.some((each) => each.memberId === memberId));
-  const isLagging = force === undefined && !isOnlyVoter && !isMajority(facts, idsOf([own, ...others]));
-  if (isLagging && holders.length > 0) return undefined;
+  const lag = lagBefore(facts, end.index);
+  if (lag === "supplied") return undefined;
   if (isMember && end.memberIds !== undefined && !isMajority(facts, end.memberIds))
     return wait("shows that the cluster has gone on without a majority of its voters");
   // Once a person has set one member aside, the same command must work on the others.
-  if (isLagging && !answers.some((each) => isEmpty(each) && each.report!.givenUp?.clusterId === own.clusterId))
+  if (lag === "minority" && !answers.some((each) => isEmpty(each) && each.report!.givenUp?.clusterId === own.clusterId))
     return isEarly(facts) ? AWAITS_NEWER : { ...decideLeaderless(facts, backup), changedAt: end.at };
   if (force === "flag") return { kind: "skip-force", reason: "the backup has entries that this member lacks" };
   if (force === undefined) return wait("has entries that this member lacks");
@@ -310,6 +301,15 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   if (end.index > (caughtUpTo ?? Infinity)) return cutOff(`still writes to the backup at ${backup.url}`);
   const why = failure?.detail ?? "a part of them cannot be read";
   return { ...wait(`has newer entries, which this member cannot take (${why})`), storeError: failure?.detail };
+}
+
+/** Who lacks this entry. A member that runs has passed this check, and can supply it. A majority could elect a leader without it. */
+function lagBefore(facts: ReturnFacts, index: number): "majority" | "minority" | "supplied" {
+  const { own, answers, isOnlyVoter, force } = facts;
+  const holders = idsOf(fellowsOf(own, answers.filter(runningOf)).filter(({ last }) => last.index >= index));
+  const lacking = idsOf([own, ...fellowsOf(own, answers)]).filter((id) => !holders.includes(id));
+  if (force !== undefined || isOnlyVoter || isMajority(facts, lacking)) return "majority";
+  return holders.length > 0 ? "supplied" : "minority";
 }
 
 const fellowsOf = ({ clusterId }: MemberHistory, answers: readonly Answer[]): MemberHistory[] =>

@@ -2,7 +2,7 @@
 import { AT_START, BackupError, step } from "../../backup/service/index.js";
 import { MemberError, type Member } from "../../server/member/index.js";
 import { AutopilotError } from "../errors.js";
-import { BackupCheck, STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
+import { BackupCheck, maybeAwaitedIndex, STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
@@ -14,11 +14,10 @@ import type { Run } from "../run.js";
 import { maybeHistoryOf, withUnlisted } from "../survey.js";
 import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { NO_QUORUM } from "./decide-quorum.js";
-import { AWAITS_NEWER, BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
+import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 const CLUSTER_ALIVE =
   "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them";
-const BACKUP_WAITS = ["behind-backup", "forked", "replaced"];
 
 export class Returns {
   /** See `ReturnFacts`. */
@@ -43,8 +42,8 @@ export class Returns {
       const list = await lists.refresh();
       const answers = await run.ask(withUnlisted(list.addresses, members), () => ({ id: member.memberId }));
       obeyDecision(run, own, answers);
-      const [{ isBehindBackup }, waitedMs] = [notes.content, platform.clock.now() - began];
-      const now = { list, answers, force: orders.force, mayServeAlone, isBehindBackup, waitedMs };
+      const [{ awaitedIndex }, waitedMs] = [notes.content, platform.clock.now() - began];
+      const now = { list, answers, force: orders.force, mayServeAlone, awaitedIndex, waitedMs };
       let verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
       if (verdict.kind === "wait" && isReleased({ ...known, ...now }, notes, seen)) {
         verdict = decideReturn({ ...known, ...now, backup: "none" });
@@ -75,8 +74,7 @@ export class Returns {
           break;
         case "wait": {
           const { cause, choices = [] } = verdict;
-          if (BACKUP_WAITS.includes(cause) && seen && verdict !== AWAITS_NEWER)
-            await notes.save({ isBehindBackup: true });
+          if (maybeAwaitedIndex(seen)) await notes.save({ awaitedIndex: maybeAwaitedIndex(seen) });
           if (choices.length > 1 && seen?.end !== undefined && seen.counts === undefined) {
             weighing ??= check!.weigh(seen); // the others may elect a leader meanwhile
             seen = (await run.within(STORE_TIMEOUT_MS, weighing)) ?? seen;
@@ -134,7 +132,7 @@ async function noteBackup(
   seen: BackupFacts | undefined,
   aloneAfter: number | undefined,
 ): Promise<void> {
-  if (notes.content.isBehindBackup) await notes.save({ isBehindBackup: undefined });
+  if (notes.content.awaitedIndex) await notes.save({ awaitedIndex: undefined });
   if (seen === undefined) return;
   notes.learn(seen);
   if (seen.relation === "same" || seen.relation === "ahead") return notes.save({ uncheckedAfter: undefined });
@@ -167,7 +165,7 @@ async function handOver(run: Run, notes: Notes, clusterId: string, seen?: Backup
   const { backup, platform } = run.context;
   if (seen?.tenure === undefined) return;
   notes.learn({ takesOver: [seen.state!] });
-  await notes.save({ conflict: seen.tenure, isBehindBackup: undefined });
+  await notes.save({ conflict: seen.tenure, awaitedIndex: undefined });
   const attempt = backup!.handOver(clusterId, seen).catch((error: unknown) => {
     if (!(error instanceof BackupError)) throw error;
     platform.log.warn("the backup is handed over to this cluster when the store accepts it", { error: error.detail });

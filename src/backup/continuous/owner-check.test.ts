@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberIdText } from "../../storage/membership/member.js";
-import { OWNER_SILENT_MS } from "../service/index.js";
+import { OWNER_POLL_MS, OWNER_SILENT_MS } from "../service/index.js";
 import { ANSWER_KEY, QUESTION_KEY } from "./format/keys.js";
 import { OwnerProbe } from "./owner-check.js";
 import { BackupFixture, dependenciesOf } from "./testing/fixture.js";
@@ -43,7 +43,11 @@ test("an owner of an earlier release is heard, and a failure of the store does n
   const to = { clusterId: "ab", needsLeader: true };
   await probe.ask(to, true);
   await f.pass(OWNER_SILENT_MS / 1000);
-  assert.deepEqual(await probe.ask(to, false), { answeredBy: undefined, silentMs: OWNER_SILENT_MS });
+  assert.deepEqual(
+    await probe.ask(to, false),
+    { answeredBy: undefined, silentMs: OWNER_POLL_MS },
+    "nor a gap between looks",
+  );
   store.fault = () => "fail";
   await assert.rejects(probe.ask(to, false), { code: "BACKUP_UNREACHABLE" });
   store.fault = () => undefined;
@@ -60,7 +64,7 @@ test("a later question does not cost the first to ask its head start", async () 
   const [first, second, to] = [new OwnerProbe(d), new OwnerProbe(d), { clusterId: "ab", needsLeader: true }];
   for (const probe of [first, second]) {
     for (const isNew of [true, false]) await probe.ask(to, isNew);
-    await f.pass(4);
+    await f.pass(1);
   }
-  assert.deepEqual([(await first.ask(to, false)).silentMs, (await second.ask(to, false)).silentMs], [8_000, 4_000]);
+  assert.deepEqual([(await first.ask(to, false)).silentMs, (await second.ask(to, false)).silentMs], [2_000, 1_000]);
 });

@@ -20,8 +20,8 @@ const ID_BYTES = 16;
 /** Asks, for one process, whether the backup's owner still runs. */
 export class OwnerProbe {
   readonly #d: BackupDependencies;
-  /** The open question. `since`: from when the store has shown it without a failure, on the monotonic clock. `answerId`: the last answer to any question. */
-  #open: { readonly id: string; readonly since: number; isSilent?: boolean; answerId?: string } | undefined;
+  /** The open question: for how long the store had shown it `at` the last look, on the monotonic clock, and the last answer to any question. */
+  #open: { readonly id: string; readonly silentMs: number; readonly at: number; answerId?: string } | undefined;
 
   constructor(d: BackupDependencies) {
     this.#d = d;
@@ -36,7 +36,7 @@ export class OwnerProbe {
     const { store, clock, random } = this.#d;
     const began = clock.now();
     // If the member has asked before its start, it does not wait again before it uploads: its clients' writes would have no backup meanwhile.
-    const asked = isNew && !(to.needsLeader && this.#open?.isSilent === true) ? undefined : this.#open;
+    const asked = isNew && !(to.needsLeader && (this.#open?.silentMs ?? 0) >= OWNER_SILENT_MS) ? undefined : this.#open;
     try {
       if (asked !== undefined) {
         // In this order, because the owner removes the question after it has answered.
@@ -51,22 +51,19 @@ export class OwnerProbe {
         }
         if (isUsable && !isAnswered && (!isNew || open.id === asked.id)) {
           const answerId = answer?.id ?? ""; // while nobody is answered, the first to ask keeps its head start
-          const since = Math.min(
-            open.id === asked.id || answerId === asked.answerId ? asked.since : Infinity,
-            clock.now(),
-          );
-          const silentMs = Math.max(0, began - since);
-          this.#open = { id: open.id, since, isSilent: silentMs >= OWNER_SILENT_MS, answerId };
+          const goesOn = asked.at <= began && (open.id === asked.id || answerId === asked.answerId);
+          const silentMs = goesOn ? asked.silentMs + Math.min(began - asked.at, OWNER_POLL_MS) : 0; // a longer gap may hide an outage
+          this.#open = { id: open.id, silentMs, at: goesOn ? began : clock.now(), answerId };
           return { answeredBy: undefined, silentMs };
         }
       }
       const id = hexOfBytes(random.bytes(ID_BYTES));
-      this.#open = { id, since: Infinity };
+      this.#open = { id, silentMs: 0, at: Infinity };
       await writeRecord(store, QUESTION_KEY, { id, ...to } satisfies OwnerQuestion);
-      this.#open = { id, since: clock.now() };
+      this.#open = { id, silentMs: 0, at: clock.now() };
       return { answeredBy: undefined, silentMs: 0 };
     } catch (error) {
-      this.#open &&= { id: this.#open.id, since: Infinity }; // the store may fail for the owner, too
+      this.#open &&= { id: this.#open.id, silentMs: 0, at: Infinity }; // the store may fail for the owner, too
       throw error;
     }
   }

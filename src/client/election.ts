@@ -10,7 +10,7 @@ import { type Compare, Event_EventType, type KeyValue, type RangeResponse } from
 import { SessionError } from "./errors.js";
 import { changesOf } from "./key-changes.js";
 import { prefixEnd } from "./prefix-ranges.js";
-import { repeat } from "./repeat.js";
+import { repeat, throwIfUnreachable } from "./repeat.js";
 import { headOf, Place, prefixOf, type WaitOptions } from "./session-queue.js";
 import type { Session } from "./session.js";
 
@@ -64,7 +64,7 @@ export class Election {
 
   /** The leader's key and value; undefined without a leader. @throws RpcError */
   async leader(options: WaitOptions = {}): Promise<KeyValue | undefined> {
-    return (await this.#readHead(options.signal)).kvs[0];
+    return (await this.#readHead(options.signal, throwIfUnreachable)).kvs[0];
   }
 
   /**
@@ -84,8 +84,9 @@ export class Election {
     }
   }
 
-  #readHead(signal: AbortSignal | undefined): Promise<RangeResponse> {
-    return repeat(() => this.session.client.range(headOf(this.place.prefix), { timeoutMs: Infinity, signal }), signal);
+  #readHead(signal: AbortSignal | undefined, onFailure?: (error: Error) => void): Promise<RangeResponse> {
+    const request = headOf(this.place.prefix);
+    return repeat(() => this.session.client.range(request, { timeoutMs: Infinity, signal }), signal, onFailure);
   }
 
   /** Observes one leader until its key is deleted. */
@@ -95,7 +96,7 @@ export class Election {
     if (first === undefined) return; // compacted: read again
     yield { ...first, more: false, count: 0 };
     const { key } = first.kvs[0]!;
-    const startRevision = (first.header?.revision ?? 0) + 1;
+    const startRevision = first.header?.revision ?? 0;
     for await (const news of changesOf(this.session.client, { key, startRevision }, signal)) {
       const { header, events = [] } = news instanceof Error ? {} : news;
       for (const { type, kv } of events) {

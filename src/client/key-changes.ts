@@ -9,7 +9,8 @@ import { pause } from "./timers.js";
 const DENIED_RETRY_MS = 1_000;
 
 /**
- * What `Watch.read` returns, until the history is compacted.
+ * What `Watch.read` returns after `startRevision`, until the history is compacted. A watch of the next revision would keep
+ * the server from reporting progress on the whole stream.
  *
  * @throws the signal's reason; SessionError `WATCH_LOST` when the server canceled it for another reason; RpcError
  */
@@ -18,13 +19,14 @@ export async function* changesOf(
   request: Partial<WatchCreateRequest>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WatchResponse | Error> {
-  const watch = client.watch({ ...WatchCreateRequest.create(), ...request });
+  const [watch, after] = [client.watch({ ...WatchCreateRequest.create(), ...request }), request.startRevision ?? 0];
   const close = (): void => watch.close();
   signal?.throwIfAborted();
   signal?.addEventListener("abort", close);
   try {
     for (let news; (news = await watch.read()) !== undefined;) {
-      if (news instanceof Error || !news.canceled) yield news;
+      if (news instanceof Error) yield news;
+      else if (!news.canceled) yield { ...news, events: news.events.filter(({ kv }) => kv!.modRevision > after) };
       else if (news.compactRevision === 0) throw new SessionError("WATCH_LOST", news.cancelReason);
     }
     signal?.throwIfAborted();
@@ -48,10 +50,10 @@ export async function nextChange(
   onFailure: (error: Error) => void = () => undefined,
 ): Promise<"deleted" | "unknown"> {
   let loss: Error | undefined;
-  for await (const news of changesOf(client, { key, startRevision: revision + 1 }, signal)) {
+  for await (const news of changesOf(client, { key, startRevision: revision }, signal)) {
     if (news instanceof Error) onFailure((loss = news));
     else if (news.events.some(({ type }) => type === Event_EventType.DELETE)) return "deleted";
-    else if (!news.created || loss !== undefined) break;
+    else if (news.events.length > 0 || loss !== undefined) break;
   }
   return "unknown";
 }

@@ -15,16 +15,13 @@ export interface MessageLimits {
 
 /** Returns the message. @throws RpcError if it is too large */
 export function checkRequest(message: Uint8Array, { requestBytesMax = REQUEST_BYTES_MAX }: MessageLimits): Uint8Array {
-  return limited(message, requestBytesMax, "trying to send", UnsentError);
+  if (message.length <= requestBytesMax) return message;
+  throw new UnsentError(GrpcStatus.resourceExhausted, `trying to send ${larger(message.length, requestBytesMax)}`);
 }
 
-/** Returns the message. @throws RpcError if it is too large */
-export function checkResponse(message: Uint8Array, { responseBytesMax = Infinity }: MessageLimits): Uint8Array {
-  return limited(message, responseBytesMax, "grpc: received", RpcError);
+/** The error for a response of this size, if it is too large. */
+export function excessOf(bytes: number, { responseBytesMax: max = Infinity }: MessageLimits): RpcError | undefined {
+  return bytes <= max ? undefined : new RpcError(GrpcStatus.resourceExhausted, `grpc: received ${larger(bytes, max)}`);
 }
 
-function limited(message: Uint8Array, bytesMax: number, action: string, Failure: typeof RpcError): Uint8Array {
-  if (message.length <= bytesMax) return message;
-  const text = `${action} message larger than max (${message.length} vs. ${bytesMax})`;
-  throw new Failure(GrpcStatus.resourceExhausted, text);
-}
+const larger = (bytes: number, bytesMax: number): string => `message larger than max (${bytes} vs. ${bytesMax})`;

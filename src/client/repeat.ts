@@ -1,16 +1,20 @@
 /** Repeats calls that may be executed twice, for as long as that can cure their errors. */
-import { isTransient, UnsentError } from "./errors.js";
+import { isTransient } from "./errors.js";
 import { pause, startTimer } from "./timers.js";
-import { UnreachableError } from "./unreachable.js";
+import { unreachableIn } from "./unreachable.js";
 
 export const REPEAT_MS = 200;
 
 /** Whether an outage explains the error, or the `RpcError` that has caused it. */
 export function isCurable(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined;
-  if (error instanceof UnreachableError) return !error.isRejected;
-  if (error instanceof UnsentError && cause instanceof UnreachableError) return isCurable(cause);
-  return isTransient(error) || (cause !== undefined && isCurable(cause));
+  const unreachable = unreachableIn(error);
+  if (unreachable !== undefined) return !unreachable.isRejected;
+  return isTransient(error) || (error instanceof Error && isCurable(error.cause));
+}
+
+/** For `repeat` in a call that is no wait: it obeys the client's `connectTimeoutMs`. */
+export function throwIfUnreachable(error: Error): void {
+  if (unreachableIn(error) !== undefined) throw error;
 }
 
 /** @throws the first error that is not curable; the signal's reason */

@@ -24,7 +24,7 @@ import type { Client } from "./client.js";
 import { hadNoEffect, reasonOf, RpcError, SessionError } from "./errors.js";
 import { nextChange } from "./key-changes.js";
 import { prefixEnd } from "./prefix-ranges.js";
-import { insist, repeat } from "./repeat.js";
+import { insist, repeat, throwIfUnreachable } from "./repeat.js";
 import { monotonicNow, untilAny, within } from "./timers.js";
 
 /** How long a failed wait delays its error to leave the queue first. It goes on in the background after that. */
@@ -88,7 +88,7 @@ export class Place {
   readonly #kind: string;
   /** The last call that may create the key. It is never canceled, so that the key can be removed after it. */
   #joining: Promise<unknown> | undefined;
-  /** Whether such a call has ended without an answer, so that it may still be executed. */
+  /** Whether such a call has no answer, so that it may still be executed. */
   #mayComeLate = false;
 
   constructor(kind: "mutex" | "election", session: Candidate, prefix: Uint8Array, radix = 16) {
@@ -115,10 +115,9 @@ export class Place {
       const earlier = leaving.get(this.#session)?.get(this.key.join());
       earlier?.stop.abort();
       if (earlier !== undefined) await within(earlier.done, Infinity, signal);
-      const answer = (await this.#persist(
-        () => within((this.#joining = this.#join(value)), Infinity, signal),
-        signal,
-      ))!;
+      const join = (): Promise<TxnResponse | undefined> =>
+        within((this.#joining = this.#join(value)), Infinity, signal);
+      const answer = (await (waits ? this.#persist(join, signal) : repeat(join, signal, throwIfUnreachable)))!;
       if (value !== undefined && !equalBytes(pairIn(answer, 0)?.value ?? value, value))
         await this.#persist(() => within(this.put(value), Infinity, signal), signal);
       let revision = answer.header?.revision ?? 0;
@@ -135,11 +134,13 @@ export class Place {
   /** Like `take`, but leaves the queue unless the key is at the head, or was before. */
   async takeOrLeave(value: Uint8Array | undefined, waits: boolean, options: WaitOptions): Promise<boolean> {
     options.signal?.throwIfAborted();
-    let isFirst = this.revision >= (this.created ?? Infinity);
+    const isHeld = (): boolean => this.revision >= (this.created ?? Infinity);
     try {
-      return (isFirst = await this.take(value, waits, options));
+      return await this.take(value, waits, options);
     } finally {
-      if (!isFirst) await within(this.leave(), monotonicNow() + LEAVE_MS).catch(() => undefined);
+      const last = this.#joining; // its answer may yet show that the key of an earlier call was gone
+      if (isHeld()) void last?.then(async () => isHeld() || last !== this.#joining || this.leave()).catch(() => {});
+      else await within(this.leave(), monotonicNow() + LEAVE_MS).catch(() => undefined);
     }
   }
 
@@ -154,7 +155,8 @@ export class Place {
     const [name, stop] = [this.key.join(), new AbortController()];
     const all = leaving.get(this.#session) ?? leaving.set(this.#session, new Map()).get(this.#session)!;
     all.get(name)?.stop.abort();
-    const first = Promise.allSettled([this.#joining]).then(() => this.#remove());
+    const joined = within(Promise.allSettled([this.#joining]), monotonicNow() + LEAVE_MS);
+    const first = joined.then((ended) => ((this.#mayComeLate ||= ended === undefined), this.#remove()));
     const removed = Promise.all([all.get(name)?.done, insist(first, () => this.#remove())]);
     const done = removed.then(() => this.#removeLateKey(stop.signal));
     all.set(name, { done, stop });
@@ -177,7 +179,7 @@ export class Place {
     };
     try {
       const answer = await this.#session.client.txn(request, { timeoutMs: Infinity });
-      this.created = pairIn(answer, 0)?.createRevision ?? answer.header?.revision ?? 0;
+      this.created = Math.max(this.created ?? 0, pairIn(answer, 0)?.createRevision ?? answer.header?.revision ?? 0); // it may be late
       return answer;
     } catch (error) {
       this.#mayComeLate ||= error instanceof RpcError && !hadNoEffect(error);

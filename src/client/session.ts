@@ -9,7 +9,7 @@ import type { Client } from "./client.js";
 import { isRejection, SessionError } from "./errors.js";
 import { type CoveredLease, leaseDeputies } from "./lease-deputy.js";
 import { LeaseRenewal } from "./lease-renewal.js";
-import { insist, repeat } from "./repeat.js";
+import { insist, repeat, throwIfUnreachable } from "./repeat.js";
 import { manyListeners, monotonicNow, within } from "./timers.js";
 
 /** The default of etcd's client. */
@@ -59,11 +59,12 @@ export class Session {
     const { ttlSeconds = 0, leaseId, signal } = options;
     const ttl = ttlSeconds > 0 ? ttlSeconds : TTL_SECONDS_DEFAULT;
     if (leaseId !== undefined) return Session.of(client, { ID: leaseId, TTL: ttl }, -Infinity, signal);
-    return repeat(async () => {
+    const grant = async (): Promise<Session> => {
       const sentAt = monotonicNow();
       const granted = await client.leaseGrant({ ID: 0n, TTL: ttl }, { timeoutMs: Infinity, signal });
       return Session.of(client, granted, sentAt, signal);
-    }, signal);
+    };
+    return repeat(grant, signal, throwIfUnreachable);
   }
 
   /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. @internal */

@@ -8,17 +8,8 @@ export { afterTurn, monotonicNow, startTimer, stopTimer };
 export type Timer = ReturnType<typeof startTimer>;
 
 /** Resolves after a time, or immediately when the signal is aborted. */
-export function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      stopTimer(timer);
-      signal?.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = startTimer(ms, end);
-    if (signal?.aborted === true) end();
-    else signal?.addEventListener("abort", end);
-  });
+export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  await within(new Promise(() => undefined), monotonicNow() + ms, signal).catch(() => undefined);
 }
 
 /**

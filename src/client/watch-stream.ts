@@ -5,7 +5,7 @@
  * Invariants:
  * - `next` of a subscription is the revision after the last one whose events it has all received: no gaps, no
  *   duplicates. Fragments are joined first, because the stream may be lost between them.
- * - The server confirms watches in the order in which they were requested, each before its first event.
+ * - A member confirms watches in the order of their requests. `etcd grpc-proxy` does not, so it gets one at a time.
  * - A stream is always read, so that no watch waits for another.
  * - A stream whose token has expired keeps its watches, because their revisions may have been compacted meanwhile. Only
  *   new watches go to a new stream.
@@ -23,14 +23,19 @@ export const WATCH_RETRY_MS = 100;
 
 /** The watch ID of the answer to a progress request, which concerns all watches of the stream. */
 export const ALL_WATCHES = -1;
+const PROGRESS = { $case: "progressRequest", value: {} } as const;
 
 /** With more streams, the watches of the older ones move to the newest as soon as their revision is current. */
 const STREAMS_MAX = 16;
+/** The ID that a stream asks for first. A member grants it, and the proxy chooses another. */
+const PROBE_ID = 2 ** 30;
 
 /** A stream of encoded `WatchResponse`s. */
 export interface WatchCall extends Pick<StreamCall, "write" | "cancel">, AsyncIterable<Uint8Array> {
   /** Whether a new stream has another token, which may remove this reason to refuse a watch. */
   readonly isStale?: ((reason: string) => Promise<boolean>) | undefined;
+  /** The error for an answer of this size, which ends only its own watch. */
+  readonly excessOf?: ((bytes: number) => Error | undefined) | undefined;
 }
 
 /** Opens streams for watch requests. */
@@ -70,6 +75,8 @@ class Stream {
   /** Undefined while it is being opened. */
   call: WatchCall | undefined;
   readonly routes = new Set<Route>();
+  readonly unsent = new Set<Route>();
+  isMember: boolean | undefined;
   /** The oldest first; also those that were removed since. */
   readonly unconfirmed: Route[] = [];
   readonly confirmed = new Map<number, Route>();
@@ -104,8 +111,8 @@ export class SharedWatches {
     const stream = this.#current ?? this.#open(delayMs);
     const route = { subscription, stream, id: undefined, fragments: [], bytes: 0, asked: 0, refusals };
     this.#routes.set(subscription, route);
-    stream.routes.add(route);
-    if (stream.call !== undefined) this.#request(route);
+    for (const each of [stream.routes, stream.unsent]) each.add(route);
+    this.#request(stream);
   }
 
   /** It receives nothing afterwards, unless it is added again. */
@@ -114,7 +121,7 @@ export class SharedWatches {
     if (route === undefined) return;
     const { stream, id } = route;
     this.#routes.delete(subscription);
-    stream.routes.delete(route);
+    for (const each of [stream.routes, stream.unsent]) each.delete(route);
     if (stream.routes.size === 0) this.#close(stream);
     else if (stream.confirmed.delete(id!)) stream.send({ $case: "cancelRequest", value: { watchId: id! } });
   }
@@ -124,14 +131,14 @@ export class SharedWatches {
     const route = this.#routes.get(subscription);
     if (route?.stream.call === undefined) return;
     route.asked++;
-    route.stream.send({ $case: "progressRequest", value: {} });
+    if (!route.stream.unsent.has(route)) route.stream.send(PROGRESS);
   }
 
   #open(delayMs: number): Stream {
     const stream = (this.#current = new Stream());
     for (const old of [...this.#streams.add(stream)].slice(0, -STREAMS_MAX)) {
       old.isDraining = true;
-      old.send({ $case: "progressRequest", value: {} });
+      old.send(PROGRESS);
     }
     this.#read(stream, delayMs).catch((thrown: unknown) => this.#onLoss(stream, this.#source.asError(thrown)));
     return stream;
@@ -152,21 +159,30 @@ export class SharedWatches {
     const call = await this.#source.open(signal);
     if (signal.aborted) return call.cancel();
     stream.call = call;
-    for (const route of stream.routes) this.#request(route);
+    this.#request(stream);
     for await (const message of call) this.#dispatch(stream, await decodeWatchResponse(message), message.length);
     throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
   }
 
-  #request(route: Route): void {
-    const { request, next } = route.subscription;
-    const startRevision = next > 1 ? next - this.#overlap : next;
-    try {
-      route.stream.send({ $case: "createRequest", value: { ...request, watchId: 0, startRevision } });
-      route.stream.unconfirmed.push(route);
-    } catch (error) {
-      this.remove(route.subscription);
-      route.subscription.fail(error as Error);
+  #request(stream: Stream): void {
+    for (const route of stream.unsent) {
+      if (stream.call === undefined || (!stream.isMember && stream.unconfirmed.length > 0)) return;
+      const [{ request, next }, watchId] = [route.subscription, stream.isMember === undefined ? PROBE_ID : 0];
+      const value = { ...request, watchId, startRevision: next > 1 ? next - this.#overlap : next };
+      try {
+        stream.unsent.delete(route);
+        stream.send({ $case: "createRequest", value });
+        stream.unconfirmed.push(route);
+        if (route.asked > 0) stream.send(PROGRESS);
+      } catch (error) {
+        this.#fail(route, error as Error);
+      }
     }
+  }
+
+  #fail({ subscription }: Route, error: Error): void {
+    this.remove(subscription);
+    subscription.fail(error);
   }
 
   #onLoss(stream: Stream, error: Error): void {
@@ -175,14 +191,10 @@ export class SharedWatches {
     const [isPassing, isTooLarge] = [isTransient(error), reasonOf(error) === "REQUEST_TOO_LARGE"];
     this.#close(stream);
     for (const route of stream.routes) {
-      const { subscription } = route;
-      if (isPassing || (isTooLarge && sizeOf(route) < largest)) {
-        this.add(subscription, WATCH_RETRY_MS);
-        subscription.receive(error, 0);
-      } else {
-        this.remove(subscription);
-        subscription.fail(error);
-      }
+      if (isPassing || (isTooLarge && (sizeOf(route) < largest || stream.unsent.has(route)))) {
+        this.add(route.subscription, WATCH_RETRY_MS);
+        route.subscription.receive(error, 0);
+      } else this.#fail(route, error);
     }
   }
 
@@ -191,9 +203,13 @@ export class SharedWatches {
     if (watchId === ALL_WATCHES && !created) return this.#onProgress(stream, answer);
     const route = created ? stream.unconfirmed.shift() : stream.confirmed.get(watchId);
     if (route === undefined) return;
+    if (created && watchId !== ALL_WATCHES) stream.isMember ??= watchId === PROBE_ID;
+    if (created) this.#request(stream);
     if (canceled) return void this.#onCanceled(route, answer);
     if (!stream.routes.has(route)) return stream.send({ $case: "cancelRequest", value: { watchId } });
     if (created) stream.confirmed.set((route.id = watchId), route);
+    const excess = stream.call?.excessOf?.(bytes);
+    if (excess !== undefined) return this.#fail(route, excess);
     route.fragments = route.fragments.concat(answer.events);
     route.bytes += bytes;
     if (answer.fragment) return;

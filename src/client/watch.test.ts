@@ -101,7 +101,7 @@ test("watches that share a stream get their own answers; one that is removed ear
   shared.remove(a!);
   shared.remove(d!);
   assert.equal(server.destroyed, true);
-  assert.deepEqual(asked, ["a", "b", "c", "d", 1, 0]);
+  assert.deepEqual(asked, ["a", "b", "c", 1, "d", 0]);
 });
 
 test("a large answer is decoded correctly and does not block the event loop", async () => {
@@ -114,4 +114,27 @@ test("a large answer is decoded correctly and does not block the event loop", as
   clearImmediate(counting);
   assert.deepEqual(decoded, WatchResponse.decode(WatchResponse.encode(large).finish()));
   assert.ok(turns >= 3, `${turns} turns`);
+});
+
+test("a proxy that ignores the requested ID gets one watch at a time, because it may confirm them in any order", async () => {
+  for (const [isMember, expected] of [
+    [true, 4],
+    [false, 2],
+  ] as const) {
+    const [ids, server] = [[] as unknown[], new PassThrough({ objectMode: true })];
+    const call: WatchCall = {
+      [Symbol.asyncIterator]: () => server[Symbol.asyncIterator](),
+      cancel: () => void server.destroy(),
+      write: (bytes) => {
+        const { watchId } = WatchRequest.decode(bytes).requestUnion!.value as WatchCreateRequest;
+        const created = WatchResponse.fromPartial({ created: true, watchId: isMember ? watchId : 0 });
+        return ids.push(watchId) > 1 || server.write(WatchResponse.encode(created).finish());
+      },
+    };
+    const shared = new SharedWatches({ open: () => Promise.resolve(call), asError: (error) => error as Error });
+    const watches = Array.from({ length: 4 }, () => new Watch(WatchCreateRequest.create(), shared));
+    await Promise.race(watches.map((watch) => watch.read()));
+    assert.equal(ids.length, expected);
+    for (const watch of watches) watch.close();
+  }
 });

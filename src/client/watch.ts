@@ -43,7 +43,7 @@ export class Watch {
       request: { ...request, progressNotify: true },
       next: request.startRevision,
       receive: (news, bytes) => this.#receive(news, bytes),
-      fail: (error) => this.#finish({ error }),
+      fail: (error) => this.finish({ error }),
     };
   }
 
@@ -94,7 +94,7 @@ export class Watch {
 
   close(): void {
     this.#unread.length = 0;
-    this.#finish({});
+    this.finish({});
   }
 
   #receive(news: WatchResponse | Error, bytes: number): void {
@@ -117,7 +117,8 @@ export class Watch {
     this.#wake?.();
   }
 
-  #finish(end: { readonly error?: Error }): void {
+  /** Ends the watch after what it has received. @internal */
+  finish(end: { readonly error?: Error }): void {
     this.#end = end;
     this.#leaveStream();
     this.#wake?.();

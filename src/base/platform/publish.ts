@@ -36,14 +36,21 @@ export async function publishFile(
  * Opens and locks a temporary file that a rival may want too, or that a crash has left. A rival may have renamed it meanwhile, so check that the
  * final name is still free before the first write.
  *
- * @returns undefined if a rival has locked it
+ * @returns undefined if a rival has locked or renamed it
  */
 export async function claimFile(disk: Disk, path: string, kind: LockKind): Promise<DiskFile | undefined> {
-  const file = await disk.open(path, "create").catch((error: unknown) => {
-    if (error instanceof DiskError && error.code === "DISK_EXISTS") return disk.open(path, "write");
-    throw error;
-  });
-  if (file.tryLock(kind)) return file;
-  await file.close();
+  let file: DiskFile | undefined;
+  try {
+    file = await disk.open(path, "create");
+  } catch (error) {
+    if (!hasCode(error, "DISK_EXISTS")) throw error;
+    file = await disk
+      .open(path, "write")
+      .catch((again: Error) => (hasCode(again, "DISK_NOT_FOUND") ? undefined : Promise.reject(again)));
+  }
+  if (file?.tryLock(kind) === true) return file;
+  await file?.close();
   return undefined;
 }
+
+const hasCode = (error: unknown, code: string): boolean => error instanceof DiskError && error.code === code;

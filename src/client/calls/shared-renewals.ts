@@ -15,6 +15,8 @@ import { type Wire, wire } from "./wire.js";
 
 /** A stream that leaves a renewal unanswered until the next one is due, and for this long, gets a rival. */
 const SILENT_MS_MIN = 500;
+/** A follower of etcd forwards the renewals of a stream one at a time. Lines that wait too long for their turn move to so many others. */
+const SPARES_MAX = 32;
 
 export interface RenewalListener<Response = LeaseKeepAliveResponse> {
   onResponse(response: Response): void;
@@ -27,45 +29,53 @@ export interface RenewalLine {
   close(): void;
 }
 
-interface Request {
-  readonly listener: RenewalListener;
-  readonly at: number;
-}
-
 export class SharedRenewals {
   readonly #streams: Streams;
   readonly #wire: Wire<{ ID: bigint }, LeaseKeepAliveResponse>;
   /** The leases that each line has renewed. */
   readonly #lines = new Map<RenewalListener, Set<bigint>>();
   /** The unanswered requests for each lease, the oldest first; also those of closed lines, which the server still answers. */
-  readonly #pending = new Map<bigint, Request[]>();
+  readonly #pending = new Map<bigint, { readonly listener: RenewalListener; readonly at: number }[]>();
   /** The stream, and its rival until one of them responds. Undefined while a stream is being opened. */
   readonly #calls = new Map<AbortController, MemberStream | undefined>();
   /** Whether leases are renewed one at a time, to find the one that was denied: the error does not name it. */
   #isSearching = false;
   #tokenRenewals = 0;
   #answeredAt = Number.NEGATIVE_INFINITY;
+  readonly #spares: SharedRenewals[] = [];
+  #moves = 0;
 
   constructor(streams: Streams) {
     this.#streams = streams;
     this.#wire = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive, streams.options);
   }
 
-  open(listener: RenewalListener): RenewalLine {
+  open(listener: RenewalListener, mayMove = true): RenewalLine {
+    let spare: RenewalLine | undefined;
+    const send = (id: bigint): void => {
+      if (mayMove && this.#pending.size > 1 && this.#overdueSince(id) <= this.#answeredAt && this.#lines.has(listener))
+        spare ??= (this.#spares[this.#moves++ % SPARES_MAX] ??= new SharedRenewals(this.#streams)).open(
+          listener,
+          false,
+        );
+      return spare === undefined ? this.#send(listener, id) : spare.send(id);
+    };
     this.#lines.set(listener, new Set());
-    return { send: (id) => this.#send(listener, id), close: () => this.#close(listener) };
+    return { send, close: () => (spare?.close(), this.#close(listener)) };
+  }
+
+  /** When the lease's oldest unanswered renewal was sent, if that is long ago; otherwise NaN. */
+  #overdueSince(id: bigint): number {
+    return this.#pending.get(id)?.find(({ at }) => monotonicNow() - at >= SILENT_MS_MIN)?.at ?? NaN;
   }
 
   #send(listener: RenewalListener, id: bigint): void {
     if (this.#lines.get(listener)?.add(id) === undefined) return;
-    const [earlier, at] = [this.#pending.get(id) ?? [], monotonicNow()];
-    this.#pending.set(id, [...earlier, { listener, at }]);
+    this.#pending.set(id, [...(this.#pending.get(id) ?? []), { listener, at: monotonicNow() }]);
     if (!this.#isSearching || this.#pending.keys().next().value === id)
       for (const call of this.#calls.values()) call?.write(this.#wire.encode({ ID: id }));
     // Behind a proxy, another stream may lead to a member that does not hang.
-    const since = earlier[0]?.at ?? at;
-    const isSilent = since > this.#answeredAt && at - since >= SILENT_MS_MIN;
-    if (this.#calls.size < (isSilent ? 2 : 1)) void this.#run();
+    if (this.#calls.size < (this.#overdueSince(id) > this.#answeredAt ? 2 : 1)) void this.#run();
   }
 
   #close(listener: RenewalListener): void {

@@ -2,7 +2,7 @@
 import { WatchDefinition } from "../../base/proto/index.js";
 import type { ClientOptions } from "../client-options.js";
 import { asRpcError, isMemberFault } from "../errors.js";
-import { checkRequest, checkResponse } from "../message-limits.js";
+import { checkRequest, excessOf } from "../message-limits.js";
 import { monotonicNow } from "../timers.js";
 import type { WatchStreams } from "../watch-stream.js";
 import type { Credentials } from "./login.js";
@@ -40,9 +40,8 @@ export class Streams {
         cancel: () => call.cancel(),
         write: (message) => call.write(checkRequest(message, options)),
         isStale: (reason) => parts.login.isStale(credentials, reason, read),
-        async *[Symbol.asyncIterator]() {
-          for await (const message of call) yield checkResponse(message, options);
-        },
+        excessOf: (bytes) => excessOf(bytes, options),
+        [Symbol.asyncIterator]: () => call[Symbol.asyncIterator](),
       };
     };
     return { open, asError: asRpcError };

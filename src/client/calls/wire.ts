@@ -1,7 +1,7 @@
 /** The methods of etcd's services: their paths and codecs, and which of them change nothing. */
 import type { BinaryWriter } from "../../base/proto/binary.js";
 import { AlarmRequest, AlarmRequest_AlarmAction, DeleteRangeRequest, TxnRequest } from "../../base/proto/index.js";
-import { checkRequest, checkResponse, type MessageLimits } from "../message-limits.js";
+import { checkRequest, excessOf, type MessageLimits } from "../message-limits.js";
 import { checkOptions } from "../options.js";
 
 interface Codec<Message> {
@@ -35,7 +35,11 @@ export function wire<Request, Response>(
     path: `/${service.fullName}/${method.name}`,
     encode: (message) =>
       checkRequest(method.requestType.encode(checkDeletes(method.requestType, message)).finish(), limits),
-    decode: (bytes) => method.responseType.decode(checkResponse(bytes, limits)),
+    decode: (bytes) => {
+      const excess = excessOf(bytes.length, limits);
+      if (excess !== undefined) throw excess;
+      return method.responseType.decode(bytes);
+    },
   };
 }
 
@@ -49,26 +53,11 @@ function checkDeletes<Request>(type: unknown, message: Request): Request {
   return message;
 }
 
-const READS: ReadonlySet<string> = new Set([
-  "Range",
-  "LeaseTimeToLive",
-  "LeaseLeases",
-  "MemberList",
-  "Status",
-  "Hash",
-  "HashKV",
-  "Authenticate",
-  "AuthStatus",
-  "UserGet",
-  "UserList",
-  "RoleGet",
-  "RoleList",
-]);
+const READS =
+  /^(Range|Lease(TimeToLive|Leases)|MemberList|(Auth)?Status|Hash(KV)?|Authenticate|(User|Role)(Get|List))$/;
 
 /** Whether no request of a method changes anything. */
-export function isReadMethod(name: string): boolean {
-  return READS.has(name);
-}
+export const isReadMethod = (name: string): boolean => READS.test(name);
 
 /** Whether a request of another method changes nothing. Decodes it, so it is asked only after a failure. */
 export function isReadRequest(name: string, message: Uint8Array): boolean {

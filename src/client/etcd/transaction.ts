@@ -44,6 +44,8 @@ interface Parts {
   readonly success: readonly Step[] | undefined;
 }
 
+const { VERSION, CREATE, MOD } = Compare_CompareTarget;
+const TARGETS = { version: VERSION, createRevision: CREATE, modRevision: MOD };
 const OPERATORS: Readonly<Record<ConditionOperator, Compare_CompareResult>> = {
   "=": Compare_CompareResult.EQUAL,
   "!=": Compare_CompareResult.NOT_EQUAL,
@@ -199,16 +201,9 @@ export class Transaction<
       return { target: Compare_CompareTarget.VALUE, targetUnion: { $case: "value", value } };
     }
     if (typeof operand !== "number") throw new TypeError(`${target} is a number, found ${describe(operand)}`);
-    switch (target) {
-      case "version":
-        return { target: Compare_CompareTarget.VERSION, targetUnion: { $case: "version", value: operand } };
-      case "createRevision":
-        return { target: Compare_CompareTarget.CREATE, targetUnion: { $case: "createRevision", value: operand } };
-      case "modRevision":
-        return { target: Compare_CompareTarget.MOD, targetUnion: { $case: "modRevision", value: operand } };
-      default:
-        throw new TypeError(`a condition is on value, version, createRevision or modRevision, found ${String(target)}`);
-    }
+    if (Object.hasOwn(TARGETS, target))
+      return { target: TARGETS[target], targetUnion: { $case: target, value: operand } };
+    throw new TypeError(`a condition is on value, version, createRevision or modRevision, found ${target}`);
   }
 
   #do<Result>(request: RequestOp, resultOf: Step["resultOf"]): Transaction<Value, [...Results, Result], Then, Input> {

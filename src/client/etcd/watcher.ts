@@ -67,6 +67,9 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   #end: { readonly error: unknown } | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => this.#stop(this.#signal!.reason);
+  /** Otherwise it would get the deletions that closing the client causes, when no call works any more. */
+  readonly #release = async (): Promise<void> => this.#watch.finish({});
+  #releases: Connection["releases"] | undefined;
 
   private constructor(watch: Watch, view: View<Value, never>, options: WatchOptions) {
     this.#watch = watch;
@@ -101,6 +104,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
     const watcher = new Watcher(connection.client.watch(request), view, options);
     watcher.#unread = entries;
     await watcher.#confirm(monotonicNow() + timeoutMs);
+    watcher.#releases = connection.releases.add(watcher.#release);
     return watcher;
   }
 
@@ -142,7 +146,6 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   /** Like `close`, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
-    return Promise.resolve();
   }
 
   async #confirm(deadline: number): Promise<void> {
@@ -165,7 +168,8 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   async #fill(): Promise<void> {
     try {
       const news = await this.#watch.read();
-      if (news === undefined || news instanceof Error || this.#isStopped) return;
+      if (news === undefined) return this.#finish(undefined);
+      if (news instanceof Error || this.#isStopped) return;
       if (news.canceled) throw cancellationOf(news, this.#watch.next);
       this.#unread = news.events;
     } catch (error) {
@@ -183,6 +187,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   #finish(error: unknown): void {
     this.#end ??= { error };
     this.#signal?.removeEventListener("abort", this.#abort);
+    this.#releases?.delete(this.#release);
     this.#watch.close();
   }
 

@@ -156,6 +156,7 @@ export async function createWal(
     if (isNamed) await setAside(disk, folder);
     else if (file !== undefined) await disk.removeTree(temporary).catch(() => undefined);
     await file?.close().catch(() => undefined);
+    if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") await requireFree(disk, folder); // a rival has won
     if (error instanceof WalError) throw error;
     throw new WalError(
       "WAL_WRITE_FAILED",

@@ -137,8 +137,8 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
       const change = await nextChange(client, this.#key, seen, until).catch(({ message }: Error) =>
         message.endsWith(RESET) ? this.abandon() : pause(RETRY_MS.max, until),
       );
-      if (change === "deleted") this.#onLoss(this.#lossOf("was deleted, by a call or with its lease"));
-      else if (this.#lease!.signal.aborted) this.#onLoss(this.#lossOf("has lost its lease"));
+      if (change === "deleted") this.#onLoss("was deleted, by a call or with its lease");
+      else if (this.#lease!.signal.aborted) this.#onLoss("has lost its lease");
       seen = await this.#restoreAtLast();
     }
   }
@@ -151,7 +151,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
         return await this.#inTurn(() => this.#restore());
       } catch (error) {
         if (error instanceof EtcdError && error.code === "CLIENT_CLOSED") this.#end("closed");
-        if (this.#lease!.signal.aborted) this.#onLoss(this.#lossOf("has lost its lease"));
+        if (this.#lease!.signal.aborted) this.#onLoss("has lost its lease");
         if (this.#error !== undefined && !signal.aborted) this.#error = error as Error;
         await pause(waitMs, signal);
       }
@@ -168,14 +168,14 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
       });
       const [[kv], { revision }] = [kvs, header!];
       if (kv !== undefined && !this.#leases.has(kv.lease)) {
-        this.#onLoss(this.#lossOf("was overwritten by another client"));
+        this.#onLoss("was overwritten by another client");
         return revision;
       }
       if (kv?.lease === this.#lease!.id && !this.#lease!.signal.aborted) {
         this.#onPresent();
         return revision;
       }
-      this.#onLoss(this.#lossOf(kv === undefined ? "was deleted, by a call or with its lease" : "has lost its lease"));
+      this.#onLoss(kv === undefined ? "was deleted, by a call or with its lease" : "has lost its lease");
       const putAt = await this.#put(this.#value, kv?.modRevision ?? 0, { signal });
       if (putAt !== undefined) return putAt;
     }
@@ -224,13 +224,9 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     return result;
   }
 
-  #lossOf(what: string): EtcdError {
-    return new EtcdError("LEASE_LOST", `the key ${JSON.stringify(textOf(this.#key))} ${what}`);
-  }
-
-  #onLoss(error: Error): void {
+  #onLoss(what: string): void {
     if (!this.isRegistered) return;
-    this.#error = error;
+    const error = (this.#error = new EtcdError("LEASE_LOST", `the key ${JSON.stringify(textOf(this.#key))} ${what}`));
     callListeners(() => void this.emit("lost", error));
   }
 

@@ -128,10 +128,5 @@ function pairOf(pair: KeyValue | undefined): IKeyValue {
 /** The header of a response; of one that the client made up, all zeros. */
 export function headerOf(header: ResponseHeader | undefined): IResponseHeader {
   const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
-  return {
-    cluster_id: String(clusterId),
-    member_id: String(memberId),
-    revision: String(revision),
-    raft_term: String(raftTerm),
-  };
+  return { cluster_id: `${clusterId}`, member_id: `${memberId}`, revision: `${revision}`, raft_term: `${raftTerm}` };
 }

@@ -10,6 +10,7 @@ import {
   type BackupDependencies,
   type BackupPoint,
 } from "../../../src/backup/continuous/index.js";
+import { openBolt } from "../../../src/storage/bolt/index.js";
 import { SimDisk } from "../../disk.js";
 import type { Host } from "../autopilot/host.js";
 import type { Change } from "../backup/bucket.js";
@@ -19,7 +20,7 @@ import { kindOf } from "../backup/steps.js";
 import { MachineClock } from "../machine-clock.js";
 import type { Site, Stage } from "./site.js";
 import { codecFor } from "./store.js";
-import { writesFromFirstSnapshot, writesInFiles } from "./traces.js";
+import { writesFromFirstSnapshot, writesIn, writesInFiles } from "./traces.js";
 
 const DATABASE = "/data/db";
 /** The leader compares the store with what it has written once in each pass of its upkeep. */
@@ -127,7 +128,9 @@ export class BackupChecks {
       if (error instanceof BackupError) return error.message;
       throw error;
     }
-    const found = writesInFiles(d.disk, DATABASE);
+    let found = writesInFiles(d.disk, DATABASE);
+    // A free page of a snapshot can have a later write, which no client sees.
+    if (found.size > keys.size) found = await this.#stage.world.ends("the database opens", writesInTree(d));
     const [lacking, extra] = [[...keys].filter((key) => !found.has(key)), [...found].filter((key) => !keys.has(key))];
     if (lacking.length + extra.length === 0) return undefined;
     return `the restored database lacks [${lacking.join(", ")}], and should not have [${extra.join(", ")}]`;
@@ -156,4 +159,13 @@ function partsOf(objects: ReadonlyMap<string, Uint8Array>): number {
     (sum, { snapshots, frames }) => sum + frames.size + snapshots.filter(({ isWhole }) => isWhole).length,
     0,
   );
+}
+
+async function writesInTree(d: BackupDependencies): Promise<Set<string>> {
+  const db = await openBolt(d, DATABASE, { readOnly: true });
+  const [read, pairs] = [db.beginRead(), [] as Uint8Array[]];
+  read.bucket(Buffer.from("key"))!.forEach(undefined, undefined, (_, pair) => void pairs.push(pair));
+  read.end();
+  await db.close();
+  return writesIn(pairs);
 }

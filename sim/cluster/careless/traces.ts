@@ -10,7 +10,7 @@ import { DurableLog } from "../durable-log.js";
 
 export const keyOfWrite = (number: number): string => `<write ${number}>`;
 
-function writesIn(contents: readonly Uint8Array[]): Set<string> {
+export function writesIn(contents: readonly Uint8Array[]): Set<string> {
   return new Set(
     contents.flatMap(
       (bytes) =>

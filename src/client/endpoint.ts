@@ -21,6 +21,8 @@ export function parseEndpoint(text: string): Endpoint {
   return { text: trimmed, target: scheme.startsWith("unix") ? `unix:${address}` : address, secure };
 }
 
+const withoutLastComma = (list: unknown): string => String(list).replace(/,\s*$/, "");
+
 /** Splits a list as in `ETCDCTL_ENDPOINTS`. The path of a socket may have commas. */
-export const splitEndpoints = (text: string): string[] =>
-  /^unix/.test(text) ? text.split(/,(?=unix)/) : text.replace(/,\s*$/, "").split(/\s*,\s*/);
+export const splitEndpoints = (given: unknown): string[] =>
+  [given].flat().flatMap((each) => withoutLastComma(each).split(/(?<!^unix.*),\s*|,(?=unix)/));

@@ -36,7 +36,7 @@ export class Session {
   readonly #covered: CoveredLease | undefined;
   readonly #renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
     open: (listener) => this.client.renewals.open(listener),
-    onRenewed: ({ TTL }) => void (this.#covered?.onRenewed(TTL), this.#onKnown?.()),
+    onRenewed: ({ TTL }) => (this.#covered?.onRenewed(TTL), this.#onKnown?.()),
     onFailure: (error) => !isRejection(error),
     onLoss: () => this.orphan(),
     renewedUntil: () => this.#covered?.renewedUntil(),

@@ -16,6 +16,7 @@ const RANGES = [
   { from: "a", end: "b" },
   { from: "a", to: null },
   { from: "a", to: 2 },
+  { from: "a", to: "" },
   { prefix: "", to: "b" },
   { prefix: "", limit: 1 },
   { prefix: undefined },
@@ -35,6 +36,16 @@ const inTxn = (request: object) => ({ compare: [], success: [{ request }], failu
 const CALLS: [string, unknown[], (wrong: never) => unknown][] = [
   ["delete", RANGES, (keys) => etcd.delete(keys)],
   ["delete in a transaction", RANGES, (keys) => etcd.transaction().delete(keys).commit()],
+  [
+    "a second argument of delete in a transaction",
+    [["a", { prefix: true }]],
+    (all: [string]) =>
+      etcd
+        .transaction()
+        .delete(...all)
+        .commit(),
+  ],
+  ["an argument of etcd3's delete", [["a"]], (all: []) => etcd3.delete(...all).all()],
   ["delete in stm", RANGES, (keys) => etcd.stm((stm) => stm.delete(keys))],
   ["allow", RANGES, (keys) => etcd.users.allow("role", "write", keys)],
   ["put in a transaction", [{ leaseId: 1 }], (options) => etcd.transaction().put("a", "2", options).commit()],

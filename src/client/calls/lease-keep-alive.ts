@@ -22,7 +22,7 @@ export async function* keepLeaseAlive(
   const state: Optional<{ unread?: LeaseKeepAliveResponse; error?: Error; loss?: LeaseLoss; due?: () => void }> = {};
   const firstMs = Math.min(options.callTimeoutMs, parts.selection.hasChoice ? LEADER_WAIT_MS : Infinity);
   let wake = (): void => undefined;
-  const update = (change: typeof state): void => void (Object.assign(state, change), wake());
+  const update = (change: typeof state): void => (Object.assign(state, change), wake());
   const renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
     open: (listener) => renewals.open(listener),
     onRenewed: (unread) => update({ unread, error: undefined }),
@@ -31,7 +31,7 @@ export async function* keepLeaseAlive(
     // Only the loop sends renewals, so one that is not read any more keeps no lease.
     startTimer: (delayMs, due) => after(delayMs, () => update({ due })),
   });
-  const stop = (): void => void (renewal.stop(), wake());
+  const stop = (): void => (renewal.stop(), wake());
   signal?.throwIfAborted();
   signal?.addEventListener("abort", stop);
   try {

@@ -26,7 +26,7 @@ test("renewals that queue up on a stream that is answered slowly move to a bound
   const renewals = new SharedRenewals({ options: {}, openLasting } as unknown as Streams);
   const renewed = new Set<bigint>();
   const lines = Array.from({ length: 100 }, () =>
-    renewals.open({ onResponse: ({ ID }) => void renewed.add(ID), onError: assert.fail }),
+    renewals.open({ onResponse: ({ ID }) => void renewed.add(ID), onError: (error) => assert.fail(error) }),
   );
   const renewAll = (): void => lines.forEach((line, id) => line.send(BigInt(id)));
   renewAll();

@@ -54,6 +54,7 @@ export class View<Value, Input = Value> {
       if ("prefix" in keys) return prefixRange(this.key(keys.prefix));
       if ("from" in keys) {
         checkOptions(keys, ["from", "to"], "a range");
+        if (isForWrite && keys.to?.length === 0) throw new TypeError("a range: to is empty; leave it out for no end");
         const from = this.key(keys.from);
         const rangeEnd = keys.to === undefined ? prefixEnd(this.prefix) : this.key(keys.to);
         return { key: from.length === 0 ? EVERYTHING_FROM : from, rangeEnd };

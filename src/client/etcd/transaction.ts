@@ -150,6 +150,7 @@ export class Transaction<
 
   /** Deletes a key or a range. Its result is the number of deleted keys. */
   delete(keys: string | Uint8Array | KeyRange): Transaction<Value, [...Results, number], Then, Input> {
+    if (arguments.length > 1) throw new TypeError("delete takes only a key, { prefix } or { from, to }");
     const range = { ...this.#view.range(keys, true), prevKv: false };
     return this.#do({ request: { $case: "requestDeleteRange", value: range } }, (response) => {
       return response.$case === "responseDeleteRange" ? response.value.deleted : 0;

@@ -74,7 +74,7 @@ export const JSON_VALUES: Format<unknown> = {
 };
 
 export function describe(value: unknown): string {
-  if (value === null || value === undefined || Number.isNaN(value)) return String(value);
+  if (value === null || value === undefined || (typeof value === "number" && !(value > 0))) return String(value);
   const name = typeof value === "object" ? (value.constructor as { name?: string } | undefined)?.name : undefined;
   return name === undefined ? `a ${typeof value}` : `an object (${name})`;
 }

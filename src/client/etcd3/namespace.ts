@@ -51,6 +51,7 @@ export class Namespace {
   }
 
   delete(): DeleteBuilder {
+    if (arguments.length > 0) throw new TypeError("delete() takes no key: continue with key() or prefix()");
     return new DeleteBuilder(this.kv, this.#keys);
   }
 

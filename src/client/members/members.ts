@@ -20,7 +20,7 @@ export class Members {
 
   /** Those of the client's endpoints, in their order. */
   get all(): readonly Member[] {
-    return (this.#all ??= [...new Set(this.#options.endpoints.flatMap(splitEndpoints).map((each) => this.at(each)))]);
+    return (this.#all ??= [...new Set(splitEndpoints(this.#options.endpoints).map((each) => this.at(each)))]);
   }
 
   at(text: string): Member {

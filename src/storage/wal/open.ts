@@ -135,7 +135,7 @@ export async function createWal(
   let file: DiskFile | undefined;
   let isNamed = false;
   try {
-    await disk.makeFolder(temporary);
+    if (!(await disk.makeFolder(temporary))) await requireOnlyLeftovers(disk, temporary);
     file = await claimFile(disk, joinPath(temporary, name), "segment");
     if (file === undefined)
       throw new WalError("WAL_LOCKED", `${folder} is being created by another call`, { segment: name });
@@ -178,7 +178,14 @@ export async function createWal(
   return new WalWriter(dependencies, folder, start, options);
 }
 
-const withoutLastSlash = (folder: string): string => folder.replace(/(?<=[^/])\/+$/, "");
+const withoutLastSlash = (folder: string): string => folder.replace(/(?<=[^/])(\/\.?)+$/, "");
+
+async function requireOnlyLeftovers(disk: Disk, temporary: string): Promise<void> {
+  const foreign = (await disk.list(temporary)).find(({ name }) => !/\.(wal|tmp)$/.test(name));
+  if (foreign === undefined) return;
+  const finding = `a log is created in ${temporary}, which contains ${foreign.name}`;
+  throw new WalError("WAL_EXISTS", { finding, advice: "move that folder away" });
+}
 
 /** The folder may exist without segments, as a crash leaves it; other files in it are not ours to remove. */
 async function requireFree(disk: Disk, folder: string): Promise<void> {

@@ -37,7 +37,7 @@ function after(model: Model, given: HardState | undefined, entries: readonly Ent
   return { state: given ?? model.state, log };
 }
 
-const plain = ({ type = 0, term, index, data }: Entry) => [type, term, index, Buffer.from(data).toString("hex")];
+const plain = ({ type, term, index, data }: Entry) => [type ?? 0, term, index, Buffer.from(data).toString("hex")];
 
 test("random saves, valid or not, alone or in one write, are kept or rejected", async () => {
   let rejected = 0;
@@ -111,4 +111,12 @@ test("a folder may end with a slash, and metadata must be bytes", async () => {
   await assert.rejects(createWal(fixture, FOLDER, "text" as never), /the metadata must be a Uint8Array/);
   await (await createWal(fixture, `${FOLDER}/`, METADATA, { segmentBytes: 4096 })).close();
   assert.deepEqual((await fixture.read()).metadata, METADATA);
+});
+
+test("other files in the temporary folder are not deleted", async () => {
+  const fixture = new WalFixture();
+  await fixture.disk.makeFolder(`${FOLDER}.tmp`);
+  fixture.disk.writeAll(`${FOLDER}.tmp/notes`, METADATA);
+  await assert.rejects(fixture.create(), /WAL_EXISTS.*contains notes/);
+  assert.ok(fixture.disk.exists(`${FOLDER}.tmp/notes`));
 });

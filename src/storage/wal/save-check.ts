@@ -50,7 +50,7 @@ export class SaveCheck {
     return copy as WalSnapshot;
   }
 
-  #entry({ type = EntryType.normal, term, index, data }: Entry): void {
+  #entry({ type = EntryType.normal, term, index, data }: Omit<Entry, "type"> & Partial<Entry>): void {
     const rules = this.#rules;
     checkBytes(data, "the data of an entry");
     if (!isCount(term) || !isCount(index) || !isCount(type) || type > EntryType.confChangeV2)

@@ -65,7 +65,7 @@ export class Relay {
     near.on("end", () => there(() => far.end()));
     near.on("close", () => /\/(Watch|LeaseKeepAlive)$/.test(headers[":path"]!) && there(() => far.destroy()));
     near.on("wantTrailers", () => near.sendTrailers(status));
-    far.on("response", ({ ":status": _, ...fields }) => "grpc-status" in fields && (status = fields));
+    far.on("response", (fields) => "grpc-status" in fields && delete (status = fields)[":status"]);
     far.on("trailers", (fields) => (status = fields));
     far.on("data", (bytes) => (this.onMessage(), back(() => (respond(), near.write(bytes)))));
     for (const event of ["end", "close"]) far.on(event, () => back(() => (respond(), near.end())));

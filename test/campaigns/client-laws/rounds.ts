@@ -81,7 +81,8 @@ async function breachIn(
   const prefix = `app/${plan.user}/`;
   const program = INTERFACES[plan.face](library, relay.urls, plan.user, prefix);
   try {
-    return void (await play({ ...plan, prefix, program, relay, patienceMs, abort: new AbortController() }));
+    await play({ ...plan, prefix, program, relay, patienceMs, abort: new AbortController() });
+    return undefined;
   } catch (error) {
     if (error instanceof Breach) return error.message;
     throw error;

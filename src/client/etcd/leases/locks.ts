@@ -135,7 +135,7 @@ async function acquire<Queue extends Mutex | Election>(
           void loseWithKey(connection, lease, place);
           return [lease, queue];
         }
-        return void (await lease.release());
+        return await lease.release().then(() => undefined);
       } catch (error) {
         await within(lease.release(), monotonicNow() + LEAVE_MS);
         signal?.throwIfAborted();

@@ -107,11 +107,10 @@ export class Campaign extends EventEmitter {
     }
   }
 
-  #fail(error: Error): void {
+  #fail(reason: Error): void {
     if (this.#state === "over") return;
-    this.#error = error;
+    this.#error = reason;
     void this.resign().catch(() => undefined);
-    if (error instanceof ClientClosedError && this.listenerCount("error") === 0) return;
-    reportError(this, error);
+    if (!(reason instanceof ClientClosedError) || this.listenerCount("error") > 0) reportError(this, reason);
   }
 }

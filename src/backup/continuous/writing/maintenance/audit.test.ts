@@ -88,8 +88,8 @@ test("no listing of an aged backup passes over the frames that were removed long
   const f = await BackupFixture.start();
   await f.write(1300);
   const [list, slow] = [f.store.list.bind(f.store), [] as string[]];
-  f.store.list = (folder, after = "") => {
-    if (logKey(1, 1).startsWith(folder) && after < logKey(1, 1)) slow.push(folder);
+  f.store.list = (folder, after?: string) => {
+    if (logKey(1, 1).startsWith(folder) && (after ?? "") < logKey(1, 1)) slow.push(folder);
     return list(folder, after);
   };
   await f.followAgain();

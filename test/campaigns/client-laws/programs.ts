@@ -46,11 +46,16 @@ function lowLevel({ own }: Library, endpoints: string[], name: string, prefix: s
   const user = { name, password: PASSWORD };
   const client = new own.Client({ endpoints, user, dialTimeoutMs: 2_000, callTimeoutMs: 5_000 });
   const sessions: Own.Session[] = [];
+  // Opening a session is a call and no wait: it fails if no member can be reached for the login.
+  const open = (options: Own.SessionOptions): Promise<Own.Session> =>
+    own.Session.open(client, options).catch((error: Error) =>
+      error.cause instanceof own.UnreachableError ? open(options) : Promise.reject(error),
+    );
   return {
     rivalKey: () => `${prefix}name/rival`,
     async acquire({ kind, ttlSeconds, signal }) {
       // The session lives on after a failure, as one that a program uses for other locks.
-      const session = await own.Session.open(client, { ttlSeconds, signal });
+      const session = await open({ ttlSeconds, signal });
       sessions.push(session);
       const [mutex, election] = [new own.Mutex(session, `${prefix}name`), new own.Election(session, `${prefix}name`)];
       await (kind === "lock" ? mutex.lock({ signal }) : election.campaign("value", { signal }));

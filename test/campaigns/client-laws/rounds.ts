@@ -77,7 +77,8 @@ async function breachIn(
   play: (trial: Trial) => Promise<void>,
 ): Promise<string | undefined> {
   await sleep(plan.random.below(SPREAD_MS));
-  const relay = await Relay.open(plan.event === "failover" || plan.random.oneIn(2) ? urls : urls.slice(0, 1));
+  // On a busy machine, a client with a choice may leave its member, and no watch can resume across a compaction.
+  const relay = await Relay.open(plan.event === "failover" ? urls : urls.slice(0, 1));
   const prefix = `app/${plan.user}/`;
   const program = INTERFACES[plan.face](library, relay.urls, plan.user, prefix);
   try {

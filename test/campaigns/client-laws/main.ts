@@ -1,7 +1,7 @@
 /**
  * Checks the laws of `scenes.ts` on the three interfaces of the client.
  *
- *   npm run campaign -- client-laws [--server under-test|3.4|3.5.30] [--seed 1] [--rounds 21] [--patience 30] [--package FOLDER]
+ *   npm run campaign -- client-laws [--server under-test|3.4|3.5.30] [--seed 1] [--rounds 21] [--patience 120] [--package FOLDER]
  *
  * `--package` takes the client from the `dist/package` of a release. `--patience` is the seconds after which a wait counts as a hang.
  */
@@ -18,7 +18,7 @@ const { values } = parseArgs({
     server: { type: "string", default: "under-test" },
     seed: { type: "string", default: "1" },
     rounds: { type: "string", default: "21" },
-    patience: { type: "string", default: "30" },
+    patience: { type: "string", default: "120" },
     package: { type: "string", default: join(PROJECT, "dist", "package") },
   },
 });

@@ -362,6 +362,12 @@ export class RawNode {
 
   // ---- status ------------------------------------------------------------------------------------------------------
 
+  /** The committed entries after an index, also those that are not on this member's disk yet; undefined if they are compacted. @internal */
+  committedAfter(index: number): Entry[] | undefined {
+    const { log } = this.#core;
+    return index >= log.committed ? [] : log.slice(index + 1, log.committed + 1, Infinity);
+  }
+
   status(): Status {
     return statusOf(this.#core);
   }

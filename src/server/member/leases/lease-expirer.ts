@@ -155,8 +155,8 @@ export class LeaseExpirer {
   }
 
   /**
-   * Renews a lease and returns its TTL in seconds: at once, or after a wait for an expired lease. Call it only on the leader, and when all entries
-   * known to be committed are applied.
+   * Renews a lease and returns its TTL in seconds: at once, or after a wait for an expired lease. Call it only on the leader, and when each committed
+   * grant or revocation of this lease is applied.
    *
    * @param isForwarded whether a follower asks. It is told to retry instead of waiting, which would block its other renewals on the connection
    */

@@ -31,6 +31,7 @@ import { COST_OF_LEASE } from "../tables/quota.js";
 import { settleReceiver } from "../keys/receivers.js";
 import type { RequestIds } from "../log/request-ids.js";
 import type { LeaseConsensus } from "./lease-consensus.js";
+import { UnappliedChanges } from "./unapplied-changes.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 
 /** Pause before a leader that did not answer is called again (etcd's 50 ms). */
@@ -59,11 +60,13 @@ export interface LeaseRequestsDependencies {
 
 export class LeaseRequests {
   readonly #d: LeaseRequestsDependencies;
+  readonly #unapplied: UnappliedChanges;
   /** For `walnut/testing`. */
   readonly control: LeaseControl;
 
   constructor(d: LeaseRequestsDependencies) {
     this.#d = d;
+    this.#unapplied = new UnappliedChanges(d.node);
     this.control = new LeaseControl(d.current, d.expirer);
   }
 
@@ -94,7 +97,7 @@ export class LeaseRequests {
   leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
     const { lifecycle, current, expirer } = this.#d;
     lifecycle.assertRunning();
-    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && expirer.renewsAtOnce(id);
+    const isQuick = !current.tables.auth.isEnabled && this.#canAnswerFromMemory(id) && expirer.renewsAtOnce(id);
     if (isQuick) expirer.renewWithCallback(id, receiver);
     else settleReceiver(receiver, this.#keepAlive(id, context));
   }
@@ -143,7 +146,7 @@ export class LeaseRequests {
   renewAsLeader(id: bigint, isForwarded = false): Promise<number> {
     const { expirer, leadership } = this.#d;
     return expirer.whileHolding(id, async () => {
-      if (!this.#canAnswerFromMemory()) await this.#catchUp();
+      if (!this.#canAnswerFromMemory(id)) await this.#catchUp(id);
       return leadership.unlessChanged(
         new Promise<number>((resolve, reject) => expirer.renewWithCallback(id, { resolve, reject }, isForwarded)),
       );
@@ -152,7 +155,8 @@ export class LeaseRequests {
 
   async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
     const { current, clock } = this.#d;
-    if (!this.#canAnswerFromMemory()) await this.#catchUp();
+    const subject = keys ? "keys" : ID;
+    if (!this.#canAnswerFromMemory(subject)) await this.#catchUp(subject);
     await current.readsAllowed;
     const { leases } = current.tables;
     const time = leases.timeToLive(ID);
@@ -162,23 +166,27 @@ export class LeaseRequests {
     return { header: undefined, ID, TTL, grantedTTL: time.ttlSeconds, keys: found };
   }
 
-  /**
-   * Whether this member is certainly the leader, and has applied all entries known to be committed: only then may it answer from memory. The commit
-   * index is read from raft: while this member's own disk is blocked, other members commit and apply, and clients may know leases that are not
-   * applied here yet. A new leader knows the commit index only when it has applied an entry of its own term.
-   */
-  #canAnswerFromMemory(): boolean {
-    const { leadership, current, node } = this.#d;
-    const { term, commit } = node.basicStatus();
-    return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
+  #canAnswerFromMemory(subject: bigint | "keys"): boolean {
+    return this.#d.current.appliedIndex >= (this.#maybeNeededIndex(subject) ?? Infinity);
   }
 
-  /** A leader that is sure of its role only waits to apply what is committed. Asking a majority would delay a follower's calls behind this one. */
-  async #catchUp(): Promise<void> {
-    const { leadership, current, node, confirmations, consensus } = this.#d;
+  /**
+   * The last committed entry that can change an answer about a lease, or about its keys. Undefined unless this member is certainly the leader.
+   * A new leader knows the commit index only when it has applied an entry of its own term.
+   */
+  #maybeNeededIndex(subject: bigint | "keys"): number | undefined {
+    const { leadership, current, node } = this.#d;
     const { term, commit } = node.basicStatus();
-    if (leadership.isCertain && current.appliedTerm === term) {
-      await leadership.unlessChanged(confirmations.waitForIndex(commit));
+    if (!leadership.isCertain || current.appliedTerm !== term) return undefined;
+    return subject === "keys" ? commit : this.#unapplied.indexFor(subject, current.appliedIndex);
+  }
+
+  /** A leader that is sure of its role only waits to apply that entry. Asking a majority would delay a follower's calls behind this one. */
+  async #catchUp(subject: bigint | "keys"): Promise<void> {
+    const { leadership, confirmations, consensus } = this.#d;
+    const index = this.#maybeNeededIndex(subject);
+    if (index !== undefined) {
+      await leadership.unlessChanged(confirmations.waitForIndex(index));
       if (leadership.isCertain) return;
     }
     await consensus.confirmLeadership();

@@ -163,7 +163,7 @@ const MEMBER = {
     kind: "duration",
     default: "5s",
     option: "clientLimits.keepAliveMinMs",
-    help: "Minimum interval between the keepalive pings of a client.",
+    help: "Minimum interval between the keepalive pings of a client, except on a TLS port that also serves HTTP.",
   },
   "grpc-keepalive-interval": {
     kind: "duration",

@@ -546,9 +546,10 @@ export class GrpcConnection
 
   /**
    * etcd's rule (grpc-go's): pings that are too frequent are counted, and the count is reset by the first ping after
-   * an answer.
+   * an answer. Where gRPC shares TLS with HTTP, etcd uses Go's HTTP/2 server, which has no such rule.
    */
   onPing(): void {
+    if (this.security !== undefined && this.#host.plain !== undefined) return;
     const answers = this.#http2.answerFramesSent;
     const gap = this.now - this.#lastPingAt;
     this.#lastPingAt = this.now;

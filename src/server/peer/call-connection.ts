@@ -7,7 +7,7 @@ import { type Answer, type AnswerListener, AnswerReader } from "./answer-reader.
 import type { Dialer } from "./dialer.js";
 import { PeerError } from "./errors.js";
 import { PIPELINING_HEADER } from "./headers.js";
-import { afterSilence, type PeerTimeouts } from "./timeouts.js";
+import { afterSilence, CONNECTION_AGE_MS_MAX, type PeerTimeouts } from "./timeouts.js";
 
 /**
  * After an answer, etcd may wait five seconds for further input although the next request is in its buffer of 4 KiB:
@@ -36,6 +36,7 @@ export class CallConnection implements AnswerListener {
   readonly #url: string;
   readonly #d: CallsDependencies;
   readonly #pool: Set<CallConnection>;
+  readonly #openedAt: number;
   readonly #opening = new AbortController();
   /** In the order of their answers. */
   readonly #calls: PendingCall[] = [];
@@ -51,6 +52,7 @@ export class CallConnection implements AnswerListener {
   constructor(url: string, d: CallsDependencies, pool: Set<CallConnection>) {
     this.#url = url;
     this.#d = d;
+    this.#openedAt = d.clock.now();
     this.#pool = pool.add(this);
     d.dialer.connect(url, this.#opening.signal).then(
       (socket) => this.#use(socket),
@@ -92,8 +94,9 @@ export class CallConnection implements AnswerListener {
     this.#watchSilence();
     call.connections.delete(this);
     call.resolve(answer);
+    const ageMsMax = CONNECTION_AGE_MS_MAX[answer.status === 200 || answer.status === 404 ? "served" : "refused"];
     if (answer.isLast) this.#close();
-    else if (!this.#pool.has(this)) this.retire();
+    else if (!this.#pool.has(this) || this.#d.clock.now() - this.#openedAt > ageMsMax) this.retire();
   }
 
   #use(socket: Socket): void {

@@ -217,6 +217,19 @@ test("a member that does not answer is reported as unreachable", async (t) => {
   assert.equal(a.peers.activeSince(0xbn), undefined);
 });
 
+test("a stream that is refused again and again dials anew, because the name may have moved", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const sockets = new Set<net.Socket>();
+  const server = http.createServer(({ url, socket }, response) => {
+    if (url!.startsWith("/raft/stream/message/")) sockets.add(socket);
+    response.writeHead(404, { "X-Server-Version": "3.5.30" }).end("error sender not found");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  fixture.onCleanup(() => server.close().closeAllConnections());
+  (await fixture.startNode(0xan)).peers.add(0xbn, [`http://127.0.0.1:${(server.address() as net.AddressInfo).port}`]);
+  assert.ok(await until(() => sockets.size > 1, "a second connection"));
+});
+
 test("interrupted streams are reopened", async (t) => {
   const fixture = PeerFixture.for(t);
   const a = await fixture.startNode(0xan);
@@ -460,6 +473,8 @@ for (const [what, realBytes] of [
 test("a snapshot that cannot be saved, or whose database cannot be read, is reported as failed", async (t) => {
   const fixture = PeerFixture.for(t);
   const [a, b] = await fixture.startPair();
+  await fixture.connected(a, b);
+  const since = a.peers.activeSince(b.id);
   b.member.beforeReading = () => Promise.reject(new Error("no space is left"));
   a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), new Database(1000));
   await a.member.until(() => a.member.snapshotsSent.length === 1, "the end of the first snapshot");
@@ -474,6 +489,7 @@ test("a snapshot that cannot be saved, or whose database cannot be read, is repo
     a.member.snapshotsSent.map(({ delivered }) => delivered),
     [false, false],
   );
+  assert.equal(a.peers.activeSince(b.id), since, "a member whose streams work stays active");
   assert.deepEqual(b.member.snapshots, []);
 });
 

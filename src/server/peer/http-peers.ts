@@ -221,6 +221,8 @@ class RemotePeer {
     listPeer(context.metrics, memberIdText(id));
     const picker = this.#picker;
     const status = this.status;
+    status.areStreamsWorking = () =>
+      [...Object.values(this.#writers), ...Object.values(this.#readers)].every(({ working }) => working);
     this.#writers = {
       append: new StreamWriter(context, id, "append", status),
       message: new StreamWriter(context, id, "message", status),

@@ -1,6 +1,6 @@
 /**
  * Whether a member is connected, and since when. As in etcd, any successful channel makes it active and any failed
- * one inactive.
+ * one inactive. But a member whose streams all work stays active, because nothing would make it active again.
  */
 import type { DialFailure } from "../../base/incidents/events.js";
 import { memberIdText } from "../../storage/membership/index.js";
@@ -16,6 +16,8 @@ export class PeerStatus {
   #since: number | undefined;
   /** Set by the stream readers, which dial all the time. */
   failure: DialFailure | undefined;
+  /** Set for a member that has streams. */
+  areStreamsWorking = (): boolean => false;
 
   constructor(
     ids: { readonly local: bigint; readonly remote: bigint },
@@ -38,6 +40,11 @@ export class PeerStatus {
     this.#since = this.#clock.now();
     this.#log.info("peer became active", { "peer-id": this.#peerId });
     this.#metrics.set("etcd_network_active_peers", 1, this.#labels);
+  }
+
+  /** A request beside the streams has failed. */
+  onFailedPost(...failure: Parameters<PeerStatus["deactivate"]>): void {
+    if (!this.areStreamsWorking()) this.deactivate(...failure);
   }
 
   /** @param what used in `failed to dial ID on stream Message (REASON)` */

@@ -63,7 +63,7 @@ export class Pipeline {
         this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
       } catch (error) {
         if (this.#stopped) break;
-        this.#status.deactivate({ action: "write", source: "pipeline" }, describeError(error));
+        this.#status.onFailedPost({ action: "write", source: "pipeline" }, describeError(error));
         this.#context.metrics.count("etcd_network_peer_sent_failures_total", 1, this.#labels);
         this.#context.notify.unreachable(this.#peerId);
       }

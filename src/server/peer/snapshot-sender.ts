@@ -70,7 +70,7 @@ export class SnapshotSender {
       log.warn("failed to send database snapshot", { ...fields, error: describeError(error) });
       metrics.count("etcd_network_snapshot_send_failures", 1, { To: to });
       this.#picker.unreachable(url);
-      this.#status.deactivate({ action: "post", source: "sendMsgSnap" }, describeError(error));
+      this.#status.onFailedPost({ action: "post", source: "sendMsgSnap" }, describeError(error));
       notify.unreachable(message.to);
       notify.snapshotSent(message.to, false);
     }

@@ -26,6 +26,7 @@ import { isLinkHeartbeat, MessageDecoder, type StreamDecoder } from "./message-s
 import { assertValidMessage, assertAllowedOnStream } from "./message-checks.js";
 import type { PeerStatus } from "./peer-status.js";
 import { STREAM_NAMES, type StreamKind } from "./stream-writer.js";
+import { CONNECTION_AGE_MS_MAX } from "./timeouts.js";
 import type { UrlPicker } from "./urls.js";
 import type { TransportContext } from "./transport-context.js";
 
@@ -36,8 +37,8 @@ export class StreamReader {
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
   readonly #labels: Readonly<Record<string, string>>;
-  /** Kept after a refusal: a member that is starting should not spend its time on TLS handshakes. */
-  #connection: { readonly url: string; readonly socket: Socket } | undefined;
+  /** Kept for a moment after a refusal: a member that is starting should not spend its time on TLS handshakes. */
+  #connection: { readonly url: string; readonly socket: Socket; readonly keptUntil: number } | undefined;
   #dialing: AbortController | undefined;
   #isWorking = false;
   /** The messages of the current read. */
@@ -132,10 +133,16 @@ export class StreamReader {
   // ---- dialing ----------------------------------------------------------------------------------------------------
 
   async #connect(url: string): Promise<Socket> {
-    if (this.#connection?.url !== url || !this.#connection.socket.writable) {
+    const { clock, dialer } = this.#context;
+    if (
+      this.#connection?.url !== url ||
+      !this.#connection.socket.writable ||
+      clock.now() > this.#connection.keptUntil
+    ) {
       this.#connection?.socket.destroy();
       this.#dialing = new AbortController();
-      this.#connection = { url, socket: await this.#context.dialer.connect(url, this.#dialing.signal) };
+      const socket = await dialer.connect(url, this.#dialing.signal);
+      this.#connection = { url, socket, keptUntil: clock.now() + CONNECTION_AGE_MS_MAX.refused };
     }
     return this.#connection.socket;
   }

@@ -42,3 +42,6 @@ export function afterSilence(clock: Clock, delayMs: number, run: () => void): Ti
     },
   };
 }
+
+/** How long a connection takes further requests, by its last answer. Its address may belong to another member, and only a new one resolves the name again. */
+export const CONNECTION_AGE_MS_MAX = { refused: 2_000, served: 60_000 } as const;

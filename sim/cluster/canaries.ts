@@ -492,7 +492,11 @@ export const CANARIES: readonly Canary[] = [
     name: "watch-compaction-not-reported",
     what: "a watcher whose history is compacted continues with the remaining part",
     changes: [
-      change("src/storage/mvcc/watchers.js", "else if (watcher.next < store.compactRevision) {", "else if (false) {"),
+      change(
+        "src/storage/mvcc/watchers.js",
+        "else if (watcher.next < this.#compactRevisionFor(store, watcher)) {",
+        "else if (false) {",
+      ),
     ],
   },
   {
@@ -604,8 +608,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/leases/lease-requests.js",
-        "current.appliedIndex >= commit",
-        "current.appliedIndex >= current.commitIndex",
+        "this.#unapplied.indexFor(subject, current.appliedIndex)",
+        "current.commitIndex",
       ),
     ],
   },

@@ -63,6 +63,8 @@ export class Watcher {
   /** The first revision of which it may not have received all changes. */
   next = 0;
   state: WatcherState = "cancelled";
+  /** Whether it was synced, and its receiver has accepted everything since. See `OwedHistory`. */
+  isOwed = false;
   /** Events of the current transaction for this watcher. */
   found: WatchEvent[] | undefined = undefined;
 

@@ -604,6 +604,23 @@ test("a compaction during the delivery of a large revision removes none of its c
   assert.equal(s.store.compactRevision, 4);
 });
 
+test("a compaction right after a large revision cancels no watcher that was in step", async (t) => {
+  const scenario = await large(t);
+  const { s, watchers } = scenario;
+  const [inStep, late] = [new Recorder(), new Recorder()];
+  watch(watchers, one("other"), inStep);
+  scenario.deleteAll();
+  for (const value of ["1", "2", "3"]) s.put("other", value);
+  const { finished } = s.store.compact(6);
+  watch(watchers, one("other"), late, { startRevision: 4 });
+  for (; watchers.hasWork; await s.clock.run(100)) watchers.catchUp();
+  assert.deepEqual(
+    [inStep.notifications.join(" "), late.notifications],
+    ["+other=1@4 +other=2@5 +other=3@6", ["compacted 6"]],
+  );
+  await s.during(finished);
+});
+
 test("a large revision is delivered once, even if the store is replaced during the delivery", async (t) => {
   const scenario = await large(t);
   const { s, watchers, expected } = scenario;

@@ -22,7 +22,8 @@
  * Invariants:
  * - `next` of a watcher is the first revision of which it may not have received all changes; it never decreases;
  * - a synced watcher has received all of its changes up to the store's revision;
- * - a watcher whose next revision is below the compact revision gets no more changes, only the notification that they are compacted;
+ * - a watcher whose next revision is below the compact revision gets no more changes, only the notification that they are compacted,
+ *   unless only this module has delayed it (`owed-history.ts`);
  * - a turn sends a bounded number of events, however much is written: watchers above the limit become unsynced, and then get many events
  *   at once;
  * - a call reads a bounded number of changes, however many a revision has.
@@ -40,6 +41,7 @@ import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { untilRead } from "../bolt/page-miss.js";
 import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
+import { OwedHistory } from "./owed-history.js";
 import type { RevisionRange, WatchEvents } from "./packed-events.js";
 import type { Change, HistoryVisitor, Observer } from "./store.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
@@ -111,6 +113,7 @@ export class Watchers implements Observer {
   readonly #large: LargeTransaction[] = [];
   #delivery: Steps<void> | undefined;
   #isDeliveryNext = false;
+  #owed: OwedHistory | undefined;
   /** The first one is being read. */
   readonly #rereads = new Fifo<Reread>();
   #rereading: Steps<WatchEvents | undefined> | undefined;
@@ -157,7 +160,7 @@ export class Watchers implements Observer {
   /** Whether `catchUp` would do something. */
   get hasWork(): boolean {
     if (this.#store === undefined || this.#fetched !== undefined) return false;
-    if (this.#rereads.size > 0) return true;
+    if (this.#rereads.size > 0 || this.#owed !== undefined) return true;
     return this.#queue.size > 0 || this.#resuming.size > 0 || this.#scan !== undefined || this.#large.length > 0;
   }
 
@@ -186,6 +189,7 @@ export class Watchers implements Observer {
     this.#lastRevision = store.revision;
     this.#store = undefined;
     this.#fetched = undefined;
+    this.#releaseOwed();
     this.#scan?.return();
     this.#scan = undefined;
     this.#delivery?.return();
@@ -346,6 +350,7 @@ export class Watchers implements Observer {
     for (const group of groups.groups()) {
       for (const watcher of group) {
         watcher.state = "delayed";
+        this.#owe(watcher);
         watcher.next = Math.max(watcher.next, revision);
       }
     }
@@ -374,7 +379,28 @@ export class Watchers implements Observer {
     this.#synced.delete(watcher);
     watcher.next = revision;
     this.#addUnsynced(watcher);
+    if (watcher.receiver.isReady) this.#owe(watcher);
     this.#onWork();
+  }
+
+  #owe(watcher: Watcher): void {
+    watcher.isOwed = true;
+    this.#owed ??= new OwedHistory(this.#store!);
+  }
+
+  #releaseOwed(): void {
+    this.#owed?.release();
+    this.#owed = undefined;
+  }
+
+  readonly #isOwedBefore = (revision: number): boolean => {
+    for (const { isOwed, next } of this.#queue) if (isOwed && next <= revision) return true;
+    return (this.#large[0]?.revision ?? Infinity) <= revision;
+  };
+
+  /** The revision before which the history is gone for this watcher. */
+  #compactRevisionFor(store: WatchedStore, { isOwed }: Watcher): number {
+    return ((isOwed ? this.#owed : undefined) ?? store).compactRevision;
   }
 
   #send(watcher: Watcher, events: readonly WatchEvent[], revision: number): void {
@@ -405,6 +431,8 @@ export class Watchers implements Observer {
     // Alternate between the two, so that neither waits until the other has no work.
     this.#isDeliveryNext = !this.#isDeliveryNext;
     const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
+    if (hasQueue || this.#large.length > 0) this.#owed?.advance(this.#isOwedBefore);
+    else this.#releaseOwed();
     if (this.#large.length > 0 && (this.#isDeliveryNext || !hasQueue)) this.#continueDelivery(store, this.#large[0]!);
     else if (hasQueue) return this.#continueScan(store);
     return undefined;
@@ -519,10 +547,15 @@ export class Watchers implements Observer {
       if (watcher.state === "compacted") watcher.receiver.onCompacted(watcher, store.compactRevision);
     }
     if (chosen.length === 0) return;
-    const batches = yield* batchesOf(chosen);
-    const { compactRevision } = store;
-    const scan = new HistoryScan(store, batches, { from: chosen[0]!.next, compactRevision, limits: this.#limits });
-    yield* this.#sendFound(store, batches, yield* scan.read());
+    const [from, compactRevision] = [chosen[0]!.next, this.#compactRevisionFor(store, chosen[0]!)];
+    const release = store.hold(Math.max(1, from - 1)); // before the first pause
+    try {
+      const batches = yield* batchesOf(chosen);
+      const scan = new HistoryScan(store, batches, { from, compactRevision, limits: this.#limits });
+      yield* this.#sendFound(store, batches, yield* scan.read());
+    } finally {
+      release();
+    }
   }
 
   /**
@@ -603,7 +636,7 @@ export class Watchers implements Observer {
       if (++examined > EXAMINED_PER_SCAN_MAX) break;
       if (!watcher.receiver.isReady) {
         this.#stall(watcher);
-      } else if (watcher.next < store.compactRevision) {
+      } else if (watcher.next < this.#compactRevisionFor(store, watcher)) {
         this.#removeUnsynced(watcher);
         watcher.state = "compacted";
         compacted.push(watcher);
@@ -669,6 +702,7 @@ export class Watchers implements Observer {
   #stall(watcher: Watcher): void {
     this.#queue.delete(watcher);
     watcher.state = "stalled";
+    watcher.isOwed = false;
     const stalled = this.#stalled.get(watcher.receiver);
     if (stalled === undefined) this.#stalled.set(watcher.receiver, new Set([watcher]));
     else stalled.add(watcher);

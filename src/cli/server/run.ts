@@ -19,6 +19,7 @@ import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
 import { EXIT_BUG, exitCodeOfFailure, exitCodeOfFailedStart, wasRemoved } from "./exit-codes.js";
 import { gatherFlags } from "./gather-flags.js";
 import { readInitialRootPassword } from "./initial-root-password.js";
+import { startWhenUnlocked } from "./locked-start.js";
 import { memoryLimitOf } from "./memory/limit.js";
 import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
@@ -116,32 +117,35 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   try {
     const { member: found, ...options } = await withDiscoveredCluster(settings, given, log);
     const { dataDir, advertiseClientUrls, ...member } = found;
-    const starting: Promise<MemberServer> = MemberServer.start(
-      {
-        ...options,
-        dataDir,
-        advertiseClientUrls,
-        member: { ...member, ...memory?.sizes.member },
-        log: { custom: log },
-        processMetrics: true,
-        onBootProgress: (progress) => bar.show(progress),
-        onFailure: (error) => {
-          if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);
-          else endAfterFailure(reporter, error);
+    const start = (): Promise<MemberServer> =>
+      MemberServer.start(
+        {
+          ...options,
+          dataDir,
+          advertiseClientUrls,
+          member: { ...member, ...memory?.sizes.member },
+          log: { custom: log },
+          processMetrics: true,
+          onBootProgress: (progress) => bar.show(progress),
+          onFailure: (error) => {
+            if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);
+            else endAfterFailure(reporter, error);
+          },
         },
-      },
-      {
-        checkMember: (booted) => {
-          clusterDir?.rejectHttpCluster(booted, given, dataDir);
-          memory?.onBooted();
+        {
+          checkMember: (booted) => {
+            clusterDir?.rejectHttpCluster(booted, given, dataDir);
+            memory?.onBooted();
+          },
+          onMember: (serving) => serving && deferStopSignals(),
+          describeFolder,
+          ownsProcess: true,
+          initialRootPassword,
+          settingWarnings,
         },
-        onMember: (serving) => serving && deferStopSignals(),
-        describeFolder,
-        ownsProcess: true,
-        initialRootPassword,
-        settingWarnings,
-      },
-    );
+      );
+    const { nodePlatform } = await import("../../base/platform/node/index.js");
+    const starting = startWhenUnlocked({ ...nodePlatform(), log }, layoutOf(dataDir).dbPath, start);
     walnut = await starting;
   } finally {
     bar.close();

@@ -78,8 +78,6 @@ test("a single member that was once restored", async (t) => {
     await site.must("rm -r m1/data/member/wal");
     const { ranks, commands } = await doctor(site, "m1/data --no-search");
     assert.deepEqual(ranks, ["restore-backup: possible", "fix: entries", "restore-db: entries"]);
-    const fix = "walnut doctor m1/data --no-search --fix --accept-loss --from old/member/snap/db";
-    assert.match((await site.shell(fix)).stdout, /^--fix changed nothing: .* cannot use --from/);
     for (const base of ["backup", `file://${site.path("backup")}`])
       assert.match(
         (await site.shell(`walnut recover old --to end --base ${base} -o x`)).stderr,

@@ -111,5 +111,7 @@ test(
     await again.stop();
     rmSync(join(config.dataDir, "member", "wal"), { recursive: true });
     assert.match(await doctor("--fix", config.dataDir), /^--fix changed nothing: .* Add --accept-loss/);
+    const from = `--from=${join(config.dataDir, "member", "snap", "db")}`;
+    assert.match(await doctor("--fix", "--accept-loss", from, config.dataDir), /^--fix changed nothing: .* use --from/);
   },
 );

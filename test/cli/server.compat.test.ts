@@ -97,16 +97,19 @@ test("SIGTERM ends a member whose thread is blocked while it waits for a quorum"
   assert.deepEqual(await member.exitWithin(HANG_MS), { code: null, signal: "SIGTERM" });
 });
 
-test("a second process on the same directory fails with one error, and the first continues", async (t) => {
+test("a second process on the same directory waits while the first continues, and serves after it", async (t) => {
   const testServers = TestServers.for(t);
   const memberConfig = await testServers.memberConfig();
   const first = await testServers.start(walnut(), memberConfig);
   const other = { ...(await testServers.memberConfig()), dataDir: memberConfig.dataDir };
-  const { exit, log } = await runToEnd(walnut(), other);
-  assert.deepEqual(exit, { code: 1, signal: null });
-  assert.match(refusalIn(log), /^DATA_DIR_LOCKED: .*member/);
-  assertIsJsonLog(log);
+  const second = new Server(walnut(), other, {});
+  testServers.after(() => second.kill());
+  await until(() => second.log.some((line) => line.includes("another process has locked the database")));
+  assertIsJsonLog(second.log);
   assert.equal(await first.client.put("a", "1"), 2);
+  await first.stop();
+  await second.started();
+  assert.equal(await second.client.put("a", "2"), 3);
 });
 
 test("a port in use is reported before anything is created on the disk", async (t) => {

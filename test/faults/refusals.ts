@@ -149,7 +149,7 @@ export interface Refusal {
   readonly dataDir: string;
 }
 
-const WITHIN_MS = 30_000;
+const WITHIN_MS = 90_000; // a start first waits 30 s for a locked database
 
 /** Starts a server on the directory of a scenario and returns the result. */
 export async function run(testServers: TestServers, scenario: Scenario, binary: ServerBinary): Promise<Refusal> {

@@ -70,10 +70,13 @@ export const SUITES = {
 const suiteOfFolder = (path) =>
   Object.keys(SUITES).find((name) => SUITES[name].folders.some((folder) => path.startsWith(folder)));
 
+/** Modules without a compiler project of their own. */
+const SIM_MODULES = ["sim", "sim/cluster"];
+
 /** The folder of the module that a unit test belongs to. */
 function moduleOf(root, path) {
   for (let folder = posix.dirname(path); folder !== "."; folder = posix.dirname(folder))
-    if (existsSync(join(root, folder, "tsconfig.test.json"))) return `${folder}/`;
+    if (SIM_MODULES.includes(folder) || existsSync(join(root, folder, "tsconfig.json"))) return `${folder}/`;
   return undefined;
 }
 

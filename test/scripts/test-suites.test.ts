@@ -90,7 +90,7 @@ function compiledTests(bodies: Record<string, string>): Record<string, string> {
   ]);
   return {
     "package.json": '{ "type": "module" }',
-    "src/module/tsconfig.test.json": "",
+    "src/module/tsconfig.json": "",
     "dist/test/support/property-seed.js": "",
     "dist/test/support/runtime.js": "export const testedNode = () => process.execPath;",
     ...(Object.fromEntries(tests) as Record<string, string>),

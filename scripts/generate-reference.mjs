@@ -14,7 +14,7 @@ import {
   UNSUPPORTED_FLAGS_TEXT,
 } from "../dist/src/cli/server/flag-table.js";
 import { variableOf } from "../dist/src/cli/server/flags.js";
-import { exportedNames } from "./exported-names.mjs";
+import { exportedNames } from "./project/exported-names.mjs";
 
 const root = join(import.meta.dirname, "..");
 const folder = join(root, "docs", "reference");

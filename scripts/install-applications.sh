@@ -15,7 +15,7 @@ fail() {
 
 here=$(cd "$(dirname "$0")/.." && pwd)
 target=$here/.cache/applications
-. "$here/scripts/own-apt.sh"
+. "$here/scripts/install/own-apt.sh"
 command -v micromamba >/dev/null || fail "micromamba is needed for the programs from conda-forge"
 
 # SUITE PACKAGE...: unpacks those packages, and in bookworm the libraries that they depend on.

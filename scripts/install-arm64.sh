@@ -11,7 +11,7 @@ fail() {
   exit 1
 }
 
-. scripts/own-apt.sh
+. scripts/install/own-apt.sh
 target=$PWD/.cache/arm64
 rm -rf "$target"
 mkdir -p "$target/root/var/lib/dpkg"

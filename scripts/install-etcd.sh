@@ -23,7 +23,7 @@ target=${1:-$here/.cache/etcd}
 [ $# -eq 0 ] || shift
 [ $# -gt 0 ] || set -- trixie sid
 
-. "$here/scripts/own-apt.sh"
+. "$here/scripts/install/own-apt.sh"
 
 mkdir -p "$target"
 target=$(cd "$target" && pwd)

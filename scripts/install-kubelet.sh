@@ -13,7 +13,7 @@ fail() {
 target=$PWD/.cache/kubelet
 [ ! -e "$target/.complete" ] || exit 0
 command -v micromamba >/dev/null || fail "micromamba is needed to install CoreDNS: install it"
-. scripts/own-apt.sh
+. scripts/install/own-apt.sh
 
 rm -rf "$target"
 use_own_apt "$target/apt" bookworm

@@ -13,7 +13,7 @@ fail() {
 target=$PWD/.cache/qemu
 [ ! -e "$target/.complete" ] || exit 0
 
-. scripts/own-apt.sh
+. scripts/install/own-apt.sh
 use_own_apt "$target/apt" trixie
 cd "$target/apt"
 apt-get -qq download qemu-user || fail "cannot download qemu-user of trixie"

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { parseArgs } from "node:util";
-import { STEPS } from "./nightly-steps.mjs";
+import { STEPS } from "./campaigns/nightly-steps.mjs";
 
 const HELP = `usage: npm run nightly -- [STEP ...] [--small] [--seed S] [--list]
   STEP      Run only this step, or one of the groups ${[...new Set(STEPS.map(({ group }) => group))].join(", ")}

@@ -3,7 +3,7 @@
 //   node scripts/run.mjs campaign|bench [--list | NAME [--help | ARGUMENT ...]]
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { BENCHMARKS, CAMPAIGNS } from "./programs.mjs";
+import { BENCHMARKS, CAMPAIGNS } from "./campaigns/programs.mjs";
 
 const [script, ...given] = process.argv.slice(2);
 

@@ -10,10 +10,10 @@ import { exec, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
-import { runBatch } from "./test-process.mjs";
-import { filesForOtherPatch, installCommands } from "./test-programs.mjs";
-import { batchesOf, runQueue } from "./test-queue.mjs";
-import { SUITES, TAG, testFiles } from "./test-suites.mjs";
+import { runBatch } from "./test/test-process.mjs";
+import { filesForOtherPatch, installCommands } from "./test/test-programs.mjs";
+import { batchesOf, runQueue } from "./test/test-queue.mjs";
+import { SUITES, TAG, testFiles } from "./test/test-suites.mjs";
 
 const SLOWEST_SHOWN = 10;
 const COMMAND_WIDTH = 37;

@@ -225,14 +225,14 @@ test("docs/reference/errors.md lists every error code, and no others", () => {
 });
 
 test("imports have no cycles, and imports and references follow the diagram in docs/architecture.md", () => {
-  const run = spawnSync(process.execPath, [join(PROJECT, "scripts", "check-imports.mjs")], {
+  const run = spawnSync(process.execPath, [join(PROJECT, "scripts/project/check-imports.mjs")], {
     encoding: "utf8",
   });
   assert.equal(run.status, 0, run.stderr);
 });
 
 test("the chart and the manual have the version of package.json", () => {
-  const run = spawnSync(process.execPath, [join(PROJECT, "scripts", "copy-version.mjs"), "--check"], {
+  const run = spawnSync(process.execPath, [join(PROJECT, "scripts/project/copy-version.mjs"), "--check"], {
     encoding: "utf8",
   });
   assert.equal(run.status, 0, run.stderr);

@@ -21,7 +21,7 @@ const SEALING_FLAGS = ["--disable-sigusr1", "--openssl-config=/dev/null"];
 
 /** The launcher of the npm package, and the large text of a worker thread, which only programs start. */
 const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
-/** The files of the backup's thread as texts. Here the thread reads the files themselves (`scripts/thread-code.mjs`). */
+/** The files of the backup's thread as texts. Here the thread reads the files themselves (`scripts/bundle/thread-code.mjs`). */
 const THREAD_FILES = "backup-thread-files.cjs";
 
 /** Writes the target's executable. */

@@ -1,6 +1,6 @@
 /**
  * Runs `walnut check switch` beside real etcd under the real systemd, and then its commands as they are printed, all under writes. The units are
- * Debian's own, and three in the form of kubespray's. It installs them, so it runs only inside `scripts/real-systemd.sh`.
+ * Debian's own, and three in the form of kubespray's. It installs them, so it runs only inside `scripts/campaigns/real-systemd.sh`.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -8,11 +8,11 @@ import { test } from "node:test";
 import { PROJECT } from "../support/binaries.js";
 
 type Programs = Record<string, { readonly words: readonly string[] }>;
-const { CAMPAIGNS, BENCHMARKS } = (await import(join(PROJECT, "scripts/programs.mjs"))) as Record<
+const { CAMPAIGNS, BENCHMARKS } = (await import(join(PROJECT, "scripts/campaigns/programs.mjs"))) as Record<
   "CAMPAIGNS" | "BENCHMARKS",
   Programs
 >;
-const { STEPS } = (await import(join(PROJECT, "scripts/nightly-steps.mjs"))) as {
+const { STEPS } = (await import(join(PROJECT, "scripts/campaigns/nightly-steps.mjs"))) as {
   STEPS: { name: string; group: string; script: string; full: string; small?: string }[];
 };
 
@@ -30,7 +30,7 @@ test("every campaign runs in CI or in the nightly run", () => {
   const nightly = STEPS.filter(({ script }) => script === "campaign").map(({ name }) => name);
   const scheduled = new Set([...nightly, ...ci.match(/(?<=campaign -- )[\w-]+/g)!]);
   const missing = Object.keys(CAMPAIGNS).filter((name) => !scheduled.has(name));
-  assert.deepEqual(missing, [], `add ${missing.join(", ")} to scripts/nightly-steps.mjs`);
+  assert.deepEqual(missing, [], `add ${missing.join(", ")} to scripts/campaigns/nightly-steps.mjs`);
 });
 
 test("the nightly workflow runs every group that its machines can run", () => {

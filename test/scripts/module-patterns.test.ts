@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { PROJECT } from "../support/binaries.js";
 
-const { isInGroup, rejectUnmatched } = (await import(join(PROJECT, "scripts/module-patterns.mjs"))) as {
+const { isInGroup, rejectUnmatched } = (await import(join(PROJECT, "scripts/bundle/module-patterns.mjs"))) as {
   isInGroup: (group: { modules: string[]; except: string[] }, name: string) => boolean;
   rejectUnmatched: (patterns: string[], names: string[]) => void;
 };

@@ -1,11 +1,11 @@
-/** A module means the same after `scripts/plain-members.mjs`. */
+/** A module means the same after `scripts/bundle/plain-members.mjs`. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runInThisContext } from "node:vm";
 import { PROJECT } from "../support/binaries.js";
 
-const { withPlainMembers } = (await import(join(PROJECT, "scripts/plain-members.mjs"))) as {
+const { withPlainMembers } = (await import(join(PROJECT, "scripts/bundle/plain-members.mjs"))) as {
   withPlainMembers: (code: string) => string;
 };
 

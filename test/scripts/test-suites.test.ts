@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { PROJECT } from "../support/binaries.js";
 import { type Output, run } from "../support/tools.js";
 
-const { SUITES, testFiles } = (await import(join(PROJECT, "scripts/test-suites.mjs"))) as {
+const { SUITES, testFiles } = (await import(join(PROJECT, "scripts/test/test-suites.mjs"))) as {
   SUITES: Record<string, { readonly command: string }>;
   testFiles: (root: string) => { path: string; suite: string; module?: string }[];
 };

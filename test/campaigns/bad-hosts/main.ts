@@ -40,7 +40,7 @@ function fail(message: string): never {
 
 async function checkMachine(): Promise<void> {
   if (process.getuid?.() !== 0) fail("namespaces and mounts need root: run this with sudo");
-  const { installCommands } = (await import(join(PROJECT, "scripts/test-programs.mjs"))) as {
+  const { installCommands } = (await import(join(PROJECT, "scripts/test/test-programs.mjs"))) as {
     installCommands: (needs: object) => string[];
   };
   const commands = installCommands({ etcd: ["trixie", "sid"], packages: DEBIAN_PACKAGES, qemu: true });

@@ -5,7 +5,7 @@
  *     scripts/install-seaweedfs.sh && scripts/install-etcd.sh && npm run package
  *     npm run campaign -- pods [SCENARIO ...] [--list] [--jobs N] [--lag SECONDS]
  *
- * Each scenario has a new node (`scripts/real-node.sh`), and `--jobs` of them run at once: 2 by default.
+ * Each scenario has a new node (`scripts/campaigns/real-node.sh`), and `--jobs` of them run at once: 2 by default.
  * `--lag` is the time for which DNS answers, ConfigMaps and Secrets may be out of date: 5 by default, 30 to 90 in real clusters.
  */
 import { spawn, spawnSync } from "node:child_process";
@@ -84,7 +84,10 @@ async function runOnNode(name: string, scratch: string): Promise<boolean> {
     }),
   };
   const command = [process.execPath, "--enable-source-maps", join(import.meta.dirname, "on-node.js"), name];
-  const node = spawn(join(PROJECT, "scripts/real-node.sh"), command, { env, stdio: ["ignore", "pipe", "pipe"] });
+  const node = spawn(join(PROJECT, "scripts/campaigns/real-node.sh"), command, {
+    env,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   interruption.signal.addEventListener("abort", () => node.kill());
   for (const input of [node.stdout, node.stderr])
     createInterface({ input }).on("line", (line) => console.log(`${name}: ${line}`));

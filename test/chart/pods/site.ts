@@ -1,4 +1,4 @@
-/** The Kubernetes cluster of `scripts/real-node.sh`, and the shell of its operator. */
+/** The Kubernetes cluster of `scripts/campaigns/real-node.sh`, and the shell of its operator. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

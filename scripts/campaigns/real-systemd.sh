@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs COMMAND beside the real systemd, which is process 1 of namespaces of its own, and then ends all processes there.
 #
-#   scripts/real-systemd.sh COMMAND...
+#   scripts/campaigns/real-systemd.sh COMMAND...
 #
 # Needs root, systemd, ip and a mount of cgroup v2. That systemd has none of the machine's units and no network but loopback.
 # Its control groups are below the caller's, and what is written to /etc, /run, /usr/local and /var/lib is discarded.

@@ -181,7 +181,7 @@ export const CAMPAIGNS = {
   memory: program("dist/test/campaigns/memory.js", "limits the memory for a log of a million entries", "20 s"),
   open: program("dist/test/campaigns/open.js", "limits the times of the page on 600 MB; needs Chromium", "1 min"),
   switch: program(
-    "scripts/real-systemd.sh node dist/test/campaigns/switch.js",
+    "scripts/campaigns/real-systemd.sh node dist/test/campaigns/switch.js",
     "runs check switch and its commands on real etcd under systemd; needs root and npm run package",
     "4 min",
   ),

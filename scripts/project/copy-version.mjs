@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-const root = join(import.meta.dirname, "..");
+const root = join(import.meta.dirname, "../..");
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const COPY = /(?<=\bwalnut[-_:]|^(?:appVersion|version): )\d+\.\d+\.\d+/gm;
 
@@ -13,6 +13,7 @@ for (const path of [...pages.filter((name) => name.endsWith(".md")), ...others])
   const text = readFileSync(join(root, path), "utf8");
   const updated = text.replace(COPY, version);
   if (updated === text) continue;
-  if (process.argv.includes("--check")) throw new Error(`${path} has another version: run scripts/copy-version.mjs`);
+  if (process.argv.includes("--check"))
+    throw new Error(`${path} has another version: run scripts/project/copy-version.mjs`);
   writeFileSync(join(root, path), updated);
 }

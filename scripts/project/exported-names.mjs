@@ -2,7 +2,7 @@
 // It relies on the sources' format (oxfmt), so it needs no compiler.
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { entryPoints } from "./entry-points.mjs";
+import { entryPoints } from "../bundle/entry-points.mjs";
 
 /**
  * @typedef {object} ExportedName

@@ -1,11 +1,11 @@
 // Checks the sources against the diagram of the areas in docs/architecture.md. The compiler lets a module import what its tsconfig.json refers
 // to, directly or through other modules. This checks the rest: that those references follow the diagram, that no import skips an arrow, and that
 // the files of src/ and sim/ do not import each other in a cycle.
-//   node scripts/check-imports.mjs
+//   node scripts/project/check-imports.mjs
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
 
-const root = join(import.meta.dirname, "..");
+const root = join(import.meta.dirname, "../..");
 
 /** The areas that each area may import. */
 function arrows() {

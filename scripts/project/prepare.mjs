@@ -2,9 +2,9 @@
 // npm knows it as `postprepare`: those who install a package with the script `prepare` are warned of it, although it does not run.
 import { spawnSync } from "node:child_process";
 import { dirname, join } from "node:path";
-import { entryPoints } from "./entry-points.mjs";
+import { entryPoints } from "../bundle/entry-points.mjs";
 
-const root = join(import.meta.dirname, "..");
+const root = join(import.meta.dirname, "../..");
 
 function run(command, ...args) {
   const { status, error } = spawnSync(command, args, { cwd: root, stdio: "inherit" });

@@ -15,7 +15,7 @@ if (missing.length > 0) {
 const filters = (names.length === 0 ? [""] : names).map((name) => `test/peers/${name}`);
 const { status } = spawnSync(
   process.execPath,
-  [join(import.meta.dirname, "test.mjs"), "--suite", "peers", "--fail-on-skip", ...filters],
+  [join(import.meta.dirname, "../test.mjs"), "--suite", "peers", "--fail-on-skip", ...filters],
   {
     env: { ...process.env, WALNUT_PEERS_DIR: resolve(folder) },
     stdio: "inherit",

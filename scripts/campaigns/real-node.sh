@@ -2,7 +2,7 @@
 # A Kubernetes node with the real kubelet, containerd, kube-proxy and CoreDNS, for IPv4 and IPv6. The store of its API server is
 # kubeadm's static pod with IMAGE. Runs COMMAND there, with KUBECONFIG set, and then ends all processes.
 #
-#   DIR=new-folder IMAGE=image.tar K8S_BIN=folder CNI_BIN=folder scripts/real-node.sh COMMAND...
+#   DIR=new-folder IMAGE=image.tar K8S_BIN=folder CNI_BIN=folder scripts/campaigns/real-node.sh COMMAND...
 #
 #   LAG             seconds for which DNS answers, ConfigMaps and Secrets may be out of date; default: 30
 #   STORE_VERSION   the version of etcd for which kubeadm writes the static pod's flags; default: kubeadm's own

@@ -16,7 +16,7 @@ const FAILURES_BEGIN = "✖ failing tests:";
 const LATE_ERROR = "ℹ Error: ";
 
 const CACHE = pathToFileURL(join(import.meta.dirname, "test-cache.mjs")).href;
-const SEED = pathToFileURL(join(import.meta.dirname, "../dist/test/support/property-seed.js")).href;
+const SEED = pathToFileURL(join(import.meta.dirname, "../../dist/test/support/property-seed.js")).href;
 const SEVERAL = join(import.meta.dirname, "test-module.mjs");
 
 /** With these flags V8 collects garbage less often. They slow Node's start, so only unit tests of whole modules and `RUNS_MEMBERS` get them. */

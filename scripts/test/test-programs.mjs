@@ -29,7 +29,7 @@ const PACKAGES = {
 };
 
 const etcdOf = (suite) =>
-  join(process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "../.cache/etcd"), suite, "usr/bin/etcd");
+  join(process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "../../.cache/etcd"), suite, "usr/bin/etcd");
 
 const REFERENCE_PATCH = 30;
 
@@ -63,10 +63,12 @@ export function installCommands({ etcd = [], packages = [], seaweedfs = false, q
   const folder = process.env.WALNUT_ETCD_DIR ?? ".cache/etcd";
   const suites = etcd.filter((suite) => !existsSync(etcdOf(suite)));
   const missing = packages.filter(isMissing);
-  const weed = process.env.WALNUT_WEED ?? join(import.meta.dirname, "../.cache/seaweedfs/bin/weed");
+  const weed = process.env.WALNUT_WEED ?? join(import.meta.dirname, "../../.cache/seaweedfs/bin/weed");
   return [
     ...(seaweedfs && !existsSync(weed) ? ["scripts/install-seaweedfs.sh"] : []),
-    ...(qemu && !existsSync(join(import.meta.dirname, "../.cache/qemu/.complete")) ? ["scripts/install-qemu.sh"] : []),
+    ...(qemu && !existsSync(join(import.meta.dirname, "../../.cache/qemu/.complete"))
+      ? ["scripts/install-qemu.sh"]
+      : []),
     ...(suites.length > 0 ? [`scripts/install-etcd.sh ${folder} ${suites.join(" ")}`] : []),
     ...(missing.length > 0 ? [`apt-get install ${missing.join(" ")}`] : []),
   ];

@@ -3,4 +3,4 @@
 import module from "node:module";
 import { join } from "node:path";
 
-module.enableCompileCache?.(join(import.meta.dirname, "../dist/.compile-cache"));
+module.enableCompileCache?.(join(import.meta.dirname, "../../dist/.compile-cache"));

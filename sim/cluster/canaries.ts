@@ -346,7 +346,7 @@ export const CANARIES: readonly Canary[] = [
     name: "proposal-without-its-term",
     what: "a delayed proposal is appended in a later term, although its member has made it again",
     members: 3,
-    changes: [change("src/server/member/start/boot.js", "bindsProposals: true", "bindsProposals: false")],
+    changes: [change("src/server/member/start/steps/raft-node.js", "bindsProposals: true", "bindsProposals: false")],
   },
   {
     name: "proposal-repeated-too-early",
@@ -395,7 +395,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the option leaseReads lets a leader answer reads without asking a majority",
     changes: [
       change(
-        "src/server/member/start/boot.js",
+        "src/server/member/start/steps/raft-node.js",
         "checkQuorum: true,",
         'checkQuorum: true, readOnlyOption: options.leaseReads ? "lease-based" : "safe",',
       ),

@@ -13,4 +13,5 @@ export { EventLog, limited as limitedEventText } from "./incidents/event-log.js"
 export type { Recording } from "./incidents/recorder.js";
 export type { QuotaGuard } from "./tables/quota.js";
 export { Member, type MemberDependencies, type MemberHooks, type MemberObservation } from "./member.js";
-export { makeFolderWithParents, type BootProgress, type Identity } from "./start/boot.js";
+export type { BootProgress, Identity } from "./start/booted.js";
+export { makeFolderWithParents } from "./start/steps/folders.js";

@@ -10,7 +10,7 @@ import { Access } from "./access/access.js";
 import { LoggedAuthCalls } from "./access/auth-calls.js";
 import { TokenSharing } from "./access/token-sharing.js";
 import { AppliedRequests } from "./tables/applied-requests.js";
-import type { BootHooks, Booted } from "./start/boot.js";
+import type { BootHooks, Booted } from "./start/booted.js";
 import { ClusterRequests } from "./cluster/cluster-requests.js";
 import { ClusterVersionMonitor } from "./cluster/cluster-version.js";
 import { EarlyElection } from "./cluster/early-election.js";

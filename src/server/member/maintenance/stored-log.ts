@@ -1,7 +1,7 @@
 /** The log of a member, for autopilot to compare it with other copies of the cluster's history, and to complete it from the backup. */
 import type { Entry } from "../../../base/proto/raft.js";
 import type { Fork, LogPoint } from "../../../storage/membership/forks.js";
-import type { Booted } from "../start/boot.js";
+import type { Booted } from "../start/booted.js";
 
 export class StoredLog {
   readonly #booted: Booted;

@@ -19,7 +19,7 @@ import type { CurrentTables } from "../tables/current-tables.js";
 import type { SnapshotExchange } from "./snapshot-exchange.js";
 import type { FailureHandler, Lifecycle } from "../lifecycle.js";
 import { clusterBehaviour, isOlderVersion } from "../../../base/versions/index.js";
-import type { Booted } from "../start/boot.js";
+import type { Booted } from "../start/booted.js";
 
 export interface SnapshotterDependencies {
   readonly snapshots: SnapshotStore;

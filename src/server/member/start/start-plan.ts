@@ -1,6 +1,6 @@
 /**
  * Decides what a start does with an existing directory: from which snapshot it reads the log, which database it uses, and whether it has to
- * refuse. `boot.ts` carries the plan out; `walnut doctor`, `wal verify` and `wal repair` report it. It is the only place with these rules.
+ * refuse. `steps/open.ts` carries the plan out; `walnut doctor`, `wal verify` and `wal repair` report it. It is the only place with these rules.
  *
  * - A start needs a database with the effects of all entries up to some index, a snapshot at or below that index (it holds the members), and
  *   all entries after the snapshot. Entries that the database has already are not applied to it again.

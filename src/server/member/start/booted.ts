@@ -1,0 +1,90 @@
+/** What a start is given, and what it returns. */
+import type { Platform } from "../../../base/platform/index.js";
+import type { Snapshot } from "../../../base/proto/raft.js";
+import type { EtcdVersion } from "../../../base/versions/index.js";
+import type { MemoryStorage, RawNode } from "../../../raft/index.js";
+import type { Layout, Progress } from "../../../storage/data-directory/index.js";
+import type { Fork } from "../../../storage/membership/forks.js";
+import type { Member } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Backend } from "../../../storage/mvcc/index.js";
+import type { SnapshotStore } from "../../../storage/snap/index.js";
+import type { WalWriter } from "../../../storage/wal/index.js";
+import type { MemberOptions } from "../options.js";
+import type { SnapshotData } from "../snapshots/snapshot-data.js";
+import type { DamagedEnd } from "./damaged-end.js";
+import type { StorageTimings } from "./storage-timings.js";
+
+export interface BootProgress {
+  /** What is being read. */
+  readonly phase: "log" | "keys";
+  /** Bytes of the log, or revisions. */
+  readonly done: number;
+  /** Undefined if the total is not known in advance. */
+  readonly total: number | undefined;
+}
+
+/** Everything that boot has opened; the caller must close it. */
+export interface Booted {
+  readonly kind: "new" | "restart";
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly layout: Layout;
+  readonly node: RawNode;
+  readonly storage: MemoryStorage;
+  readonly wal: WalWriter;
+  readonly snapshots: SnapshotStore;
+  readonly backend: Backend;
+  readonly membership: Membership;
+  readonly snapshotData: SnapshotData;
+  readonly progress: Progress;
+  /** The snapshot before the first entry of the log; undefined if the log starts at entry 1. */
+  readonly snapshot: Snapshot | undefined;
+  /** Members of the cluster to join, which are not in the log yet. */
+  readonly joined: readonly Member[];
+  /** Set while this member must not vote, because the end of its log was damaged. */
+  readonly damagedEnd: DamagedEnd | undefined;
+  /** The version that the member acts as, until the cluster version changes. */
+  readonly version: EtcdVersion;
+  /** Whether `snapshot` was made from `db`, and is in no file. */
+  readonly lacksSnapshotFile: boolean;
+  /** Index of an entry after `snapshot` that forces this member to be a voter (`storage/membership/forced-voter.ts`); 0 without one. */
+  readonly forcedAt: number;
+  /** Until this entry is applied, the other members are those that `--force-new-cluster` has removed; 0 if it has not. */
+  readonly aloneAt: number;
+  /** The forced starts in the log, this one included. */
+  readonly forks: readonly Fork[];
+}
+
+export interface BootHooks {
+  readonly onProgress?: (progress: BootProgress) => void;
+  readonly onBackendFailure: (error: Error) => void;
+  /** Reads the tables in `db`. Called before anything is changed: a damaged page is a reason to refuse. */
+  readonly openTables: (backend: Backend) => Promise<void>;
+  readonly timings: StorageTimings;
+  /** Called only for a directory that was never used. */
+  readonly identify?: (() => Promise<Identity>) | undefined;
+  /** Whether a forced start also keeps the entries that are not known to be committed. A lost leader may have acknowledged them. */
+  readonly forcesWholeLog?: boolean | undefined;
+}
+
+/** The IDs and the cluster of a member without a log. */
+export interface Identity {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** Initial members of a new cluster, including this one; empty when joining a cluster. */
+  readonly founders: readonly Member[];
+  /** Members of the cluster to join. */
+  readonly joined: readonly Member[];
+  readonly version: EtcdVersion;
+}
+
+/** What the steps of one start share. */
+export interface BootContext {
+  readonly platform: Platform;
+  readonly options: MemberOptions;
+  readonly layout: Layout;
+  readonly hooks: BootHooks;
+  /** Closed in reverse order if the start fails. */
+  readonly opened: { close(): Promise<void> }[];
+}

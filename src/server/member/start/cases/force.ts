@@ -1,0 +1,103 @@
+/** `--force-new-cluster`: a restart after which this member is the only one. `../force-new-cluster.ts` decides which entries that takes. */
+import { silentLog, type Platform } from "../../../../base/platform/index.js";
+import type { HardState, Snapshot } from "../../../../base/proto/raft.js";
+import type { Layout, Progress } from "../../../../storage/data-directory/index.js";
+import type { SnapshotStore } from "../../../../storage/snap/index.js";
+import type { LogHistory } from "../../../../storage/wal/history.js";
+import type { WalContents, WalWriter } from "../../../../storage/wal/index.js";
+import { MemberError } from "../../errors.js";
+import { logReceivedSnapshot } from "../../log/received-snapshot.js";
+import { SnapshotData } from "../../snapshots/snapshot-data.js";
+import { V2Replay } from "../../snapshots/v2-replay.js";
+import type { Booted, BootContext } from "../booted.js";
+import { removeMarker } from "../damaged-end.js";
+import { forceNewCluster, type ForcedLog } from "../force-new-cluster.js";
+import type { PreviousState } from "../previous-state/find.js";
+import type { StartPlan } from "../start-plan.js";
+import { stateFromDatabase, type StartState } from "../state-from-database.js";
+import { storedState, recoverState, assemble, recoverMembership } from "../steps/assemble.js";
+import { type WithDatabase, openDatabase, openLog } from "../steps/open.js";
+import { planRestart } from "../steps/plan.js";
+
+/** @param previous the state of `db` to use instead of the newest one */
+export async function forceCluster(context: BootContext, previous?: PreviousState): Promise<Booted> {
+  const { disk, log } = context.platform;
+  const planned = await planRestart(context, previous);
+
+  const database = await openDatabase(context, planned);
+  const { plan, progress, history, file } = database;
+  const isDbAhead = isAheadOfLog(progress, history);
+  const stateOf = (found: WalContents): StartState =>
+    isDbAhead ? stateAheadOfLog(context.layout, plan, progress, file, found) : storedState(database, found);
+  let forced: ForcedLog | undefined;
+  const files = await openLog(context, database, (found) => {
+    forced = forcedLog(context, database, stateOf(found));
+  });
+
+  const recovered = recoverState(context, files, forced ?? stateOf(files.contents));
+  if (forced === undefined) return assemble(context, files, recovered); // the first start was interrupted: there is no cluster yet
+  await writeForced({ ...files, log }, files.contents.hardState, forced, isDbAhead);
+  if (files.damagedEnd !== undefined) await removeMarker(disk, context.layout); // no leader would send the lost entries
+  const booted = assemble(context, files, recovered, { message: "forcing restart member", appended: forced.appended });
+  return { ...booted, damagedEnd: undefined, aloneAt: forced.hardState.commit };
+}
+
+function forcedLog({ options, hooks }: BootContext, database: WithDatabase, state: StartState): ForcedLog {
+  const copy = recoverMembership(options, database, new SnapshotData(state.snapshot?.data).state(), silentLog);
+  const last = hooks.forcesWholeLog === true ? (state.entries.at(-1)?.index ?? 0) : 0;
+  const keptIndex = Math.max(last, database.progress.consistentIndex);
+  return forceNewCluster(copy, options.initialAdvertisePeerUrls, state, keptIndex);
+}
+
+/** Whether `db` has entries that the log has lost. A follower of etcd applies entries before its log is synced. */
+function isAheadOfLog({ consistentIndex, term }: Progress, { hardState, lastIndex, termAt }: LogHistory): boolean {
+  if (consistentIndex <= hardState.commit) return false;
+  return consistentIndex > lastIndex || (term !== 0 && termAt(consistentIndex) !== term);
+}
+
+/** No leader will send the lost entries to a forced member, so its log continues from `db` as from a leader's snapshot. */
+function stateAheadOfLog(
+  { dbPath }: Layout,
+  { db }: StartPlan,
+  progress: Progress,
+  file: Snapshot | undefined,
+  { hardState: logged, entries }: WalContents,
+): StartState {
+  const membership = db?.membership;
+  if (membership === undefined || membership.members.every(({ isLearner }) => isLearner)) {
+    throw new MemberError(
+      "LOG_BEHIND_DB",
+      `${dbPath} has entries that the log has lost, and lists no voter: restore it as a snapshot, with --skip-hash-check`,
+    );
+  }
+  const term = Math.max(1, logged.term, progress.term);
+  const hardState = { ...logged, term, vote: term === logged.term ? logged.vote : 0n };
+  const last = { ...progress, term: progress.term || term }; // etcd 3.4 stores no term
+  const v2 = new V2Replay(file?.data);
+  for (const entry of entries) if (entry.index <= logged.commit) v2.apply(entry);
+  return stateFromDatabase(membership, last, { entries: [], hardState }, v2.data());
+}
+
+/** @param isSnapshotNew whether the snapshot is not in the log yet */
+async function writeForced(
+  {
+    wal,
+    snapshots,
+    log,
+  }: { readonly wal: WalWriter; readonly snapshots: SnapshotStore; readonly log: Platform["log"] },
+  logged: HardState,
+  { snapshot, hardState, appended, discarded }: ForcedLog,
+  isSnapshotNew: boolean,
+): Promise<void> {
+  if (discarded > 0) {
+    log.info("discarding uncommitted WAL entries", {
+      "commit-index-from-wal": logged.commit,
+      "number-of-discarded-entries": discarded,
+    });
+  }
+  if (isSnapshotNew && snapshot !== undefined) {
+    await snapshots.save(snapshot); // the file, before the record that refers to it
+    await logReceivedSnapshot(wal, logged, { metadata: snapshot.metadata, hardState, entries: appended });
+  } else await wal.save(hardState, appended);
+  await wal.sync();
+}

@@ -1,0 +1,24 @@
+/** Joins a cluster: the other members know the IDs, and the leader fills the empty log. */
+import { serverVersionOf } from "../../../../base/versions/index.js";
+import { resolvePeerUrls, type Resolved } from "../../../../storage/membership/peer-addresses.js";
+import type { PeerTransport } from "../../../../storage/membership/peer-transport.js";
+import { checkInitialCluster } from "../../options.js";
+import type { Booted, BootContext } from "../booted.js";
+import { findCluster } from "../join.js";
+import { checkLearners } from "../start-version.js";
+import { createMember, mustHaveTransport } from "../steps/create.js";
+
+/** @throws MemberError if no member responds, or the cluster does not expect this one */
+export async function joinCluster(context: BootContext, transport: PeerTransport | undefined): Promise<Booted> {
+  const { platform, options } = context;
+  const resolve = (urls: readonly string[]): Promise<Resolved> => resolvePeerUrls(platform, urls);
+  await checkInitialCluster(options, resolve);
+  const { memberId, clusterId, members, clusterVersion } = await findCluster(
+    mustHaveTransport(transport, options),
+    options,
+    resolve,
+  );
+  const version = serverVersionOf(options.emulate, clusterVersion);
+  checkLearners(options, version, members);
+  return createMember(context, { memberId, clusterId, founders: [], joined: members, version });
+}

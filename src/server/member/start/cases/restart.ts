@@ -1,0 +1,19 @@
+/** Restarts a member: the newest snapshot with a record in the log is loaded, and the log is read from there. */
+import type { Booted, BootContext } from "../booted.js";
+import type { PreviousState } from "../previous-state/find.js";
+import { checkLearners, storedLearners } from "../start-version.js";
+import { storedState, recoverState, assemble } from "../steps/assemble.js";
+import { openDatabase, openLog } from "../steps/open.js";
+import { planRestart } from "../steps/plan.js";
+
+/** @param previous the state of `db` to use instead of the newest one */
+export async function restart(context: BootContext, previous?: PreviousState): Promise<Booted> {
+  const planned = await planRestart(context, previous);
+  checkLearners(context.options, planned.version, storedLearners(planned.gathered.facts, planned.plan));
+
+  const database = await openDatabase(context, planned);
+  const files = await openLog(context, database);
+
+  const recovered = recoverState(context, files, storedState(files, files.contents));
+  return assemble(context, files, recovered);
+}

@@ -1,0 +1,80 @@
+/** Opens and replaces `db`. */
+import { CodedError, describeError } from "../../../../base/errors.js";
+import { DiskError, type Disk, type Platform } from "../../../../base/platform/index.js";
+import type { Layout } from "../../../../storage/data-directory/index.js";
+import { Backend, makeBoltEngine } from "../../../../storage/mvcc/index.js";
+import { MemberError } from "../../errors.js";
+import type { MemberOptions } from "../../options.js";
+import type { BootHooks } from "../booted.js";
+
+/** `db` while boot determines which file to use. */
+export class OpenDb {
+  readonly #platform: Platform;
+  readonly #options: MemberOptions;
+  readonly #layout: Layout;
+  readonly #hooks: BootHooks;
+  backend: Backend | undefined;
+
+  constructor(platform: Platform, options: MemberOptions, layout: Layout, hooks: BootHooks) {
+    this.#platform = platform;
+    this.#options = options;
+    this.#layout = layout;
+    this.#hooks = hooks;
+  }
+
+  async open(txid?: number): Promise<Backend> {
+    this.backend = await openBackend(this.#platform, this.#options, this.#layout, this.#hooks, txid);
+    return this.backend;
+  }
+
+  async close(): Promise<void> {
+    await this.backend?.close();
+    this.backend = undefined;
+  }
+}
+
+/** Durably replaces `db` with a database received with a snapshot. */
+export async function adoptDatabase(disk: Disk, layout: Layout, received: string): Promise<void> {
+  await disk.rename(received, layout.dbPath);
+  await disk.syncFolder(layout.snapDir);
+}
+
+/** @param txid the transaction to continue from, if not the newest */
+export async function openBackend(
+  platform: Platform,
+  options: MemberOptions,
+  layout: Layout,
+  hooks: BootHooks,
+  txid?: number,
+): Promise<Backend> {
+  const cache = options.cacheBytes === undefined ? {} : { cacheBytes: options.cacheBytes };
+  const engine = makeBoltEngine(cache);
+  try {
+    return await Backend.open(
+      platform,
+      layout.dbPath,
+      {
+        engine,
+        batchIntervalMs: options.batchIntervalMs,
+        batchWritesMax: options.batchWritesMax,
+        onFailure: hooks.onBackendFailure,
+        onCommit: hooks.timings.onCommit,
+      },
+      txid === undefined ? engine : makeBoltEngine({ ...cache, txid }),
+    );
+  } catch (error) {
+    if (error instanceof CodedError && (error.code === "BOLT_LOCKED" || error.code === "DISK_LOCKED")) {
+      throw new MemberError(
+        "DATA_DIR_LOCKED",
+        `${layout.dbPath} is locked by another process: stop the server that uses ${layout.dataDir} (\`fuser ${layout.dbPath}\` shows its process ID)`,
+        { cause: error },
+      );
+    }
+    if (error instanceof DiskError) {
+      throw new MemberError("DATA_DIR_UNUSABLE", `cannot open ${layout.dbPath}: ${describeError(error)}`, {
+        cause: error,
+      });
+    }
+    throw error;
+  }
+}

@@ -1,0 +1,51 @@
+/** Configures raft for a member. */
+import { BYTES_IN_FLIGHT_MAX, MESSAGE_ENTRY_BYTES_MAX } from "../../../../base/limits.js";
+import type { Platform } from "../../../../base/platform/index.js";
+import { SERVERS, type EtcdVersion } from "../../../../base/versions/index.js";
+import { type MemoryStorage, RawNode } from "../../../../raft/index.js";
+import { encodeMember, type Member } from "../../../../storage/membership/member.js";
+import type { MemberOptions } from "../../options.js";
+import { isForcedChange } from "../force-new-cluster.js";
+import { raftLogger } from "../raft-logger.js";
+
+/** Maximum number of unacknowledged messages to one peer (etcd's value). */
+const MESSAGES_IN_FLIGHT_MAX = 512;
+
+/** @param campaignTermMin the lowest term in which the member stands for election */
+export function makeNode(
+  platform: Platform,
+  options: MemberOptions,
+  id: bigint,
+  storage: MemoryStorage,
+  campaignTermMin = 0,
+): RawNode {
+  return new RawNode({
+    id,
+    electionTicks: Math.floor(options.electionMs / options.heartbeatMs),
+    heartbeatTicks: 1,
+    storage,
+    asyncStorageWrites: true,
+    maxSizePerMessage: MESSAGE_ENTRY_BYTES_MAX,
+    maxInflightMessages: MESSAGES_IN_FLIGHT_MAX,
+    // Entries in flight to a follower take memory on both members.
+    maxInflightBytes: Math.max(
+      MESSAGE_ENTRY_BYTES_MAX,
+      Math.min(BYTES_IN_FLIGHT_MAX, (options.workBytes ?? Infinity) / 4),
+    ),
+    checkQuorum: true,
+    preVote: options.preVote,
+    countsReader: true,
+    bindsProposals: true,
+    yieldsInPreVote: true,
+    campaignTermMin,
+    isForcedChange,
+    log: raftLogger(platform.log),
+    random: platform.random,
+  });
+}
+
+/** Makes the initial members the first entries of an empty log. */
+export function bootstrap(node: RawNode, members: readonly Member[], version: EtcdVersion): void {
+  const founders = members.map((member) => ({ id: member.id, context: encodeMember(member) }));
+  node.bootstrap(founders, { omitsId: SERVERS[version].omitsFoundingId });
+}

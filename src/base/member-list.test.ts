@@ -23,3 +23,22 @@ test("addresses, names, and any list of peer URLs are accepted", () => {
   ])
     assert.equal((parse(content) as unknown[]).length, content.split("\n").length);
 });
+
+test("a list mark, a comment of another syntax or a quote is no part of a name, and its line is named", () => {
+  const marks = [";", "; ", "//", "-- ", "REM ", "- ", "-", "* ", "• ", "2. ", "2) ", "members: ", "m3=c,#"];
+  const faults = [
+    ...marks.map((mark) => [`${mark}m2`, "begin the line with the name"]),
+    ['"m2"', "has quotes"],
+    ["“m2”", "has quotes"],
+    ["m2\u200b", "invisible"],
+    ["m2 :", "after the name"],
+  ];
+  for (const [name, fault] of faults)
+    for (const place of ["b", "https://b:2380"])
+      assert.throws(() => parse(`# members\r\nm1=a\r\n${name}=${place}`), new RegExp(`line 3: .*${fault}`), name);
+});
+
+test("unusual names are kept", () => {
+  for (const name of ["1", "10.0.0.1", "_a", "db-1.example", "node 1", "köln", "a:2380", "fd00::1", "remote"])
+    assert.deepEqual(parse(`${name} = a`), [{ name, peerUrls: ["https://a:2380"], clientPort: 2379 }]);
+});

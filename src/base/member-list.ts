@@ -20,9 +20,21 @@ export interface ListedMember {
 
 const SHORT_PLACE = /^(\[[\da-f:.]+\]|[\w-]+(?:\.[\w-]+)*\.?)(?::(\d+):(\d+))?$/i;
 
+/** etcd accepts any name, but these are remains of another syntax, and would name a member that does not exist. */
+const NAME_MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [/[\ufffd\p{Cc}\p{Cf}]/u, "has an invalid or invisible character: type it again, and save the file as UTF-8"],
+  [/^["'`„‚\p{Pi}\p{Pf}]/u, "has quotes: remove them"],
+  [
+    /^(?:[;#!%*+>|•·\p{Pd}]|\/[/*]|\d+[.)]\s|[^\p{L}\p{N}]+\s|(?:rem|export)\s)|:\s/iu,
+    "has something before the name: begin the line with the name, or with # for a comment",
+  ],
+  [/[:+<>]$/, "has something after the name: write NAME=HOST or NAME=URL"],
+];
+
 /** The members in the order of the file. @param refuse throws the caller's error */
 export function parseMemberList(content: string, refuse: (why: string) => never): ListedMember[] {
   const lines = content.split(/\r\n?|\n/).map((line) => line.replace(/(^|\s)#.*/, ""));
+  checkNames(lines, refuse);
   const clientPorts = new Map<string, number>();
   const urlsByName = parseInitialCluster(lines.join(","), (written, pair) => {
     if (pair.trim() === "") return undefined;
@@ -55,6 +67,16 @@ export function parseMemberList(content: string, refuse: (why: string) => never)
   // A list of peer URLs alone is a value of `--initial-cluster`, in which etcd accepts any host, and which has no client ports.
   if (clientPorts.size > 0) checkPlaces(members, (member) => clientPorts.has(member.name), refuse);
   return members;
+}
+
+function checkNames(lines: readonly string[], refuse: (why: string) => never): void {
+  for (const [at, line] of lines.entries()) {
+    for (const pair of line.split(",").filter((part) => part.includes("="))) {
+      const name = pair.slice(0, pair.indexOf("=")).trim();
+      const mistake = NAME_MISTAKES.find(([form]) => form.test(name));
+      if (mistake !== undefined) refuse(`line ${at + 1}: ${JSON.stringify(name.slice(0, 100))} ${mistake[1]}`);
+    }
+  }
 }
 
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;

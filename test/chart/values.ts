@@ -94,7 +94,9 @@ test("prefixQuotas become a file, and change no pod", async () => {
   assert.deepEqual(await podOf(values), await podOf({}));
   await render({ prefixQuotas: { "/my app/": "0.5 Gi", "/shard=1/": "1B" } }, []);
   for (const prefixQuotas of [
-    ...["/a/*", "", "#a", "“/a/”", "- /a/", "/a/,/b/", "/a/\nb"].map((prefix) => ({ [prefix]: "1MiB" })),
+    ...["/a/*", "", "#a", "“/a/”", "- /a/", ";a/", "/a/ <", "/a/,/b/", "/a/\nb"].map((prefix) => ({
+      [prefix]: "1MiB",
+    })),
     ...["much", "0MiB", "1.2.3MB", ".5MB", "0.1B", "9999TB"].map((size) => ({ "/a/": size })),
     Object.fromEntries(Array.from({ length: 257 }, (_, at) => [`/${at}/`, "1MiB"])),
   ])

@@ -23,7 +23,7 @@ data:
     {{- fail (printf "prefixQuotas has %s: a * stands only for the last level of a prefix, as in /registry/*/" $prefix) }}
     {{- end }}
     {{- /* The mistakes of quota-file.ts, and what a member would trim or take for a comment. */}}
-    {{- if regexMatch `[\x{fffd}\p{Cc}\p{Cf}]|^["'\x60„‚\p{Pi}\p{Pf}]|/["'\x60\p{Pi}\p{Pf}]$|=.*[\pZ,;]|/=|/:$|[,;]/|^[^\pL/]+\pZ|^[-–•]/|\pZ[/#]|^[\pZ#]|\pZ$|^$` $prefix }}
+    {{- if regexMatch `[\x{fffd}\p{Cc}\p{Cf}]|^["'\x60„‚\p{Pi}\p{Pf}]|/["'\x60\p{Pi}\p{Pf}]$|=.*[\pZ,;]|/=|/:$|[,;]/|^[^\pL/]+\pZ|^[-–•]/|\pZ[/#]|[<>]$|/\+$|\pZ[-+~!?:]+$|/\pZ|^[\pZ#;]|\pZ$|^$` $prefix }}
     {{- fail (printf "prefixQuotas has %q: write one prefix, without quotes, list marks, comments or invisible characters" $prefix) }}
     {{- end }}
     {{- $bytes := regexFind `^[0-9.]+` $size | float64 }}

@@ -13,7 +13,8 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
   ],
   [/^["'`„‚\p{Pi}\p{Pf}]|\/["'`\p{Pi}\p{Pf}]$/u, "write the prefix without quotes"],
   [/=.*[\s,;]|\/=|\/:$|[,;]\s*\//, "write one PREFIX=SIZE in each line"],
-  [/^[^\p{L}/]+\s|^[-–•]\/|\s\//u, "begin the line with its prefix, or with # for a comment"],
+  [/^[^\p{L}/]+\s|^[-–•]\/|^;|\s\//u, "begin the line with its prefix, or with # for a comment"],
+  [/[<>]$|\/\+$|\s[-+~!?:]+$|\/\s/, "write only = between the prefix and its limit, as in /shop/=100MiB"],
 ];
 
 /** One line of the file. */

@@ -12,7 +12,9 @@ import { withDirectCalls } from "./bundle/direct-calls.mjs";
 import { entryPoints } from "./bundle/entry-points.mjs";
 import { withLazyModules } from "./bundle/lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./bundle/module-patterns.mjs";
+import { noticesOf, packagesOf } from "./bundle/packages.mjs";
 import { withPlainMembers } from "./bundle/plain-members.mjs";
+import { sbomOf } from "./bundle/sbom.mjs";
 import { threadCode, threadFiles } from "./bundle/thread-code.mjs";
 
 const root = join(import.meta.dirname, "..");
@@ -22,7 +24,7 @@ const { without } = parseArgs({ options: { without: { type: "string" } } }).valu
 const folder = join(root, "dist", without === undefined ? "package" : `tricks/${without}`);
 const command = join(compiled, "cli/main.js");
 const launcher = join(compiled, "cli/start/launcher.js");
-const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const entries = entryPoints(root).map(({ file, module }) => ({ file, module: join(compiled, module) }));
 /** Files that the package `walnut` loads by name: see `REPLACED`. */
 const EMBEDDING = {
@@ -72,7 +74,7 @@ const REPLACED = {
   "src/embedding/load-client.js": "export function loadClient() { return WALNUT_OWN_CLIENT; }",
   "src/embedding/worker/thread-code.js": "export const THREAD_CODE = WALNUT_THREAD_CODE;",
   "src/backup/continuous/thread/thread-code.js": "export const THREAD_CODE = WALNUT_BACKUP_THREAD_CODE;",
-  "src/host/version.js": `export const VERSION = ${JSON.stringify(version)};`,
+  "src/host/version.js": `export const VERSION = ${JSON.stringify(manifest.version)};`,
   "src/tools/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
 };
 
@@ -178,28 +180,6 @@ function positionsOf({ code, map }) {
   return positions;
 }
 
-/** The licenses of the packages in the bundle, which each of them asks to be passed on. */
-function noticesOf(modules) {
-  const packages = new Set(
-    modules.flatMap((id) => /^.*node_modules[/\\](?:@[^/\\]+[/\\])?[^/\\]+/.exec(id)?.[0] ?? []),
-  );
-  // The AWS SDK is two dozen packages with a few texts.
-  const titlesByText = new Map();
-  for (const path of packages) {
-    const { name, version: its, license } = JSON.parse(readFileSync(join(path, "package.json"), "utf8"));
-    // A few of them have no file, and get that of their repository from the client.
-    const owner = name.startsWith("@aws-sdk/") && licenseIn(path) === "" ? join(path, "../client-s3") : path;
-    const text = licenseIn(owner);
-    titlesByText.set(text, [...(titlesByText.get(text) ?? []), `${name} ${its} (${license})`]);
-  }
-  return [...titlesByText].map(([text, titles]) => `${titles.join("\n")}\n\n${text}\n`);
-}
-
-function licenseIn(path) {
-  const texts = readdirSync(path).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file));
-  return texts.map((file) => readFileSync(join(path, file), "utf8").trim()).join("\n\n");
-}
-
 /** The declarations of these modules and of all that they mention, below `types/`. */
 function declarationsOf(paths) {
   const found = new Map();
@@ -292,16 +272,15 @@ const PLACEHOLDERS = {
   WALNUT_BACKUP_THREAD_CODE: threadCode(`require("./${BACKUP_FILES}")`, "backup-thread.cjs", OWN_PATH),
 };
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
+const packages = packagesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...awsModules]);
 const files = new Map([
   ...codes.filter(([name]) => name !== "member-thread.cjs").map(([name, code]) => [name, filledIn(code)]),
   [BACKUP_FILES, `module.exports = ${JSON.stringify(backupFiles)};\n`],
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],
-  [
-    "LICENSES.txt",
-    noticesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...awsModules]).join(`\n${"-".repeat(80)}\n\n`),
-  ],
+  ["LICENSES.txt", noticesOf(packages).join(`\n${"-".repeat(80)}\n\n`)],
+  ["sbom.cdx.json", sbomOf(manifest, packages)],
   // The declarations describe CommonJS, too.
   ["package.json", '{ "type": "commonjs" }\n'],
 ]);

@@ -5,6 +5,7 @@ import { installExecutable } from "../executable/build.js";
 import { licenses } from "../licenses.js";
 import { installMonitoring } from "../monitoring.js";
 import { type Build, PACKAGES, packagesOf, PROJECT, type Target, VERSION } from "../release.js";
+import { sbom, SBOM_FILE } from "../sbom.js";
 import { tool } from "../tool.js";
 import { gzip, GZIP_LEVEL, hashOf, PROGRAM_MODE, Tree } from "../tree.js";
 import { commandsPage, serverPage } from "./manual.js";
@@ -32,6 +33,7 @@ export function buildDebianPackage({ scratch, epoch }: Build, target: Target): v
   // postinst restores the unit from here.
   tree.copy("usr/share/walnut/etcd.service", source("etcd.service"));
   installMonitoring(tree, "usr/share/walnut/monitoring");
+  tree.write(`usr/share/walnut/${SBOM_FILE}`, sbom(target));
   tree.copy(SETTINGS, source("default"));
   tree.copy("usr/share/lintian/overrides/walnut", source("lintian-overrides"));
   for (const [shell, name] of Object.entries(COMPLETIONS))

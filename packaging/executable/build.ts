@@ -7,6 +7,7 @@ import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
 import { installMonitoring } from "../monitoring.js";
 import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, RUNTIME, type Target } from "../release.js";
+import { sbom, SBOM_FILE } from "../sbom.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
 import { NATIVE_INDEX, nativePackages, THREAD_PRELUDE } from "./assets.js";
@@ -62,6 +63,8 @@ export function packExecutable({ scratch, epoch }: Build, target: Target): void 
   const tree = new Tree(join(scratch, "packed"));
   tree.copy("walnut", packagesOf(target).executable, PROGRAM_MODE);
   tree.write("LICENSES.txt", licenses(target));
+  tree.copy("NOTICE", join(PROJECT, "NOTICE"));
+  tree.write(SBOM_FILE, sbom(target));
   installMonitoring(tree, "monitoring");
   const archive = packagesOf(target).packedExecutable.replace(/\.gz$/, "");
   tree.archive(archive, epoch);

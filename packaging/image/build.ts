@@ -7,9 +7,10 @@ import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { installExecutable } from "../executable/build.js";
 import { licenses } from "../licenses.js";
-import { type Build, IMAGE_NAME, LICENSE, PACKAGES, type Target, VERSION } from "../release.js";
+import { type Build, IMAGE_NAME, LICENSE, PACKAGES, PROJECT, type Target, VERSION } from "../release.js";
+import { sbom, SBOM_FILE } from "../sbom.js";
 import { gzip, hashOf, Tree } from "../tree.js";
-import { addAuthorities, addSystemLibraries } from "./system-files.js";
+import { addAuthorities, addSystemLibraries, systemComponents } from "./system-files.js";
 
 const MEDIA = "application/vnd.oci.image";
 /** Any user may create files, and only their owner may remove them. */
@@ -129,4 +130,6 @@ function addWalnut(tree: Tree, target: Target): void {
   installExecutable(tree, "usr/local/bin", target);
   tree.link("usr/local/bin/etcdctl", "walnut");
   tree.write("usr/share/doc/walnut/LICENSES.txt", licenses(target));
+  tree.copy("usr/share/doc/walnut/NOTICE", join(PROJECT, "NOTICE"));
+  tree.write(`usr/share/walnut/${SBOM_FILE}`, sbom(target, systemComponents(target)));
 }

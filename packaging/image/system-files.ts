@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { type Target, X64 } from "../release.js";
+import type { Component } from "../sbom.js";
 import { PackagingError, tool } from "../tool.js";
 import { PROGRAM_MODE, type Tree } from "../tree.js";
 
@@ -45,11 +46,26 @@ export function addAuthorities(tree: Tree): void {
   addRecords(tree, X64.system, "ca-certificates", "all");
 }
 
+/** The Debian packages of these files, for the SBOM. */
+export function systemComponents({ system, architecture }: Target): Component[] {
+  const libraries = Object.keys(LIBRARIES).map((name) => componentOf(system, name, architecture));
+  return [...libraries, componentOf(X64.system, "ca-certificates", "all")];
+}
+
+function componentOf(system: string, name: string, architecture: string): Component {
+  const version = query(system, `${name}:${architecture}`, "${Version}");
+  const purl = `pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?arch=${architecture}`;
+  return { type: "library", name, version, purl };
+}
+
 /** Adds the copyright file of a package, and its version in the place where vulnerability scanners look for it. */
 function addRecords(tree: Tree, system: string, name: string, architecture: string): void {
   const copyright = `usr/share/doc/${name}/copyright`;
   tree.copy(copyright, join(system, copyright));
   const format = ["Package", "Status", "Architecture", "Source", "Version"].map((field) => `${field}: \${${field}}\n`);
-  const query = [`--admindir=${join(system, "var/lib/dpkg")}`, "--show", `--showformat=${format.join("")}`];
-  tree.write(`var/lib/dpkg/status.d/${name}`, tool("dpkg-query", [...query, `${name}:${architecture}`]));
+  tree.write(`var/lib/dpkg/status.d/${name}`, query(system, `${name}:${architecture}`, format.join("")));
+}
+
+function query(system: string, name: string, format: string): string {
+  return tool("dpkg-query", [`--admindir=${join(system, "var/lib/dpkg")}`, "--show", `--showformat=${format}`, name]);
 }

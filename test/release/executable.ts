@@ -4,9 +4,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { PACKAGES } from "../../packaging/release.js";
+import { NODE, PACKAGES } from "../../packaging/release.js";
 import { brokenLinks } from "../docs/links.js";
 import { reference } from "../support/binaries.js";
+import { checkSbom } from "../support/sbom.js";
 import { host, type Program, Root, type Start } from "./root.js";
 import { allCommands } from "../../src/cli/command-line/command-names.js";
 import { isOwn } from "../../src/cli/command-line/command.js";
@@ -79,6 +80,31 @@ test("the packed executable is below 60 MB, and has the licenses", () => {
   const licenses = host("tar", "-xOzf", PACKAGES.packedExecutable, "--occurrence", "LICENSES.txt");
   for (const name of ["walnut", "Node.js", "commander", "@koromix/koffi-linux-x64", "@node-rs/bcrypt-linux-x64-gnu"])
     assert.match(licenses, new RegExp(`^${name} \\d`, "m"));
+});
+
+test("each package has the NOTICE, and a valid SBOM with all that it contains", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-sbom-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const read = (path: string): string => readFileSync(join(folder, path), "utf8");
+  const check = async (notice: string, sbom: string, others: readonly string[]): Promise<void> => {
+    assert.match(read(notice), /^etcd, [^]*^raft, [^]*^bbolt, [^]*^Go, [^]*^Kubernetes, /m);
+    await checkSbom(read(sbom), others);
+    for (const path of [notice, sbom]) rmSync(join(folder, path)); // the next package must bring its own
+  };
+  const native = ["pkg:npm/@koromix/koffi-linux-x64@", "pkg:npm/@node-rs/bcrypt-linux-x64-gnu@"];
+  const executable = [...native, `pkg:generic/node@${host(NODE, "-p", "process.versions.node").trim()}`];
+  const installed = ["usr/share/doc/walnut/NOTICE", "usr/share/walnut/sbom.cdx.json"] as const;
+
+  host("tar", "-xzf", PACKAGES.npm, "-C", folder);
+  await check("package/NOTICE", "package/dist/package/sbom.cdx.json", native);
+  host("tar", "-xzf", PACKAGES.packedExecutable, "-C", folder, "--occurrence", "NOTICE", "sbom.cdx.json");
+  await check("NOTICE", "sbom.cdx.json", executable);
+  host("dpkg-deb", "--extract", PACKAGES.debian, folder);
+  await check(...installed, executable);
+  const [{ Layers }] = JSON.parse(host("tar", "-xOf", PACKAGES.image, "manifest.json")) as [{ Layers: string[] }];
+  for (const layer of Layers) host("tar", "-xf", join(PACKAGES.imageFolder, layer), "-C", folder);
+  const system = readdirSync(join(folder, "var/lib/dpkg/status.d")).map((name) => `pkg:deb/debian/${name}@`);
+  await check(...installed, [...executable, ...system]);
 });
 
 test("the packed executable and the Debian package have the alerts and the dashboard", () => {

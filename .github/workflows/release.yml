@@ -20,7 +20,7 @@ jobs:
     env:
       DEBIAN_FRONTEND: noninteractive
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
       # The folder belongs to the runner's user, and git rejects the repository of another user.
@@ -34,10 +34,11 @@ jobs:
           apt-get -qq -y upgrade
           apt-get -qq -y install binutils-aarch64-linux-gnu qemu-user-static
           apt-get -qq -y install curl debootstrap iproute2 lintian man-db podman procps python3 systemd
+      - run: npm audit --package-lock-only --audit-level=moderate
       - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
       - run: npm run package -- --arm64
       - run: npm run test:packages && scripts/test-packages.sh arm64
-      - uses: actions/upload-artifact@v7
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: packages
           path: |
@@ -55,10 +56,10 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v8
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: packages
           path: release

@@ -175,7 +175,7 @@ test("the GitHub workflow runs every part of .ci/run", () => {
   assert.deepEqual(new Set(/part: \[(.*)\]/.exec(workflow)![1]!.split(", ")), parts);
 });
 
-test("the workflows use no action that is built for Node 20", () => {
+test("the workflows pin each action to a commit, and use none that is built for Node 20", () => {
   // The first major version whose action.yml has `using: node24`. Look it up for a new action.
   const firstOnNode24: Readonly<Record<string, number>> = {
     "actions/checkout": 5,
@@ -188,7 +188,7 @@ test("the workflows use no action that is built for Node 20", () => {
   };
   const folder = join(PROJECT, ".github/workflows");
   const uses = readdirSync(folder).flatMap((name) => [
-    ...readFileSync(join(folder, name), "utf8").matchAll(/uses: (\S+)@v?(\w+)/g),
+    ...readFileSync(join(folder, name), "utf8").matchAll(/uses: (\S+)@(?:[\da-f]{40} # v(\d+))?/g),
   ]);
   assert.ok(uses.length > 0);
   for (const [line, action, major] of uses) assert.ok(Number(major) >= (firstOnNode24[action!] ?? Infinity), line);

@@ -4,8 +4,6 @@ export * from "./disk.js";
 export * from "./explore.js";
 export * from "./faults.js";
 export * from "./log.js";
-export * from "./network.js";
-export * from "./platform.js";
 export {
   CRASH_MODES,
   describeOperation,

@@ -1,9 +1,8 @@
-/** Tests of the simulated clock, random numbers, log and network. */
+/** Tests of the simulated clock, random numbers and log. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "../src/base/platform/index.js";
 import { SeededRandom } from "../src/base/testing/seeded-random.js";
-import { recordingLog, settle, SimClock, SimNetwork } from "./index.js";
+import { recordingLog, SimClock } from "./index.js";
 
 test("timers run in order, at their time, and only when the clock is advanced", () => {
   const clock = new SimClock();
@@ -71,39 +70,4 @@ test("the log keeps its messages, with the fields of the log that wrote them", (
   log.info("i");
   assert.deepEqual(log.lines[0], { level: "warn", message: "w", fields: { a: 1, b: 2 } });
   assert.deepEqual(log.messages("info"), ["i"]);
-});
-
-test("the simulated network delivers bytes in order, and closes connections like sockets", async () => {
-  const network = new SimNetwork();
-  const events: string[] = [];
-  const listener = await network.listen({ kind: "tcp", host: "a", port: 0 }, (connection: Connection) => {
-    connection.onData = (bytes) => connection.write(bytes);
-    connection.onClose = (error) => events.push(`server closed ${error?.code}`);
-  });
-  const connection = await network.connect(listener.address);
-  let bytes = 0;
-  connection.onData = (chunk) => (bytes += chunk.length);
-  connection.onClose = (error) => events.push(`client closed ${error?.code}`);
-  connection.onDrain = () => events.push("drain");
-  assert.equal(connection.write(new Uint8Array(10)), true);
-  assert.equal(connection.write(new Uint8Array(100_000)), false);
-  await settle();
-  connection.end();
-  await settle();
-  assert.equal(bytes, 100_010);
-  assert.deepEqual(events, ["drain", "server closed undefined", "client closed undefined"]);
-  await assert.rejects(
-    network.listen(listener.address, () => undefined),
-    { code: "NETWORK_IN_USE" },
-  );
-  await listener.close();
-  await assert.rejects(network.connect(listener.address), { code: "NETWORK_REFUSED" });
-});
-
-test("a destroyed connection is reported as a reset to the other side", async () => {
-  const network = new SimNetwork();
-  const listener = await network.listen({ kind: "unix", path: "/s" }, (connection) => connection.destroy());
-  const connection = await network.connect(listener.address);
-  const error = await new Promise((resolve) => (connection.onClose = resolve));
-  assert.equal((error as { code: string }).code, "NETWORK_RESET");
 });

@@ -5,8 +5,8 @@ import net from "node:net";
 import { test, type TestContext } from "node:test";
 import { type ResponseStream, type HttpHandler, type HttpServerOptions, plainAnswer } from "./index.js";
 import type { StreamedAnswer } from "./index.js";
-import { httpFixture } from "./testing/fixture.js";
-import type { ManualClock } from "./testing/manual-clock.js";
+import { type HttpFixture, httpFixture } from "./testing/fixture.js";
+import { until } from "../../base/testing/until.js";
 
 class Client {
   readonly socket: net.Socket;
@@ -38,21 +38,31 @@ class Client {
 
 const ASK = "GET /a HTTP/1.1\r\nHost: b\r\n\r\n";
 
+interface Started extends HttpFixture {
+  readonly client: Client;
+}
+
 async function started(
   t: TestContext,
   handler: HttpHandler<StreamedAnswer> = () => plainAnswer(200, "yes"),
   options: Partial<HttpServerOptions> = {},
-): Promise<{ client: Client; clock: ManualClock }> {
-  const { port, clock } = await httpFixture(t, { "/a": handler }, options);
-  return { client: new Client(t, port), clock };
+): Promise<Started> {
+  const fixture = await httpFixture(t, { "/a": handler }, options);
+  return { ...fixture, client: new Client(t, fixture.port) };
 }
 
-/** Advances the clock in steps until the connection is closed. */
-async function closedInTime(client: Client, clock: ManualClock, stepMs: number): Promise<void> {
-  while (!client.socket.closed) {
+/** Asserts that the server keeps the connection until a second before `ms` have passed, and ends it then. */
+async function closedAfter(client: Client, { clock, sockets }: HttpFixture, ms: number): Promise<void> {
+  await until(() => sockets[0]?.bytesRead === client.socket.bytesWritten);
+  const isOpenAfter = async (stepMs: number): Promise<boolean> => {
     clock.advance(stepMs);
-    await new Promise((resolve) => void setImmediate(resolve));
-  }
+    await clock.yield(); // the server reads pending input before it looks at the time
+    await clock.yield();
+    return sockets[0]!.writable;
+  };
+  assert.equal(await isOpenAfter(ms - 1_000), true, `closed before ${ms} ms`);
+  assert.equal(await isOpenAfter(1_000), false, `still open after ${ms} ms`);
+  await until(() => client.socket.closed);
 }
 
 test("an idle connection stays open for the next request", async (t) => {
@@ -65,11 +75,11 @@ test("an idle connection stays open for the next request", async (t) => {
 });
 
 test("an unfinished request head is closed after one minute", async (t) => {
-  const { client, clock } = await started(t);
+  const { client, ...server } = await started(t);
   client.socket.write(ASK);
   await client.answers(1);
   client.socket.write("GET /a HTTP/1.1\r\nHo");
-  await closedInTime(client, clock, 61_000);
+  await closedAfter(client, server, 60_000);
   assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further answer was sent");
 });
 
@@ -105,10 +115,10 @@ test("an unread body is skipped, unless it is large", async (t) => {
 });
 
 test("an idle connection is closed if the server has an idle timeout", async (t) => {
-  const { client, clock } = await started(t, undefined, { limits: { idleMs: 10_000 } });
+  const { client, ...server } = await started(t, undefined, { limits: { idleMs: 10_000 } });
   client.socket.write(ASK);
   await client.answers(1);
-  await closedInTime(client, clock, 5_000);
+  await closedAfter(client, server, 10_000);
   assert.equal(client.text.split("HTTP/1.1 ").length, 2, "no further answer was sent");
 });
 
@@ -127,7 +137,7 @@ test("a client that is still sending receives the rejection", async (t) => {
 });
 
 test("a handler gets an error for an unfinished body, and can answer", async (t) => {
-  const { client, clock } = await started(t, async (request) => {
+  const { client, ...server } = await started(t, async (request) => {
     const why = await request.body().then(
       () => "whole",
       (error: unknown) => (error as Error).name,
@@ -135,7 +145,7 @@ test("a handler gets an error for an unfinished body, and can answer", async (t)
     return plainAnswer(400, why);
   });
   client.socket.write("POST /a HTTP/1.1\r\nHost: b\r\nContent-Length: 5\r\n\r\nabc");
-  await closedInTime(client, clock, 61_000);
+  await closedAfter(client, server, 60_000);
   assert.match(client.text, /^HTTP\/1\.1 400 [^]*\r\n\r\nBodyStalled\n$/);
 });
 

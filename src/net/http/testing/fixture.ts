@@ -8,6 +8,8 @@ import { ManualClock } from "./manual-clock.js";
 export interface HttpFixture {
   readonly port: number;
   readonly clock: ManualClock;
+  /** The server's ends of the connections. */
+  readonly sockets: readonly net.Socket[];
 }
 
 export async function httpFixture(
@@ -19,10 +21,12 @@ export async function httpFixture(
   const table = new Map(Object.entries(handlers));
   const server = new HttpServer<StreamedAnswer>({ bodyBytesMax: 1_000, ...options }, { clock, table });
   const listener = net.createServer((socket) => server.accept(socket));
+  const sockets: net.Socket[] = [];
+  listener.on("connection", (socket) => sockets.push(socket));
   await once(listener.listen(0, "127.0.0.1"), "listening");
   t.after(async () => {
     server.destroy();
     await once(listener.close(), "close");
   });
-  return { port: (listener.address() as net.AddressInfo).port, clock };
+  return { port: (listener.address() as net.AddressInfo).port, clock, sockets };
 }

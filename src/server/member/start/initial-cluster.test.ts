@@ -9,8 +9,7 @@ import { timePassesUntil } from "../testing/fixture.js";
 const HOSTS: Readonly<Record<string, string>> = { a: "10.0.0.1", b: "10.0.0.2", six: "fd00::1" };
 
 /** Checks the flags of a member with these hosts in DNS; lookups of `slow` fail twice, those of `silent` never end. */
-async function checked(own: readonly string[], advertised: readonly string[]): Promise<number> {
-  const clock = new SimClock();
+async function checked(own: readonly string[], advertised: readonly string[], clock = new SimClock()): Promise<number> {
   let attempts = 0;
   const resolve = (host: string): Promise<string> => {
     if (host === "silent") return new Promise(() => undefined);
@@ -44,7 +43,10 @@ test("URLs with different addresses are rejected, and names that cannot be resol
     ["http://silent:1", "http://a:1", /failed to resolve "http:\/\/silent:1" \(timed out\)/],
   ];
   for (const [own, advertised, message] of refused) {
-    await assert.rejects(checked([own], [advertised]), { code: "OPTIONS_INVALID", message }, own);
+    const clock = new SimClock();
+    const began = clock.now();
+    await assert.rejects(checked([own], [advertised], clock), { code: "OPTIONS_INVALID", message }, own);
+    assert.equal(clock.now() - began, /gone|silent/.test(own) ? 30_000 : 0, own);
   }
   await assert.rejects(checked(["http://a:1"], ["http://a:1", "http://b:1"]), {
     message: /--initial-advertise-peer-urls has http:\/\/b:1 but missing from --initial-cluster=default=http:\/\/a:1/,

@@ -55,6 +55,16 @@ async function enableAuthentication(client: Client): Promise<void> {
 const raiseNoSpace = (client: Client): Promise<unknown> =>
   client.alarm({ action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE, memberID: 0n });
 
+/** Advances the cluster's clock until the condition holds, by at most `ms`. */
+async function within(
+  cluster: { advance(ms: number): Promise<void> },
+  ms: number,
+  holds: () => boolean,
+): Promise<void> {
+  for (let passed = 0; passed < ms && !holds(); passed += 100) await cluster.advance(100);
+  assert.ok(holds(), `not true after ${ms} ms: ${holds.toString()}`);
+}
+
 test("one endpoint leads to all members, everything is checked, and nothing is written", async (t) => {
   const cluster = await startCluster(3);
   t.after(() => cluster.stop());
@@ -62,7 +72,7 @@ test("one endpoint leads to all members, everything is checked, and nothing is w
   const { url } = cluster.leader;
   const client = clientOf(t, url);
   // The leader of a new cluster writes its version by itself.
-  while (cluster.leader.running!.member.cluster.clusterVersion() === undefined) await cluster.advance(100);
+  await within(cluster, 5_000, () => cluster.leader.running!.member.cluster.clusterVersion() !== undefined);
   const before = await client.status(url);
   const report = await examine([cluster.urls[1]!.replace("http://", "")]);
   assert.deepEqual([codesOf(report), gapsOf(report)], [[], []]);
@@ -92,7 +102,7 @@ test("without a quorum the survivor is found, also where nobody can log in", asy
   await first!.stop();
   await last!.stop();
   const user = { name: "root", password: "secret" };
-  while (survivor!.running!.member.leadership.leader !== 0n) await cluster.advance(1000);
+  await within(cluster, 5_000, () => survivor!.running!.member.leadership.leader === 0n);
   // Both would wait for a leader until their timeout.
   for (const method of ["Authenticate", "Range"]) cluster.refuseCalls(method);
   const report = await examine([survivor!.url], { user });

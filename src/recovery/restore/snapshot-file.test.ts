@@ -31,7 +31,7 @@ test("nothing is hashed when the check is skipped", async (t) => {
 
 for (const kind of ["read", "write", "datasync"] as const) {
   test(`a failed ${kind} fails the copy`, async (t) => {
-    for (const nth of [1, 2]) {
+    for (const nth of kind === "read" ? [1, 2, 3] : [1, 2]) {
       const disk = diskWithSnapshot(t);
       disk.fail({ kinds: [kind], nth, code: "DISK_IO" });
       await assert.rejects(copyDatabase({ disk, sha256 }, "/data/snapshot", "/data/db", true), { code: "DISK_IO" });

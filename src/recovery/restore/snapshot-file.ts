@@ -9,6 +9,7 @@
 import type { DetailParts } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import type { Disk, DiskFile } from "../../base/platform/index.js";
+import { HEAD_BYTES, maybePackedFault } from "../../storage/bolt/packed-file.js";
 import { RestoreError } from "./errors.js";
 
 const DIGEST_BYTES = 32;
@@ -40,6 +41,10 @@ export async function copyDatabase(
   }
   const from = await d.disk.open(source, "read");
   try {
+    const head = new Uint8Array(HEAD_BYTES);
+    from.readNow(head, 0);
+    const packed = maybePackedFault(head);
+    if (packed !== undefined) refuse(`${source}: ${packed}`);
     const size = await from.size();
     const hasDigest = size % SECTOR_BYTES === DIGEST_BYTES;
     if (!hasDigest && !skipHashCheck)

@@ -19,6 +19,7 @@ import {
   writePageHeader,
   type Meta,
 } from "./format.js";
+import { HEAD_BYTES, maybePackedFault } from "./packed-file.js";
 import { FreeList, freePagesBeside, PageSet } from "./free-list.js";
 import type { State } from "./transaction.js";
 import { fetchWhole, readSoon } from "./whole-page.js";
@@ -194,7 +195,10 @@ async function readMetas(
       const second = await readMetaAt(file, path, at);
       if (!(second instanceof BoltError) && second.pageSize === at) return { meta: second, damagedMeta: first };
     }
-    throw first;
+    const head = new Uint8Array(HEAD_BYTES);
+    await readSoon(file, head, 0);
+    const packed = maybePackedFault(head);
+    throw packed === undefined ? first : new BoltError("BOLT_INVALID_META", { path }, packed);
   }
   const second = await readMetaAt(file, path, first.pageSize);
   if (second instanceof BoltError) return { meta: first, damagedMeta: second };

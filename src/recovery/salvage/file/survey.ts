@@ -81,10 +81,8 @@ export async function survey(
   const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
   let scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
   if (age === "none" && scanned.orphans.length === 0) {
-    throw new SalvageError(
-      "SALVAGE_NOTHING",
-      `${file.path} has no readable page with keys: it is no database, or nothing is left of it`,
-    );
+    const why = file.maybePackedFault() ?? "it is no database, or nothing is left of it";
+    throw new SalvageError("SALVAGE_NOTHING", `${file.path} has no readable page with keys: ${why}`);
   }
   const last = lastRowOf(state);
   const end = last === undefined ? FIRST : after(last);

@@ -23,6 +23,7 @@ import {
   type Meta,
 } from "../format.js";
 import type { PageSet } from "../free-list.js";
+import { HEAD_BYTES, maybePackedFault } from "../packed-file.js";
 import { damage, parsePage, type Page, type PageOrigin } from "../page.js";
 import { readWhole } from "../whole-page.js";
 
@@ -66,6 +67,13 @@ export class DamagedFile {
     this.pages = marks.length > 0 ? Math.max(...marks) : Math.floor(fileBytes / this.pageSize);
     this.isTruncated = fileBytes < this.pages * this.pageSize;
     this.#room = new Uint8Array(ROOM_PAGES * this.pageSize);
+  }
+
+  /** What to do if the file is compressed or an archive. */
+  maybePackedFault(): string | undefined {
+    const head = new Uint8Array(HEAD_BYTES);
+    readOrNothing(this.#file, head, 0);
+    return maybePackedFault(head);
   }
 
   /** A branch or leaf, whose bytes are valid until the next page is read. */

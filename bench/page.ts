@@ -60,7 +60,7 @@ async function withPage(
 }
 
 async function go(page: Page, url: string, ready: string): Promise<void> {
-  await page.send("Page.navigate", { url });
+  await page.goto(url);
   await page.until(ready);
 }
 
@@ -100,7 +100,7 @@ async function measure(servers: TestServers, browser: Chromium, binary: ServerBi
   }
 }
 
-const browser = Chromium.start();
+const browser = await Chromium.start();
 try {
   for (const binary of BINARIES) await TestServers.with((servers) => measure(servers, browser, binary));
 } finally {

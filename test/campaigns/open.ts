@@ -60,7 +60,7 @@ async function timeOf(page: Page, address: string, ready: string): Promise<numbe
 
 const idOf = (key: string): string => Buffer.from(key).toString("base64url");
 const folder = mkdtempSync(join(tmpdir(), "walnut-open-"));
-const browser = Chromium.start();
+const browser = await Chromium.start();
 try {
   const path = join(folder, "data");
   const walnut = await startMember(path);

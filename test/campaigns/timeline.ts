@@ -73,7 +73,7 @@ await TestServers.with(async (servers) => {
   const server = await servers.start(binary, await servers.memberConfig(), { flags: ["--unsafe-no-fsync"] });
   const { dataDir } = server.memberConfig;
   await fill(server.address);
-  const browser = Chromium.start();
+  const browser = await Chromium.start();
   try {
     await (await browser.open("about:blank")).until("document.body"); // its start is not measured
     await measure(browser, "running server", `--endpoints=${server.address}`);

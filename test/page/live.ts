@@ -16,7 +16,7 @@ import { Chromium } from "./chromium.js";
 import { checkHarmless, checkWidths, has, idOf } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
-const browser = Chromium.start();
+const browser = await Chromium.start();
 after(() => browser.close());
 
 const ANSWERING = "document.querySelectorAll('.members .size .meter').length";

@@ -27,7 +27,7 @@ import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-page-"));
 const pictures = process.env["WALNUT_SCREENSHOTS"];
-const browser = Chromium.start();
+const browser = await Chromium.start();
 after(async () => {
   await browser.close();
   rmSync(folder, { recursive: true });

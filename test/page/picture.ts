@@ -100,7 +100,7 @@ async function save(page: Page, name: string, action: string, ready: string): Pr
 }
 
 async function withPage(source: string, work: (page: Page) => Promise<void>): Promise<void> {
-  const [browser, open] = [Chromium.start(), await startOpen(source)];
+  const [browser, open] = [await Chromium.start(), await startOpen(source)];
   try {
     const page = await browser.open(open.url);
     await page.send("Emulation.setScrollbarsHidden", { hidden: true });

@@ -30,7 +30,7 @@ import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-timeline-"));
 const pictures = process.env["WALNUT_SCREENSHOTS"];
-const browser = Chromium.start();
+const browser = await Chromium.start();
 after(async () => {
   await browser.close();
   rmSync(folder, { recursive: true });
@@ -91,7 +91,7 @@ class Timeline {
   }
 
   async press(key: keyof typeof KEY_CODES, modifiers = 0): Promise<void> {
-    for (const type of ["rawKeyDown", "keyUp"]) {
+    for (const type of ["rawKeyDown", "keyUp"] as const) {
       await this.page.send("Input.dispatchKeyEvent", {
         type,
         key,

@@ -13,7 +13,7 @@ import { Chromium } from "./chromium.js";
 import { checkHarmless, checkWidths, has } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
-const browser = Chromium.start();
+const browser = await Chromium.start();
 after(() => browser.close());
 
 const TABS = "[...document.querySelectorAll('#views a')].map((a) => a.textContent).join()";

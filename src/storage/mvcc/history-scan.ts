@@ -145,6 +145,8 @@ export interface HistoryScanOptions {
   /** The compact revision at a time when the history to read was still complete. */
   readonly compactRevision: number;
   readonly limits: WatchLimits;
+  /** Changes after which the scan ends, if it has found few events; by default those of one step. */
+  readonly rowsMax?: number;
 }
 
 export class HistoryScan {
@@ -160,7 +162,7 @@ export class HistoryScan {
   /** The next change to read. */
   #main: number;
   #sub = 0;
-  #hasPaused = false;
+  #rowsLeft: number;
   /** Steps in a row that have ended with a miss before their first change. */
   #misses = 0;
   /** The first revision that was not read completely. */
@@ -182,6 +184,7 @@ export class HistoryScan {
     this.#batches = batches;
     this.#options = options;
     this.#main = options.from;
+    this.#rowsLeft = options.rowsMax ?? options.limits.scanRowsMax;
     this.#findPrevious = (key, revision) => history.pairBefore(key, revision, options.compactRevision);
   }
 
@@ -216,7 +219,7 @@ export class HistoryScan {
       const isLast = attempt(() => this.#readStep(), this.#misses);
       if (isLast === true) return this.#reached;
       // What was found before a miss is sent at the end of its revision.
-      this.#hasPaused ||= this.#rows > 0;
+      this.#rowsLeft = isLast instanceof PageMiss && this.#rows > 0 ? 0 : this.#rowsLeft - this.#rows;
       this.#misses = this.#rows > 0 ? 0 : this.#misses + 1;
       yield isLast instanceof PageMiss ? this.#fetchAhead(isLast) : undefined;
     }
@@ -261,10 +264,9 @@ export class HistoryScan {
           }
           this.#main = revision;
           this.#sub = sub;
-        } else if (this.#isStepOver) {
-          isPaused = true;
-          return false;
-        }
+          isPaused = this.#rows >= this.#options.limits.scanRowsMax;
+        } else isPaused = this.#isStepOver;
+        if (isPaused) return false;
         this.#find(revision, deleted, value, start, end);
         this.#rows++;
         this.#sub = sub + 1;
@@ -287,8 +289,7 @@ export class HistoryScan {
   /** Whether there are enough events for one turn. */
   get #isEnough(): boolean {
     return (
-      this.#hasPaused ||
-      this.#rows >= this.#options.limits.scanRowsMax ||
+      this.#rows >= this.#rowsLeft ||
       this.#deliveries >= this.#options.limits.deliveriesPerTurnMax ||
       this.#bytes >= WATCH_RESPONSE_BYTES_MAX ||
       this.#sentBytes >= this.#sentBytesMax

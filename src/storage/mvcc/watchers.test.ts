@@ -935,3 +935,14 @@ test("thousands of watchers that resume on keys of their own share one pass over
   catchUp(watchers);
   assert.deepEqual([watchers.unsyncedCount, visits.mock.callCount()], [0, 1]);
 });
+
+test("thousands of watchers that resume on one key get its few changes together", async (t) => {
+  const s = await storeFixture(t);
+  for (let number = 1; number <= 4_000; number++) s.put(number % 1_000 === 0 ? "shared" : "other");
+  const watchers = watchersOf(s.store);
+  const seen = new Recorder();
+  for (let i = 0; i < 2_000; i++) watch(watchers, one("shared"), seen, { startRevision: 2 + i });
+  catchUp(watchers);
+  assert.equal(watchers.eventCount, 7_000);
+  assert.ok(seen.notifications.length < 3_000, `${seen.notifications.length} responses`);
+});

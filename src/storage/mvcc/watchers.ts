@@ -62,6 +62,8 @@ const LIMITS: WatchLimits = {
 /** The most queued watchers that one scan serves. The lower limit is for those that share a key or watch a range, which multiply each change. */
 const EXAMINED_PER_SCAN_MAX = 8_192;
 const SHARING_PER_SCAN_MAX = 512;
+/** Changes that a scan may read for each examined watcher, so that choosing the watchers does not cost more than reading. */
+const ROWS_PER_EXAMINED = 4;
 
 /** Stalled watchers of one receiver that return to the queue together. */
 const REQUEUED_MAX = 32;
@@ -540,7 +542,9 @@ export class Watchers implements Observer {
   /** Reads the history for some watchers of the queue. */
   *#serveQueue(store: WatchedStore): Steps<void> {
     const compacted: Watcher[] = [];
-    const chosen = this.#choose(store, compacted);
+    const examined = Math.min(this.#queue.size, EXAMINED_PER_SCAN_MAX);
+    const rowsMax = Math.max(this.#limits.scanRowsMax, ROWS_PER_EXAMINED * examined);
+    const chosen = this.#choose(store, compacted, rowsMax);
     this.#scanLeader = chosen[0];
     for (const watcher of compacted) {
       // A notification of another watcher may have cancelled it.
@@ -551,7 +555,7 @@ export class Watchers implements Observer {
     const release = store.hold(Math.max(1, from - 1)); // before the first pause
     try {
       const batches = yield* batchesOf(chosen);
-      const scan = new HistoryScan(store, batches, { from, compactRevision, limits: this.#limits });
+      const scan = new HistoryScan(store, batches, { from, compactRevision, limits: this.#limits, rowsMax });
       yield* this.#sendFound(store, batches, yield* scan.read());
     } finally {
       release();
@@ -629,7 +633,7 @@ export class Watchers implements Observer {
    * Selects the watchers for the next scan, which begins at the next revision of the first one. Watchers whose history is compacted have ended
    * and are added to `compacted`.
    */
-  #choose(store: WatchedStore, compacted: Watcher[]): Watcher[] {
+  #choose(store: WatchedStore, compacted: Watcher[], rowsMax: number): Watcher[] {
     const ready: Watcher[] = [];
     let examined = 0;
     for (const watcher of this.#queue) {
@@ -648,15 +652,20 @@ export class Watchers implements Observer {
     const chosen = [first];
     const keys = new Set([first.span.key]);
     let sharing = 1;
-    for (const watcher of ready) {
-      const ahead = watcher.next - first.next;
-      if (watcher === first || ahead < 0 || ahead > this.#limits.scanRowsMax) continue;
-      const { key, end } = watcher.span;
-      if (end === undefined && !keys.has(key)) keys.add(key);
-      else if (++sharing > SHARING_PER_SCAN_MAX) continue;
-      chosen.push(watcher);
-    }
+    const takeAlong = (aheadMin: number, aheadMax: number): void => {
+      for (const watcher of ready) {
+        const ahead = watcher.next - first.next;
+        if (watcher === first || ahead < aheadMin || ahead > aheadMax) continue;
+        const { key, end } = watcher.span;
+        if (end === undefined && !keys.has(key)) keys.add(key);
+        else if (++sharing > SHARING_PER_SCAN_MAX) continue;
+        chosen.push(watcher);
+      }
+    };
+    takeAlong(0, this.#limits.scanRowsMax);
     if (!this.#isOldestNext) this.#queue.moveToEnd(chosen);
+    // The scan may end before it reaches these, so they keep their places in the queue.
+    takeAlong(this.#limits.scanRowsMax + 1, rowsMax);
     this.#isOldestNext = first !== oldest;
     return chosen;
   }

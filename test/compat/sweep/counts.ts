@@ -289,9 +289,10 @@ function watching(name: string, make: (i: number, revision: number) => Message, 
   });
 }
 
-/** A hundred watchers of quiet keys resume in a history of n revisions. */
-function resuming(name: string, count: number, start: (i: number, n: number) => number): Work {
-  return counted(`watchers: ${name}`, count, async (n, { admin }) => {
+/** Watchers of a hundred quiet keys resume in a history of n revisions. */
+function resuming(name: string, count: number, watchersFor: (scene: Scene) => number): Work {
+  return counted(`watchers: ${name}`, count, async (n, scene) => {
+    const { admin } = scene;
     const first = revisionIn(await admin.must("Range", ALL)) + 1;
     await mustAll(
       admin,
@@ -299,8 +300,11 @@ function resuming(name: string, count: number, start: (i: number, n: number) => 
       times(n, () => ({ success: times(3, (i) => put(1e6 + i)) })),
     );
     await stock(admin, 100);
-    const creations = times(100, (i) => ({ key: key(i), start_revision: first + start(i, n) }));
-    return async (caller) => (await Watchers.create(caller, creations)).events(100);
+    const creations = times(watchersFor(scene), (i) => ({
+      key: key(i % 100),
+      start_revision: first + ((7_919 * i) % n),
+    }));
+    return async (caller) => (await Watchers.create(caller, creations)).events(creations.length);
   });
 }
 
@@ -317,7 +321,8 @@ const WATCHERS = [
     }),
     0,
   ),
-  resuming("behind at different revisions", 2_000, (i, n) => Math.floor((((37 * i) % 100) * n) / 100)),
+  resuming("behind at different revisions", 2_000, () => 100),
+  resuming("behind on shared keys", 2_000, (scene) => scene.scale * watchers(scene)),
   counted("watchers: behind at one large revision", watchers, async (n, { admin }) => {
     const start_revision = (await stock(admin, n)) + 1;
     await admin.must("DeleteRange", ALL);

@@ -104,3 +104,14 @@ test("a start says once that a limit is too small, or too small for the data", (
     assert.deepEqual(process.warnings, expected);
   }
 });
+
+test("garbage that grows by 6 GB a second is collected before it reaches any limit", () => {
+  for (const limit of [512, 1024, 16_384]) {
+    const process = new GuardedProcess(limit);
+    for (let ms = 0; ms < 10_000; ms++) {
+      process.garbage += 6;
+      assert.ok(process.live + process.garbage < limit, `${limit} MiB after ${ms} ms`);
+      process.clock.advance(1);
+    }
+  }
+});

@@ -11,7 +11,8 @@ import { mebibytes } from "../../../base/units.js";
 import type { MemoryLimit } from "./limit.js";
 import { hasRoom, LIMIT_BYTES_MIN, type MemorySizes, sizesFor, suggestedLimit } from "./sizes.js";
 
-/** Short enough that a load cannot fill the last quarter of a limit between two checks. */
+/** No load takes this much memory in this time. A check is due before the room below the limit could be gone. */
+const GROWTH_BYTES_MAX = LIMIT_BYTES_MIN / 4;
 const CHECK_MS = 20;
 const WARNING_PAUSE_MS = 60_000;
 /** Growth between two collections, as a share of the limit: memory that is in use must not be searched for garbage again and again. */
@@ -82,8 +83,8 @@ export class MemoryGuard {
 
   #check(): void {
     const { clock } = this.#d;
-    clock.after(CHECK_MS, () => this.#check());
     const before = this.#d.residentBytes();
+    clock.after(CHECK_MS * Math.max(1, (this.#limit.bytes - before) / GROWTH_BYTES_MAX), () => this.#check());
     this.#lowBytes = Math.min(this.#lowBytes, before);
     const { collectBytes, warnBytes } = this.sizes;
     const hasGrown = before >= this.#lowBytes + this.#limit.bytes * GROWTH_SHARE;

@@ -4,9 +4,14 @@ import { clearTimeout, monotonicNow, nextTurn, setTimeout, wallNow } from "./rea
 
 /** Node's timers have 32 bits; longer delays are split. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
+/** Timers whose interval is a multiple of this are due together, because waking the thread costs more than most of them do. */
+const BEAT_MS = 100;
 
 /** Node's clock and timers. */
 export class NodeClock implements Clock {
+  /** Random, because members that tick at the same moments would split their votes more often. */
+  readonly #beatAt = -BEAT_MS * Math.random();
+
   now(): number {
     return monotonicNow();
   }
@@ -28,7 +33,7 @@ export class NodeClock implements Clock {
 
   /** Does not use `setInterval`, which measures each interval from the end of the previous call, so that delays add up. */
   every(intervalMs: number, run: () => void): Timer {
-    let due = this.now() + intervalMs;
+    let due = (intervalMs % BEAT_MS === 0 ? nextDue(this.#beatAt, this.now(), BEAT_MS) : this.now()) + intervalMs;
     let timer: Timer;
     const sleep = (): void => {
       timer = this.after(Math.ceil(due - this.now()), () => {

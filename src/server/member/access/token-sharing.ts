@@ -175,6 +175,7 @@ export class TokenSharing {
     if (used.length < DIGESTS_MAX) this.#usedAfter = this.#d.clock.wallNow();
     const links = this.#sharingLinks();
     const round = this.#next;
+    if (used.length + round.wanted.size === 0 && !links.some(({ wantsAll }) => wantsAll)) return;
     this.#next = new Round();
     round.sentAtTick = this.#ticks;
     round.hasResponse = this.#links.some(({ isAbsent }) => isAbsent);

@@ -46,7 +46,12 @@ export interface SourceStatus {
   readonly takesOver?: readonly string[] | undefined;
   /** Size of `db`. */
   readonly databaseBytes: number;
+  /** If this status has waited for news: the last time without any, in milliseconds since 1970. */
+  readonly quietAt?: number;
 }
+
+/** What the writer has dealt with. Another role or a later entry is news. */
+export type Handled = Pick<SourceStatus, "role" | "appliedIndex">;
 
 /** The response to HashKV for the newest revision. */
 export interface KeysHash {
@@ -61,8 +66,9 @@ export interface BackupSource {
   /** Absolute paths. A restore leaves a note in `memberDir`, which lets the cluster continue the backup that it came from. */
   readonly walDir: string;
   readonly memberDir: string;
-  /** Called several times a second. */
-  status(): Promise<SourceStatus>;
+  /** Called several times a second. With `handled`, it may wait up to a second for news. */
+  status(handled?: Handled): Promise<SourceStatus>;
+  hasNews?(handled: Handled): boolean;
   /** `db` in parts, which are valid until the next one is requested. Its SHA-256 may follow as a part of its own. */
   snapshot(): AsyncIterable<Uint8Array>;
   hash(): Promise<KeysHash>;

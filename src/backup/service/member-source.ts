@@ -28,6 +28,7 @@ export function sourceOfMember(
   return {
     walDir,
     memberDir,
+    hasNews: ({ role, appliedIndex }) => roleOf(member) !== role || member.observe().appliedIndex > appliedIndex,
     status: () => {
       const { appliedIndex, appliedTerm, revision } = member.observe();
       const end = member.files.logEnd();

@@ -102,7 +102,7 @@ export class BackupThread {
         backupHeaps.set(this, heapBytes);
         this.#owner.onReport(state, keyIds);
       },
-      status: (source) => this.#lent(source).status(),
+      status: (source, handled) => this.#lent(source).status(handled),
       hash: (source) => this.#lent(source).source.hash(),
       nextPart: (source, snapshot) => this.#lent(source).nextPart(snapshot),
       release: (source, snapshot) => this.#sources.get(source)?.release(snapshot),

@@ -5,9 +5,10 @@ import type {
   BackupSetup,
   BackupSource,
   BackupState,
+  Handled,
   KeysHash,
   SourceStatus,
-} from "../../service/index.js";
+} from "../../service/contract.js";
 
 export type SourcePaths = Pick<BackupSource, "walDir" | "memberDir">;
 
@@ -27,7 +28,7 @@ export interface MemberCalls {
   log(line: LogLine): void;
   /** @param state undefined until the backup is first used */
   report(state: BackupState | undefined, keyIds?: readonly string[], heapBytes?: number): void;
-  status(source: number): Promise<SourceStatus>;
+  status(source: number, handled?: Handled): Promise<SourceStatus>;
   hash(source: number): Promise<KeysHash>;
   /** The first call with a number begins that snapshot. Undefined at its end. */
   nextPart(source: number, snapshot: number): Promise<Uint8Array | undefined>;

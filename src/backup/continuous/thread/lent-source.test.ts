@@ -1,24 +1,30 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { Clock } from "../../../base/platform/index.js";
-import type { BackupSource, UploadRole, SourceStatus } from "../../service/index.js";
+import { SimClock } from "../../../../sim/clock.js";
+import type { BackupSource, SourceStatus } from "../../service/index.js";
 import { LentSource } from "./lent-source.js";
 
-test("a follower's status is held back until its role changes, a second has passed, or the member stops", async () => {
-  let looks = 0;
-  let roleAt = (_look: number): UploadRole => "none";
-  const source = { status: () => Promise.resolve({ role: roleAt(++looks) } as SourceStatus) } as BackupSource;
-  const clock = { after: (_ms, run) => (run(), { cancel: () => undefined }) } as Clock;
-  const lent = new LentSource(source, clock);
-  const next = async () => {
-    looks = 0;
-    return [(await lent.status()).role, looks];
+test("a status waits for news for less than a second, tells the last time without any, and never delays a stop", async () => {
+  const waitOf = async (newsAt: number, stopAt = Infinity) => {
+    const clock = new SimClock();
+    const began = clock.wallNow();
+    const now = () => clock.wallNow() - began;
+    const source: Partial<BackupSource> = {
+      status: () => Promise.resolve({} as SourceStatus),
+      hasNews: () => now() >= newsAt,
+    };
+    const lent = new LentSource(source as BackupSource, clock);
+    const times = lent
+      .status({ role: "leader", appliedIndex: 5 })
+      .then(({ quietAt }) => [now(), quietAt && quietAt - began]);
+    for (; now() < 2_000; clock.advance(50)) {
+      if (now() === stopAt) lent.onEnding();
+      await new Promise(setImmediate);
+    }
+    return times;
   };
-  assert.deepEqual(await next(), ["none", 1]);
-  assert.deepEqual(await next(), ["none", 8]);
-  roleAt = (look) => (look < 3 ? "none" : "stand-in");
-  assert.deepEqual(await next(), ["stand-in", 3]);
-  assert.deepEqual(await next(), ["none", 1]);
-  lent.onEnding();
-  assert.deepEqual(await next(), ["none", 1]);
+  assert.deepEqual(await waitOf(0), [0, undefined]);
+  assert.deepEqual(await waitOf(250), [300, 200]);
+  assert.deepEqual(await waitOf(Infinity), [800, 800]);
+  assert.deepEqual(await waitOf(Infinity, 150), [150, 150]);
 });

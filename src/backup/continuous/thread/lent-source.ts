@@ -1,37 +1,42 @@
 /** In the member's thread: a source while the backup's thread uses it. A snapshot that stayed open would keep `db` from reusing its free space. */
-import type { Clock } from "../../../base/platform/index.js";
-import type { BackupSource, SourceStatus } from "../../service/index.js";
+import type { Clock, Timer } from "../../../base/platform/index.js";
+import type { BackupSource, Handled, SourceStatus } from "../../service/contract.js";
 
-/** A follower's status is held back for up to this many pauses. Reading it is cheap, but a message between the threads is not. */
-const HELD_PAUSES = 7;
-const PAUSE_MS = 125;
+/** A status waits for news for up to this many looks. A look is cheap, but a message between the threads is not. */
+const LOOKS_MAX = 8;
+const LOOK_MS = 100;
 
 export class LentSource {
   readonly source: BackupSource;
   readonly #clock: Clock;
   readonly #snapshots = new Map<number, AsyncIterator<Uint8Array>>();
-  #hadNoRole = false;
+  readonly #looks: Timer;
+  #onLook: (() => void) | undefined;
   #isEnding = false;
 
   constructor(source: BackupSource, clock: Clock) {
     this.source = source;
     this.#clock = clock;
+    this.#looks = clock.every(LOOK_MS, () => this.#onLook?.());
   }
 
-  /** Returns as soon as the member has an upload role, and otherwise about once a second. */
-  async status(): Promise<SourceStatus> {
-    for (let pauses = 0; ; pauses++) {
-      const status = await this.source.status();
-      const isHeld = status.role === "none" && this.#hadNoRole && pauses < HELD_PAUSES && !this.#isEnding;
-      this.#hadNoRole = status.role === "none";
-      if (!isHeld) return status;
-      await new Promise<void>((resolve) => void this.#clock.after(PAUSE_MS, resolve));
+  /** Only one call at a time may have `handled`. */
+  async status(handled?: Handled): Promise<SourceStatus> {
+    let quietAt = 0;
+    for (let left = LOOKS_MAX; handled !== undefined && this.source.hasNews?.(handled) === false; left--) {
+      quietAt = Math.floor(this.#clock.wallNow());
+      if (left === 0 || this.#isEnding) break;
+      await new Promise<void>((resolve) => (this.#onLook = resolve));
+      this.#onLook = undefined;
     }
+    return { ...(await this.source.status()), ...(quietAt > 0 && { quietAt }) };
   }
 
   /** The last upload must not wait for a status. */
   onEnding(): void {
     this.#isEnding = true;
+    this.#looks.cancel();
+    this.#onLook?.();
   }
 
   /** Returns a copy of the next part, which can be transferred to the other thread. */
@@ -49,6 +54,7 @@ export class LentSource {
   }
 
   releaseAll(): void {
+    this.onEnding();
     for (const snapshot of this.#snapshots.keys()) this.release(snapshot);
   }
 }

@@ -17,7 +17,7 @@ import { type BackupCalls, type Forwarded, type MemberCalls, type SourcePaths } 
 import { Link } from "./link.js";
 import { QueuedDisk } from "./queued-disk.js";
 
-/** Time between two reports of the state, which also show that this thread is alive. A follower asks for the status about once a second. */
+/** Time between two reports of the state, which also show that this thread is alive. An idle writer asks for the status about once a second. */
 const REPORT_MS_MIN = 240;
 const REPORT_MS_MAX = 1250;
 
@@ -81,10 +81,10 @@ class Service implements BackupCalls {
     let role: UploadRole | undefined;
     this.#backup.follow({
       ...paths,
-      status: async () => {
+      status: async (handled) => {
         // Waking the two threads costs more than a report, so it travels with this call.
-        if (this.#clock.now() - this.#reportedAt >= REPORT_MS_MIN) this.#report();
-        const status = await this.#member.call("status", source);
+        if (handled !== undefined || this.#clock.now() - this.#reportedAt >= REPORT_MS_MIN) this.#report();
+        const status = await this.#member.call("status", source, handled);
         if (status.role !== role) this.#reportedAt = -Infinity;
         role = status.role;
         return status;

@@ -25,11 +25,15 @@ function makeSetup(): BackupSetup & { readonly folder: string } {
 
 /** Pauses are short, and the checks of the thread are made by the test. */
 class TestClock extends NodeClock {
-  check = (): void => undefined;
+  readonly #runs = new Set<() => void>();
+
+  check(): void {
+    for (const run of this.#runs) run();
+  }
 
   override every(_intervalMs: number, run: () => void): ReturnType<Clock["every"]> {
-    this.check = run;
-    return { cancel: () => undefined };
+    this.#runs.add(run);
+    return { cancel: () => void this.#runs.delete(run) };
   }
 
   override after(delayMs: number, run: () => void, holds?: "process"): ReturnType<Clock["after"]> {

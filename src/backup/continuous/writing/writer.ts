@@ -12,6 +12,7 @@ import {
   type UploadRole,
   type SourceStatus,
 } from "../../service/index.js";
+import type { Handled } from "../../service/contract.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { Owner, OwnerProbe } from "../owner-check.js";
@@ -206,7 +207,7 @@ export class Writer implements ChainHolder {
     const { options, tasks } = this.#d;
     for (; !this.#isStopping; await this.#pacer.pause(TICK * options.uploadMs)) {
       try {
-        this.#onTick(await this.#look());
+        this.#onTick(await this.#look(this.#maybeHandled()));
       } catch (error) {
         this.#mustAttach = true; // so that the next attempt ends the problem, even without a new entry
         tasks.fail("log", error);
@@ -214,10 +215,21 @@ export class Writer implements ChainHolder {
     }
   }
 
-  async #look(): Promise<SourceStatus> {
+  /** Undefined while there is something to do. A follower's entries are its leader's task. */
+  #maybeHandled(): Handled | undefined {
+    const { role, appliedIndex = 0 } = this.#status ?? {};
+    if (role === "none") return { role, appliedIndex: Infinity };
+    const isStored = !this.#mustAttach && this.chain?.head.position.index === appliedIndex;
+    return role === "leader" && isStored ? { role, appliedIndex } : undefined;
+  }
+
+  async #look(handled?: Handled): Promise<SourceStatus> {
     const { clock, source } = this.#d;
-    const askedAt = Math.floor(clock.wallNow());
-    const status = await source.status();
+    const calledAt = Math.floor(clock.wallNow());
+    const status = await source.status(handled);
+    const askedAt = status.quietAt ?? calledAt;
+    if (handled?.role === "leader" && status.quietAt !== undefined)
+      this.#arrivals.note(handled.appliedIndex, askedAt, askedAt);
     const before = this.#status;
     this.#status = status;
     this.#d.onCluster(status.clusterId);

@@ -42,7 +42,7 @@ import { Run, type Ports } from "./run.js";
 import { completeSetAside } from "./set-aside.js";
 import { setAsideWhenSafe } from "./set-aside-when-safe.js";
 import { readRootPassword } from "./setting-files.js";
-import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
+import { checkSettings, timingOf, type AutopilotSettings, type Timing } from "./settings.js";
 import { SpacePart } from "./space/space-part.js";
 import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";
 
@@ -56,6 +56,8 @@ export interface AutopilotDependencies {
   readonly reopen: () => Promise<Ports>;
   /** Called when a member that has served ends for a reason that autopilot cannot fix. Its ports are closed by then. */
   readonly onFailure: (error: unknown) => void;
+  /** Replaces times that follow from the election timeout. */
+  readonly timing?: Partial<Timing>;
 }
 
 export class Autopilot {
@@ -156,7 +158,8 @@ export class Autopilot {
     const isLeftOver =
       settings.parts.includes("members") && (await Notes.read(platform, options.dataDir)).content.isForceFlagSpent;
     if (options.forceNewCluster && !isLeftOver) orders.force = "flag";
-    const context = { platform, settings, options, timing: timingOf(options), journal, orders, lists, backup };
+    const timing = { ...timingOf(options), ...this.#d.timing };
+    const context = { platform, settings, options, timing, journal, orders, lists, backup };
     if (settings.parts.includes("repair")) this.#repairs = new Repairs(context, this.#d.loadDoctor);
     return context;
   }

@@ -31,5 +31,7 @@ export interface RunningPart {
    * @throws CodedError for an action that failed, which is logged; the next round decides again
    */
   onRound(answers: readonly Answer[], all: readonly Answer[]): Promise<boolean>;
+  /** Whether work in the background needs further rounds, even in an idle cluster. */
+  readonly hasWork?: boolean;
   stop?(): void;
 }

@@ -41,6 +41,8 @@ export interface Timing {
   readonly catchUpMs: number;
   /** Shortest pause between two passes over the files, and between two comparisons of hashes. */
   readonly checkMs: number;
+  /** The same while all is well. */
+  readonly calmCheckMs: number;
   /** Time to wait for the hash of another member. */
   readonly hashMs: number;
 }
@@ -56,6 +58,7 @@ export function timingOf({ electionMs }: Pick<MemberOptions, "electionMs">): Tim
     givenUpMs: 10 * electionMs,
     catchUpMs: 300 * electionMs,
     checkMs: 20 * electionMs,
+    calmCheckMs: 300 * electionMs,
     hashMs: 120 * electionMs,
   };
 }

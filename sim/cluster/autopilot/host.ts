@@ -16,6 +16,7 @@ import { autopilotDoctor } from "../../../src/autopilot/repair/examine.js";
 import type { CrashMode, DiskOperation } from "../../disk-state.js";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
 import { peerUrlOf } from "../peer-transport.js";
+import { timingOf } from "../../../src/autopilot/settings.js";
 import type { PilotPlan } from "./plan.js";
 import type { Questions } from "./questions.js";
 
@@ -39,7 +40,7 @@ export interface HostEvents {
 }
 
 export interface HostEnvironment extends MachineEnvironment {
-  readonly plan: Pick<PilotPlan, "parts" | "options" | "hasSeparateLog">;
+  readonly plan: Pick<PilotPlan, "parts" | "options" | "hasSeparateLog" | "hasRareChecks">;
   readonly questions: Questions<Host>;
   readonly events: HostEvents;
   /** The backup of a new process. */
@@ -144,7 +145,7 @@ export class Host {
       return;
     }
     const { platform } = spawned;
-    const { parts } = this.#environment.plan;
+    const { parts, hasRareChecks } = this.#environment.plan;
     const files = {
       membersFile: parts.includes("members") && this.hasMembersFile ? MEMBERS_FILE : undefined,
       rootPasswordFile: PASSWORD_FILE,
@@ -157,6 +158,7 @@ export class Host {
       loadDoctor: () => Promise.resolve(autopilotDoctor),
       reopen: () => Promise.resolve(this.#openPorts(spawned)),
       onFailure: exit,
+      timing: hasRareChecks === true ? {} : { calmCheckMs: timingOf(options).checkMs },
     })
       .start(ports)
       .catch(exit);

@@ -57,6 +57,8 @@ export interface PilotPlan {
   readonly chaosMs: number;
   /** Whether a majority is wiped or damaged at the end, or CORRUPT is raised. */
   readonly endsInDisaster: boolean;
+  /** Whether healthy members check their data as rarely as real ones. Otherwise they do so often enough for checks to meet faults. */
+  readonly hasRareChecks?: boolean;
   /** Set if the quota is small. */
   readonly space?: SpacePlan;
 }

@@ -1,4 +1,4 @@
-/** Compares the keys of a running member with those of the others: after its start, after a CORRUPT alarm, and at intervals. */
+/** Compares the keys of a running member with those of the others: after its start, an election or a CORRUPT alarm, and at intervals. */
 import { kibibytes } from "../../base/units.js";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
@@ -24,6 +24,8 @@ export class Comparisons {
   #retries = 0;
   /** The alarms at the last comparison. */
   #alarms = "";
+  /** When the leader of the last comparison was elected. */
+  #leaderSince: number | undefined;
   /** The result of the last conclusive comparison. The member acts only if two comparisons in a row agree. */
   #last: Comparison["kind"] | undefined;
   #undecidedSince: number | undefined;
@@ -33,6 +35,11 @@ export class Comparisons {
     this.#member = member;
   }
 
+  /** Whether the last comparison has left nothing to do. */
+  get isSettled(): boolean {
+    return this.#retries === 0;
+  }
+
   async onRound(answers: readonly Answer[]): Promise<void> {
     const { platform, journal } = this.#run.context;
     const { steering, leadership } = this.#member;
@@ -40,6 +47,7 @@ export class Comparisons {
     if (alarms !== this.#alarms) [this.#alarms, this.#endedAt, this.#retries] = [alarms, Number.NEGATIVE_INFINITY, 0];
     if (steering.members().length < 2) return journal.onWait("repair", undefined);
     if (!leadership.hasLeader || platform.clock.now() - this.#endedAt < this.#pauseMs()) return;
+    this.#leaderSince = leadership.since;
     const decision = await this.#compare(answers);
     this.#endedAt = platform.clock.now();
     this.#retries = decision === undefined ? 0 : this.#retries + 1;
@@ -56,10 +64,11 @@ export class Comparisons {
 
   #pauseMs(): number {
     const { timing } = this.#run.context;
-    const { maintenance, steering } = this.#member;
+    const { maintenance, steering, leadership } = this.#member;
     const hashedBytes = maintenance.status().dbSizeInUse * steering.members().length;
     const intervalMs = Math.max(timing.checkMs, (1000 * hashedBytes) / HASH_RATE);
-    return this.#retries === 0 ? intervalMs : Math.min(intervalMs, timing.busyRoundMs * 2 ** this.#retries);
+    if (this.#retries > 0) return Math.min(intervalMs, timing.busyRoundMs * 2 ** this.#retries);
+    return leadership.since === this.#leaderSince ? Math.max(intervalMs, timing.calmCheckMs) : intervalMs;
   }
 
   #corruptAlarms(): bigint[] {

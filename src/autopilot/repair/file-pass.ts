@@ -71,7 +71,7 @@ export class FilePass {
       this.findings = { unreadable: error.detail };
     }
     this.#ended++;
-    this.#dueAt = platform.clock.now() + timing.checkMs;
+    this.#dueAt = platform.clock.now() + (this.isDamaged ? timing.checkMs : timing.calmCheckMs);
     this.onRound();
   }
 }

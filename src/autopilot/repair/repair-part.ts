@@ -28,6 +28,10 @@ export class RepairPart implements RunningPart {
       Promise.resolve(check === undefined ? undefined : { files: this.#pass.answer(check) });
   }
 
+  get hasWork(): boolean {
+    return this.#pass.isDamaged || !this.#comparisons.isSettled;
+  }
+
   onRound(answers: readonly Answer[]): Promise<boolean> {
     this.#pass.onRound();
     this.#sender.onRound(answers);

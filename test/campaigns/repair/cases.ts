@@ -34,7 +34,7 @@ export interface Outcome {
 }
 
 /** Time in which a running member has read its small files once more. */
-const PASS_MS = 1.5 * timingOf({ electionMs: ELECTION_MS }).checkMs;
+const PASS_MS = 1.1 * timingOf({ electionMs: ELECTION_MS }).calmCheckMs;
 
 /** Undefined if the case can be run. */
 export function whyImpossible({ kind, isRunning }: Pick<Case, "kind" | "isRunning">): string | undefined {

@@ -65,7 +65,7 @@ export class Caller {
 
   /** Sends all messages at once. The last response is always an error, which says how the call ended. */
   open(call: Call, messages: readonly Message[], receive: Receive): void {
-    if (this.protocol === "grpc") return this.#grpc(call, messages, receive);
+    if (this.protocol === "grpc") return void this.stream(call, messages, receive);
     const [path, name] = SIGNATURES[call];
     const bodies = messages.map((message) => Buffer.from(toJson(name, message)));
     if (this.protocol === "websocket") this.#websocket(path, bodies, receive);
@@ -78,14 +78,18 @@ export class Caller {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #grpc(call: Call, messages: readonly Message[], receive: Receive): void {
+  /** Like `open` over gRPC. Returns a function that sends a further message. */
+  stream(call: Call, messages: readonly Message[], receive: Receive): (message: Message) => void {
     const [path, name, responseName] = SIGNATURES[call];
     this.#session ??= connect(
       `http://127.0.0.1:${this.#port}`,
       { settings: { initialWindowSize: WINDOW_BYTES }, maxSessionMemory: 4_096 },
       (session) => session.setLocalWindowSize(WINDOW_BYTES),
     ).on("error", () => {}); // each stream reports it
-    if (this.#session.destroyed || this.#session.closed) return receive(CLOSED);
+    if (this.#session.destroyed || this.#session.closed) {
+      receive(CLOSED);
+      return () => {};
+    }
     const stream = this.#session.request({
       ":method": "POST",
       ":path": path,
@@ -104,6 +108,7 @@ export class Caller {
     const body = Buffer.concat(messages.flatMap((message) => grpcFrame(encode(name, message))));
     if (call in STREAMS) stream.write(body);
     else stream.end(body);
+    return (message) => void stream.write(Buffer.concat(grpcFrame(encode(name, message))));
   }
 
   #request(method: string, path: string, headers: OutgoingHttpHeaders, receive: Receive): ClientRequest {

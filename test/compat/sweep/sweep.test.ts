@@ -7,6 +7,7 @@ import { chooseSeed } from "../../support/random.js";
 import { skipWithout } from "../../support/tools.js";
 import { NGINX } from "./nginx.js";
 import { pairsOf, plan, SETTINGS, valuesOf } from "./plan.js";
+import { compareLosses } from "./slow.js";
 import { sweep, WORKS } from "./sweep.js";
 import { difference, excesses } from "./verdict.js";
 
@@ -36,6 +37,18 @@ test("a different answer and each kind of excess fail a case", () => {
     [...excesses(costs, { ...SETTINGS[0]!, roundTripMs: 300 }).keys()],
     ["CPU time", "one turn", "waits", "growth"],
   );
+});
+
+test("a slow member fails a case if its clients lose more than those of etcd, or never get what they could lose", () => {
+  const few = { lost: 1, of: 50 };
+  const etcd = { leases: few, locks: few, watches: few, calls: few };
+  assert.ok(compareLosses(etcd, etcd).isPassed);
+  for (const kind of Object.keys(etcd))
+    for (const worse of [
+      { lost: 2, of: 50 },
+      { lost: 0, of: 0 },
+    ])
+      assert.ok(!compareLosses(etcd, { ...etcd, [kind]: worse }).isPassed, kind);
 });
 
 test(

@@ -11,7 +11,7 @@ import {
   measureRest,
   measureSlowDisk,
 } from "./loads.js";
-import { measureRecommended, type Windows } from "./ordinary.js";
+import { measureIdle, measureRecommended, type Windows } from "./ordinary.js";
 import { measurePlane } from "./plane.js";
 import { measureConnections, measureCrowd, measureSecureCalls } from "./secure.js";
 
@@ -38,6 +38,13 @@ export const GROUPS: Readonly<Record<string, Group>> = {
     ["secure, three members, 40 puts/s: median", "ms", ({ later }) => later.medianMs],
     ["secure, three members, 40 puts/s: anonymous memory", "MB", ({ later }) => Math.max(...later.megabytes)],
   ]),
+  idle: group(
+    (setting) => Promise.all([measureIdle(setting, "off"), measureIdle(setting, "1GiB")]),
+    [
+      ["secure, three members, idle: CPU", "ms/s", ([unlimited]) => unlimited],
+      ["secure, three members, idle, memory limit of 1 GiB: CPU", "ms/s", ([, limited]) => limited],
+    ],
+  ),
   ordinary: group(
     measureOrdinary,
     [

@@ -82,6 +82,23 @@ export function measureRecommended({ binary, walnut }: Setting): Promise<Windows
   });
 }
 
+/** The CPU time of that set-up without clients, in milliseconds a second. */
+export function measureIdle({ binary, walnut }: Setting, memoryLimit: string): Promise<number> {
+  return SecureSite.with(walnut, async (site) => {
+    await startRecommended(site, {
+      ...binary,
+      command: ["env", `WALNUT_MEMORY_LIMIT=${memoryLimit}`, ...binary.command],
+    });
+    const cpu = (): number => NAMES.reduce((sum, name) => sum + exactCpuSeconds(site.process(name).child.pid!), 0);
+    await pause(1000 * FIRST_SECONDS);
+    const before = cpu();
+    await pause(1000 * LATER_SECONDS);
+    const msPerSecond = (1000 * (cpu() - before)) / LATER_SECONDS;
+    await all(NAMES.map((name) => site.stop(name)));
+    return msPerSecond;
+  });
+}
+
 /** What autopilot and an encrypted backup add. A cluster without them runs at the same time, because the machine drifts by more than they cost. */
 export function measureAdditions(binary: ServerBinary): Promise<Additions> {
   return TestServers.with(async (servers) => {

@@ -26,6 +26,8 @@ export interface PendingCall {
   /** Head and body, one character for each byte. */
   readonly request: string;
   readonly answerBytesMax: number;
+  /** Whether the other member answers it as soon as it can, so that other calls may wait behind it. */
+  readonly isQuick: boolean;
   /** Those that may still answer it. */
   readonly connections: Set<CallConnection>;
   resolve(answer: Answer): void;
@@ -40,6 +42,7 @@ export class CallConnection implements AnswerListener {
   readonly #opening = new AbortController();
   /** In the order of their answers. */
   readonly #calls: PendingCall[] = [];
+  #lastSlow: PendingCall | undefined;
   #socket: Socket | undefined;
   #unsent = "";
   #hasAnswered = false;
@@ -65,6 +68,10 @@ export class CallConnection implements AnswerListener {
     return this.#calls.length;
   }
 
+  get hasOnlyQuickCalls(): boolean {
+    return this.#lastSlow?.connections.has(this) !== true;
+  }
+
   get isOpening(): boolean {
     return this.#socket === undefined;
   }
@@ -75,6 +82,7 @@ export class CallConnection implements AnswerListener {
 
   send(call: PendingCall): void {
     call.connections.add(this);
+    if (!call.isQuick) this.#lastSlow = call;
     if (this.#calls.push(call) === 1) this.#watchSilence();
     if (this.#unsent === "") nextTick(() => this.#flush());
     this.#unsent += this.load > 1 && this.#needsPadding ? call.request.replace("\r\n", PADDING) : call.request;
@@ -136,7 +144,7 @@ export class CallConnection implements AnswerListener {
   #onSilence(): void {
     this.#pool.delete(this);
     const first = this.#calls[0]!;
-    if (first.connections.size === 1 && first.connections.has(this)) {
+    if (!first.isQuick && first.connections.size === 1 && first.connections.has(this)) {
       const alone = new CallConnection(this.#url, this.#d, this.#pool);
       alone.send(first);
       alone.retire();

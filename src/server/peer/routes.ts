@@ -29,6 +29,7 @@ import {
   isOfOtherHistory,
   peerUrlsOf,
   PIPELINING_HEADER,
+  QUICK_RENEWALS,
   receiverOf,
   senderOf,
   SERVER_VERSION_HEADER,
@@ -131,7 +132,7 @@ export class Routes {
       case "/downgrade/enabled":
         return this.#downgrade(request, headers);
       case "/leases":
-        headers[PIPELINING_HEADER] = "1";
+        headers[PIPELINING_HEADER] = QUICK_RENEWALS;
         return this.#renewLease(request);
       case "/leases/internal":
         return this.#leaseTimeToLive(request);

@@ -56,8 +56,8 @@ export const CAMPAIGNS = {
   ),
   sweep: program(
     "dist/test/compat/sweep/main.js",
-    "compares answers and costs with etcd at all sizes, limits and distances; needs nginx",
-    "25 min",
+    "compares answers and costs with etcd at all sizes, limits and distances, and with a slow member; needs nginx and strace",
+    "35 min",
   ),
   schedules: program(
     "dist/src/raft/testing/schedules/main.js",

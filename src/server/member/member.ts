@@ -410,13 +410,16 @@ export class Member implements MemberServices, FailureHandler {
   /** For the metrics, at each scrape. */
   #stateNow(): MemberState {
     const { current, watches, proposals } = this.#parts;
+    // A start may wait for a long time before it applies its log. Until then, the tables have the state of the last snapshot.
+    const stored = this.#timers.length === 0 ? this.log.committed.index : undefined;
+    const logged = stored === undefined ? [] : this.steering.logged(stored).members;
     return {
       tables: current.tables,
       watches,
-      commitIndex: current.commitIndex,
+      commitIndex: stored ?? current.commitIndex,
       appliedIndex: current.appliedIndex,
       pendingProposals: proposals.size,
-      isLearner: this.cluster.isLearner(),
+      isLearner: logged.find(({ id }) => id === this.memberId)?.isLearner ?? this.cluster.isLearner(),
       walBytes: this.#context.booted.wal.writtenBytes,
       membership: this.#context.booted.membership,
       serverVersion: this.ownVersion.report().server,

@@ -59,7 +59,7 @@ export class BackupCheck {
   #pending: Promise<BackupFacts> | undefined;
   #last: BackupFacts | undefined;
   #isTooFarBehind = false;
-  #counted: { readonly counts: WriteCounts; readonly at: number } | undefined;
+  #counted: { readonly counts: WriteCounts; readonly at: number; readonly revision: number } | undefined;
   #question = new OwnerQuestion();
 
   constructor(run: Run, service: BackupService, member: Member, notes: Notes) {
@@ -81,7 +81,7 @@ export class BackupCheck {
 
   /** Adds what a person needs to choose between the log and the backup. It may read many megabytes. @throws the cause of the run's end */
   async weigh(facts: BackupFacts): Promise<BackupFacts> {
-    const counts = await this.#countWrites();
+    const counts = await this.#countWrites(facts.end!.revision ?? 0);
     if (counts.backup !== undefined) return { ...facts, counts };
     const last = await this.#orFailure(this.#service.entriesAfter(facts.end!.clusterId, facts.end!.index - 1));
     return { ...facts, counts, lacksKey: "code" in last && last.code === "BACKUP_WRONG_KEY" };
@@ -147,13 +147,18 @@ export class BackupCheck {
     return { entries: [], failure: TOO_MANY };
   }
 
-  async #countWrites(): Promise<WriteCounts> {
+  /** Counting is expensive, so the backup's writes since a recent count are taken from its revision. */
+  async #countWrites(revision: number): Promise<WriteCounts> {
     const { clock } = this.#run.context.platform;
     const last = this.#counted;
-    if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX) return last.counts;
+    if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX)
+      return {
+        ...last.counts,
+        backup: last.counts.backup && last.counts.backup + Math.max(0, revision - last.revision),
+      };
     const counts = await this.#orFailure(this.#service.countWrites(this.#files()));
     if ("code" in counts) return UNCOUNTED;
-    if (counts.backup !== 0) this.#counted = { counts, at: clock.now() };
+    if (counts.backup !== 0) this.#counted = { counts, at: clock.now(), revision };
     return counts;
   }
 

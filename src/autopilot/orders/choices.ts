@@ -54,6 +54,9 @@ export function byLoss(choices: readonly CountedChoice[]): Partial<Record<OrderK
 const writesText = (count: number): string =>
   count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
 
+/** Whether `byLoss` has counted no loss. */
+export const isLossless = ({ effect }: Choice): boolean => effect.endsWith(writesText(0));
+
 const sentenceOf = ({ command, effect }: Choice): string => `\`${command}\` ${effect}`;
 
 /** Describes the effect of `set-aside`. @param then what the member does once it is empty */

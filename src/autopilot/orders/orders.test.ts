@@ -11,6 +11,7 @@ import { historyOf } from "../testing/answers.js";
 import { byLoss, offer } from "./choices.js";
 import { giveOrder } from "./order-files.js";
 import { Orders } from "./orders.js";
+import { planOrder } from "./plan-order.js";
 
 const waitAt = (index: number, cause: WaitCause = "no-quorum") =>
   offer({ dataDir: "/m1", own: historyOf(1, index) }, cause, "no leader", { continue: "goes on" });
@@ -75,4 +76,19 @@ test("a wait without service asks for a person once it is overdue, and not for a
     await Promise.all([run.waitOrChoice("members", waitFor("no-answer", "why")), clock.run(OVERDUE_MS + 1000)]);
     assert.equal(journal.content().waits[0]!.needsPerson, needsPerson);
   }
+});
+
+test("a prompt has the count of the last round, and consent to no loss does not cover a later write", async () => {
+  const { platform } = machineOf(new SimDisk());
+  const orders = new Orders(platform, new Journal(platform), "/m1");
+  await platform.disk.makeFolder("/m1");
+  const promptAfter = async (lostWrites: number): ReturnType<typeof planOrder> => {
+    const effects = byLoss([{ kind: "continue", effect: "goes on", lostWrites }]);
+    await orders.onWait("members", offer({ dataDir: "/m1", own: historyOf(1, 10) }, "forked", "two sides", effects));
+    return planOrder(platform, "continue", "/m1");
+  };
+  const lossless = await promptAfter(0);
+  assert.match((await promptAfter(2)).effect, /loses 2 client writes/);
+  assert.match((await promptAfter(30)).effect, /loses 30 client writes/);
+  await assert.rejects(lossless.carryOut(), /has changed meanwhile/);
 });

@@ -7,7 +7,7 @@ import { commandOf } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.js";
 import { takeOrders, writeOffer } from "./order-files.js";
 
-/** The other history may still take writes. Its counts in the offer are refreshed only at this interval. */
+/** The other history may still take writes. Its counts in the journal, which logs each change, are refreshed only at this interval. */
 const REFRESH_MS = 60_000;
 
 const withoutNumbers = ({ reason, choices }: Wait): string => `${reason.replaceAll(/\d+/g, "")} ${choices?.[0]?.state}`;
@@ -20,8 +20,10 @@ export class Orders {
   readonly #platform: Platform;
   readonly #journal: Journal;
   readonly #dataDir: string;
-  /** The wait in the file; `unknown` while the directory may have the files of an earlier process. */
+  /** The wait in the journal; `unknown` while the directory may have the files of an earlier process. */
   #shown: { readonly wait: Wait; readonly at: number } | "unknown" | undefined = "unknown";
+  /** The reason in the file. A prompt shows its figures, so they are always those of the last round. */
+  #written: string | undefined;
   #decided: { readonly decision: Decision; readonly until: number } | undefined;
   #hasFailed = false;
 
@@ -45,7 +47,9 @@ export class Orders {
       withoutNumbers(last.wait) === withoutNumbers(wait) &&
       clock.now() - last.at < REFRESH_MS;
     const chosen = await this.#unlessDiskFails(async () => {
-      if (!isShown) await writeOffer(disk, this.#dataDir, wait.needsPerson ? wait : undefined);
+      if (!isShown || (wait.choices !== undefined && wait.reason !== this.#written))
+        await writeOffer(disk, this.#dataDir, wait.needsPerson ? wait : undefined);
+      this.#written = wait.reason;
       if (!isShown) this.#shown = { wait, at: clock.now() };
       // An order for a stopped member is kept until the start reaches a wait that needs a person.
       return wait.needsPerson ? this.#take(wait) : undefined;

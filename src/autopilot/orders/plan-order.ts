@@ -8,7 +8,7 @@ import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
 import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
-import { forceEffect, offer, setAsideEffect } from "./choices.js";
+import { forceEffect, isLossless, offer, setAsideEffect } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type OrderKind } from "./order.js";
 import { giveOrder, listOrders, maybeReadOffer, writeOffer } from "./order-files.js";
 
@@ -86,7 +86,10 @@ async function mustBeStopped(disk: Disk, { dbPath }: Layout, kind: OrderKind, wa
 
 async function handIn({ disk, clock }: Dependencies, dataDir: string, choice: Choice): Promise<string> {
   const offered = await maybeReadOffer(disk, dataDir);
-  if (offered?.choices?.some(({ state }) => state === choice.state) !== true)
+  // A count may grow while a person reads. But consent to a choice that loses nothing is no consent to a loss.
+  const isSame = (now: Choice): boolean =>
+    now.kind === choice.kind && now.state === choice.state && (isLossless(now) || !isLossless(choice));
+  if (offered?.choices?.some(isSame) !== true)
     refuse("the situation of the member has changed meanwhile, so nothing was done. Run the command again to see it");
   await giveOrder(disk, dataDir, { ...choice, at: Math.floor(clock.wallNow()) });
   for (const until = clock.now() + TAKEN_WITHIN_MS; clock.now() < until;) {

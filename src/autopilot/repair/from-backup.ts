@@ -31,7 +31,8 @@ export function decideLastResort(facts: LastResortFacts): { readonly kind: "rest
   if (found.kind === "empty") return { kind: "exit" };
   if (facts.isProven) return facts.repeats ?? { kind: "restore" };
   const clusterId = own.clusterId === UNKNOWN_ID ? found.clusterId : own.clusterId;
-  const doubt = own.last.index > found.index ? "lacks entries of these files" : "may lack the last writes";
+  const lacking = own.last.index - found.index;
+  const doubt = lacking > 0 ? `lacks ${lacking} of the entries in these files` : "may lack the last writes";
   const situation = [
     `${finding}, and the backup at ${url} ${clusterId === found.clusterId ? doubt : "is that of another cluster"}`,
     ownSide({ ...own, clusterId }),

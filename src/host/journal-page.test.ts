@@ -3,6 +3,7 @@ import test from "node:test";
 import { type AutopilotSettings, Journal } from "../autopilot/index.js";
 import { backupsWait } from "../autopilot/restore/agreement.js";
 import { failureWait } from "../autopilot/restore/decide-restore.js";
+import { restoreCommand } from "../backup/service/index.js";
 import { nodePlatform } from "../base/platform/node/index.js";
 import { shellWord } from "../base/shell-word.js";
 import { JournalPage } from "./journal-page.js";
@@ -18,6 +19,9 @@ test("only root sees the URLs of this member's and the others' backups, however 
   journal.onWait("members", { kind: "wait", cause: "backup-unusable", reason, needsPerson: true });
   assert.match(shownTo("shop"), /: cannot read S3:\/\/…: restore S3:\/\/…$/);
   assert.ok(shownTo("root").endsWith(reason));
+
+  journal.onWait("members", { kind: "wait", cause: "other-cluster", reason: restoreCommand(own), needsPerson: true });
+  assert.match(shownTo("shop"), /: `walnut snapshot restore URL` \(URL is the member's --backup-url\), with/);
 
   const answers = [own, other, ""].map((url, i) => ({ name: `m${i}`, peerUrls: [], report: { backup: { url } } }));
   journal.onWait("members", backupsWait(answers as never));

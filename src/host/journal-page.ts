@@ -67,7 +67,7 @@ export class JournalPage {
     return `the member waits (${wait.name}): ${this.#isRootNow(security) ? reason : this.#withoutStore(reason)}`;
   }
 
-  /** Drops the store's errors, and all but the scheme of each backup's URL, also where a command quotes it. */
+  /** Drops the store's errors, and all but the scheme of each backup's URL. A command gets a placeholder for the URL. */
   #withoutStore(text: string): string {
     const { waits } = this.#journal.content();
     const urls = [this.#options.backupUrl ?? [], ...waits.map((wait) => wait.backupUrls ?? [])];
@@ -77,7 +77,10 @@ export class JournalPage {
     // The longest goes first, as it may begin with another.
     for (const url of urls.flat().sort((a, b) => b.length - a.length))
       for (const form of [shellWord(url), url]) shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
-    return shown;
+    return shown.replaceAll(
+      /(?<=`walnut snapshot restore )\w+:\/\/…([^`]*`)/g,
+      "URL$1 (URL is the member's --backup-url)",
+    );
   }
 
   #content(isServing: boolean, mayRead: boolean): object {

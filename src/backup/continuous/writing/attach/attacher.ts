@@ -5,10 +5,12 @@ import {
   isConflict,
   step,
   type Effect,
+  type OwnerReply,
   type Ownership,
   type OwnershipEvent,
   type SourceStatus,
   type View,
+  type WriteCounts,
 } from "../../../service/index.js";
 import { disputeKey } from "../../format/keys.js";
 import { encodeRecord, REFUSAL_FILE } from "../../format/records.js";
@@ -40,9 +42,10 @@ export class Attacher {
   #ownership = AT_START;
   /** See `AttachFacts`. */
   #startIndex: number | undefined;
-  /** The IDs of the timeline that this member has marked as disputed, and of the timeline whose writes need not be counted again. */
+  /** The ID of the timeline that this member has marked as disputed. */
   #disputedId: string | undefined;
-  #countedId: string | undefined;
+  /** The last count that found writes in the backup, and the entry up to which the log was counted. */
+  #counted: { readonly timelineId: string; readonly index: number; readonly counts: WriteCounts } | undefined;
   /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
   #behind: { readonly index: number; readonly since: number } | undefined;
 
@@ -103,10 +106,12 @@ export class Attacher {
     const view = await this.#withCounts(viewOf(facts), facts);
     const effects = [...this.#step({ kind: "look", ...view })];
     const { question } = this.#ownership;
+    let reply: OwnerReply | undefined;
     for (const effect of effects) {
-      if (effect === "ask")
-        effects.push(...this.#step({ kind: "reply", ...(await d.probe.ask(question!.to, question!.isNew)) }));
-      else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
+      if (effect === "ask") {
+        reply = await d.probe.ask(question!.to, question!.isNew);
+        effects.push(...this.#step({ kind: "reply", ...reply }));
+      } else if (effect === "note-dispute") await this.#noteDispute(view, newest!);
       else if (effect === "note-answer") {
         const note = { timelineId: view.tenure, sequence: newest!.end.sequence, clusterId: view.owner.clusterId };
         await writeNote(d, d.source, note, REFUSAL_FILE);
@@ -114,18 +119,25 @@ export class Attacher {
     }
     if (!effects.includes("reject")) return effects;
     await this.firstSnapshot.drop();
-    throw new BackupError("BACKUP_OTHER_CLUSTER", explainRejection(d.store.url, facts));
+    throw new BackupError(
+      "BACKUP_OTHER_CLUSTER",
+      explainRejection(d.store.url, facts, { ...reply, counts: view.counts }),
+    );
   }
 
   async #withCounts(view: View, { status, newest }: Facts): Promise<View> {
-    if (!isConflict(view.finding) || !view.isLeader || this.#countedId === newest!.end.timelineId) return view;
+    if (!isConflict(view.finding) || !view.isLeader) return view;
+    const [last, { timelineId }] = [this.#counted, newest!.end];
+    // Writes stay, but the claim that the log has none holds only until its next entry.
+    if (last?.timelineId === timelineId && (last.counts.own !== 0 || last.index === status.appliedIndex))
+      return { ...view, counts: last.counts };
     const { walDir, memberDir } = this.#d.source;
     const counts = await countWrites(
       this.#d,
       { ...status, walDir, memberDir, addresses: status, writesMax: 1 },
       newest!,
     );
-    if (counts.backup !== 0) this.#countedId = newest!.end.timelineId;
+    if (counts.backup !== 0) this.#counted = { timelineId, index: status.appliedIndex, counts };
     return { ...view, counts };
   }
 

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withoutAdvice } from "../../../../base/backup-rejection.js";
 import type { TimelineRecord } from "../../format/records.js";
 import type { Head } from "../../reading/timeline.js";
 import { AT_START, step } from "../../../service/index.js";
-import { causeOf, explainRejection, viewOf, type AttachFacts } from "./finding.js";
+import { causeOf, explainRejection, viewOf, type AttachFacts, type Evidence } from "./finding.js";
 
 const start = { index: 5, at: 0, voters: [], logBytes: 0 };
 const END = { timelineId: "t", sequence: 7 };
@@ -75,3 +76,17 @@ for (const [title, facts, outcome] of CASES) {
     else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all) : effect, outcome);
   });
 }
+
+test("a rejection advises a new URL unless the member knows a better way", () => {
+  const status = { ...standIn.status, role: "leader", revision: 9 } as const;
+  const base = { status, ...own, comparison: "differs", isLongBehind: false, startIndex: 0 } as const;
+  const explain = (evidence: Evidence, facts: Partial<AttachFacts> = {}): string =>
+    explainRejection("s3://b/p", { ...base, ...facts }, evidence);
+  const counts = { own: 0, backup: 20, holder: "copied-here" } as const;
+  assert.match(withoutAdvice(explain({ counts })), /has 20 client writes .* up to revision 9\), .* not backed up$/);
+  assert.doesNotMatch(explain({ counts }), /URL of its own/);
+  for (const change of [{ own: 1 }, { own: undefined }, { holder: undefined }])
+    assert.match(explain({ counts: { ...counts, ...change } }), /Give it a URL of its own/);
+  assert.match(explain({ answeredBy: "member" }, { ...other, ...heir }), /not backed up\. Stop that member/);
+  assert.match(explain({ answeredBy: "leader" }, { ...other, ...heir }), /Give it a URL of its own/);
+});

@@ -1,7 +1,16 @@
 /** Says what the newest timeline means for a member. `step` then decides whether the member may write. */
+import { HELD_BY_LEFT_OVER, noOwnWrites } from "../../../../base/backup-rejection.js";
 import { shellWord } from "../../../../base/shell-word.js";
 import { isConflict, relate, restoreCommand } from "../../../service/index.js";
-import type { BackupEnd, Finding, Relation, SourceStatus, View } from "../../../service/index.js";
+import type {
+  BackupEnd,
+  Finding,
+  OwnerReply,
+  Relation,
+  SourceStatus,
+  View,
+  WriteCounts,
+} from "../../../service/index.js";
 import { UNKNOWN_CLUSTER } from "../../format/records.js";
 import type { Position, Succession, TimelineRecord } from "../../format/records.js";
 import type { Match } from "../../format/proof.js";
@@ -141,13 +150,28 @@ export function causeOf(facts: AttachFacts): TimelineRecord["cause"] {
   return maybeGrant(facts) ?? (head === undefined ? "damage" : (head.cause ?? "gap"));
 }
 
-export function explainRejection(url: string, facts: AttachFacts): string {
-  const { clusterId } = facts.status;
-  return (
-    `the backup at ${url} ${describeOwner(facts)}, so this cluster (${clusterId}) is not backed up. Give it a URL of its own. ` +
+/** What the member has learned about the backup's owner. */
+export interface Evidence {
+  readonly answeredBy?: OwnerReply["answeredBy"];
+  readonly counts?: WriteCounts | undefined;
+}
+
+/** The cause, and then the ways out, beginning with the one that loses least. */
+export function explainRejection(url: string, facts: AttachFacts, { answeredBy, counts }: Evidence = {}): string {
+  const { clusterId, revision } = facts.status;
+  const fault = (clause: string): string =>
+    `the backup at ${url} ${clause}, so this cluster (${clusterId}) is not backed up`;
+  if (answeredBy === "member" && findingOf(facts) === "restored")
+    return `${fault(HELD_BY_LEFT_OVER)}. Stop that member: the backup then goes on within a minute`;
+  const others =
     `If it should have that backup's data, stop it, move its data directories aside, and for each member run ${restoreCommand(url)}. ` +
-    `If it should keep its own data and replace that cluster, run \`walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}\``
-  );
+    `If it should keep its own data and replace that cluster, run \`walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}\``;
+  // At the same addresses and without a write of its own, this is an old disk of the backup's cluster.
+  const isHere = counts?.holder === "copied-here" || counts?.holder === "restored-here";
+  if (!isHere || counts.own !== 0 || !counts.backup || revision === undefined)
+    return `${fault(describeOwner(facts))}. Give it a URL of its own. ${others}`;
+  const writes = `${counts.backup} client write${counts.backup === 1 ? "" : "s"}`;
+  return `${fault(`${describeOwner(facts)}. It has ${writes} that this cluster lacks ${noOwnWrites(revision)}`)}. ${others}`;
 }
 
 function describeOwner(facts: AttachFacts): string {

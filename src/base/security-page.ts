@@ -6,6 +6,9 @@ export const SECURITY_PATH = "/walnut/security";
 /** The organization in the certificate that a command issues for itself with `--cluster-dir`. */
 export const COMMAND_ORGANIZATION = "walnut command";
 
+/** The lifetime of the certificate that a member issues for itself. */
+export const MEMBER_CERTIFICATE_MS: number = 365.25 * 24 * 3_600_000;
+
 /** The revocation list of a cluster directory. A member reads it, if it exists, from the folder of `--trusted-ca-file`. */
 export const REVOKED_CLIENTS_FILE = "revoked-clients.crl";
 

@@ -64,6 +64,8 @@ export class UnreachableError extends UnsentError {
   readonly tlsAdvice: string | undefined;
   /** @internal Whether the port of an endpoint was closed. A proxy that refuses says nothing about that. */
   readonly isRefused: boolean;
+  /** @internal Whether a port has answered, but neither with TLS nor with HTTP/2 where the URL needs that. */
+  readonly hasOtherProtocol: boolean;
 
   constructor(attempts: readonly Attempt[]) {
     const causes = attempts.map(describeAttempt).join("; ");
@@ -76,6 +78,8 @@ export class UnreachableError extends UnsentError {
     this.reason = reason;
     this.tlsAdvice = faults.length === 0 ? undefined : [causes, ...faults.map(withFlags)].join(". ");
     this.isRefused = attempts.some(({ failure, proxy }) => proxy === undefined && codeOf(failure) === "ECONNREFUSED");
+    this.hasOtherProtocol =
+      faults.includes("has-no-tls") || /speaks HTTP\/1\.1 only|does not speak HTTP\/2/.test(causes);
     this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
   }
 }

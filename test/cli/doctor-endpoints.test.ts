@@ -33,10 +33,10 @@ test("a fault of TLS is told from a closed port", async (t) => {
   const endpoints = `--endpoints=${etcd.url.replace("http:", "https:")}`;
   assert.match(
     (await doctor([endpoints, "--dial-timeout=30s", "--command-timeout=30s"])).stdout,
-    /running, but TLS fails/,
+    /Use http:.*A port has another protocol/s,
   );
   await etcd.stop();
-  assert.match((await doctor([endpoints, "--dial-timeout=100ms"])).stdout, /Start the members that are down/);
+  assert.match((await doctor([endpoints])).stdout, /Start the members that are down/);
 });
 
 test("a wrong command line ends with 1, before any connection", async () => {

@@ -104,6 +104,7 @@ for (const name of ["walnut", "etcd"]) {
           /requires a client certificate.*--cert and --key/,
           command,
         );
+        if (command === "doctor") assert.match(stdout, /running, but TLS fails/);
         assert.doesNotMatch(stdout + stderr, /SSL routines|Start the members|no response in time/, command);
       }
     });

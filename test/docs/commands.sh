@@ -389,7 +389,7 @@ restore_others() {
 }
 
 # Sets ID from the command that doctor prints.
-id_for_hand_over() { ID=$(grep -oPm1 -- '--cluster-id \K\w+' <<<"$(walnut doctor --cluster-dir prod)"); }
+id_for_hand_over() { ID=$(grep -oPm1 -- '--cluster-id=\K\w+' <<<"$(walnut doctor --cluster-dir prod)"); }
 
 # The reader's own program, which a page runs under a lock.
 printf '#!/bin/sh\n' >job.sh

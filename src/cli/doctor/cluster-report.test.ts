@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { judgeCluster } from "../../tools/doctor/cluster/index.js";
 import { type MemberChange, sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
-import { briefText, reportText } from "./cluster-report.js";
+import { briefText, reportText, stepLines } from "./cluster-report.js";
 
 const CONNECTION = { flags: {}, variables: [] };
 
@@ -12,7 +12,7 @@ test("sentences are wrapped, commands are not, and what was not checked is liste
   const add = "walnut member add m3 --endpoints=http://m1:2379,http://m2:2379 --learner --peer-urls=https://m3:2380";
   assert.deepEqual(
     lines.filter((line) => line.length > 72 && !line.includes("member remove")),
-    [`       ${add}`],
+    [`            ${add}`],
   );
   assert.deepEqual(lines.slice(-7), [
     "A hint.",
@@ -75,7 +75,7 @@ test("on a terminal the verdict comes first, and one fault is one problem", () =
     assert.equal(lines[0], verdict);
     assert.ok(lines.length <= linesMax && !lines.includes("Not checked:"), lines.join("\n"));
   }
-  assert.match(brief({}, {}, "down").join("\n"), /Start m3.*\n.*walnut doctor.*\n {2}--all shows 3 further steps/);
+  assert.match(brief({}, {}, "down").join("\n"), /Start m3.*\n.*walnut doctor.*\n {2}--all shows 1 alternative/);
   assert.ok(brief({}, {}, { hash: { unknown: "denied" } }).includes("  - m3: denied (hashes)"));
 });
 
@@ -110,5 +110,13 @@ test("a member that answers is not to be started, whatever a peer says", () => {
 test("a member whose port is not closed is not said to need a start", () => {
   const sound = sampleFacts([{}, {}, "down"]);
   const facts = { ...sound, members: sound.members.with(2, { ...sound.members[2]!, state: { unknown: "timed out" } }) };
-  assert.match(briefText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"), /process of m3 hangs/);
+  assert.match(
+    briefText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"),
+    /^ {2}The cause is unknown. On the machine of m3/m,
+  );
+});
+
+test("an alternative has no number, and the steps that belong to it are indented", () => {
+  const steps = ["Start it", "Check", "Or, remove it", "Add it"].map((title) => ({ title, loses: null, commands: [] }));
+  assert.deepEqual(stepLines(steps, 80), ["  1. Start it.", "  2. Check.", "  Or, remove it.", "    Then: Add it."]);
 });

@@ -21,7 +21,7 @@ import {
   type PilotFacts,
   waitSentence,
 } from "../../tools/doctor/cluster/index.js";
-import type { Problem, Step } from "../../tools/doctor/cluster/finding.js";
+import { isAlternative, type Problem, type Step } from "../../tools/doctor/cluster/finding.js";
 import { counted } from "../print/print.js";
 import { wrapped } from "../wrapped-text.js";
 
@@ -100,7 +100,9 @@ function briefFinding(finding: Problem, width: number): string[] {
   const [next, ...later] = finding.steps;
   if (later.length < 2 || next!.loses !== null || finding.code === "backup-other-cluster")
     return findingLines(finding, width);
-  return [...findingLines({ ...finding, steps: [next!] }, width), `  --all shows ${later.length} further steps.`];
+  const ways = later.filter(isAlternative).length;
+  const more = isAlternative(later[0]!) ? counted(ways, "alternative") : `${later.length} further steps`;
+  return [...findingLines({ ...finding, steps: [next!] }, width), `  --all shows ${more}.`];
 }
 
 /** The last action of the last hour, and one wait for each cause. */
@@ -178,11 +180,12 @@ export function findingLines({ severity, summary, steps }: Problem, width: numbe
   return [...paragraph("", `${SEVERITIES[severity]}: ${summary}`, width), ...stepLines(steps, width)];
 }
 
-/** Steps with their commands, numbered if there are several. */
+/** Steps with their commands, numbered if there are several. An alternative has no number, and its further steps are indented. */
 export function stepLines(steps: readonly Step[], width: number): string[] {
   return steps.flatMap(({ title, loses, template = [], commands: exact }, i) => {
     const commands = [...template, ...exact];
-    const start = steps.length === 1 ? "  " : `  ${i + 1}. `;
+    const next = steps.slice(0, i).some(isAlternative) ? "    Then: " : `  ${i + 1}. `;
+    const start = steps.length === 1 || isAlternative(steps[i]!) ? "  " : next;
     const text = `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`;
     return [
       ...paragraph(start, text, width),

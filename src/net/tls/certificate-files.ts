@@ -1,9 +1,9 @@
 /** The certificates of a port: loaded from files that may change, or issued with the key of an authority. */
-import { type CertificateSummary } from "../../base/security-page.js";
+import { type CertificateSummary, MEMBER_CERTIFICATE_MS } from "../../base/security-page.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities, YEAR_MS } from "./authority.js";
+import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities } from "./authority.js";
 import { summaryOf, summaryOfPem, validityProblem } from "./certificate-summary.js";
 import { invalid } from "./errors.js";
 import type { Authorities, LoadedCertificates } from "./loaded-certificates.js";
@@ -121,7 +121,7 @@ function issuedPairs(
   { signer }: OwnAuthorities,
   { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings,
 ): Pick<LoadedCertificates, "server" | "client"> {
-  const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: YEAR_MS };
+  const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: MEMBER_CERTIFICATE_MS };
   const hosts = memberHosts(signer, issuing!.hosts);
   const { cert, key } = issue(signer, { ...common, uses: ["server"], hosts }, wallNow());
   const authority = signer.certificate.x509.toString();

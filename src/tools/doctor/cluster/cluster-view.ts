@@ -1,5 +1,6 @@
 /** The facts of a cluster as all checks need them: who answers, who leads, and the steps that several findings share. */
 import { majorityOf } from "../../../base/majority.js";
+import { MEMBER_CERTIFICATE_MS } from "../../../base/security-page.js";
 import { commandLine, type CommandOptions, type Connection } from "./command-lines.js";
 import {
   type Alarm,
@@ -11,9 +12,6 @@ import {
   type Unknown,
 } from "./facts.js";
 import { type Step, step } from "./finding.js";
-
-/** The causes of autopilot's waits for a choice between two histories. */
-export const HISTORY_CHOICES: readonly string[] = ["forked", "replaced"];
 
 const CLOCK_OFF_MS = 60_000;
 
@@ -92,11 +90,23 @@ export class ClusterView {
   get wrongClock(): string | null | undefined {
     const aheadMs = ({ state: { events } }: Answering): number | undefined =>
       events !== null && isKnown(events) ? events.aheadMs : undefined;
+    const late = this.silent.filter((member) => this.hasLateClock(member));
+    if (late.length > 0) return namesOf(late);
     const told = this.answering.filter((member) => aheadMs(member) !== undefined);
     const off = told.filter((member) => Math.abs(aheadMs(member)!) > CLOCK_OFF_MS);
     if (off.length === 0) return told.length === 0 ? undefined : null;
     if (told.length === 1) return `this machine or ${namesOf(off)}`;
     return off.length === told.length ? "this machine" : namesOf(off);
+  }
+
+  /** A member dates its own certificate. It has the bare lifetime only if the member's clock is before the start of its authority. */
+  hasLateClock({ clientUrls, state }: MemberFacts): boolean {
+    const sent = this.facts.certificates.find(({ place }) => clientUrls.includes(place))?.validity;
+    if (isKnown(state) || state.connection !== "tls" || sent === undefined || !isKnown(sent)) return false;
+    const signers = this.answering.flatMap(({ state }) => state.security?.client.authorities ?? []);
+    if (this.etcdMembers.length > 0 || !signers.some(({ notBefore }) => notBefore === sent.notBefore)) return false;
+    const lifeMs = Date.parse(sent.notAfter) - Date.parse(sent.notBefore);
+    return lifeMs === MEMBER_CERTIFICATE_MS || sent.notAfter < this.facts.time;
   }
 
   /** A member that is cut off may still have an alarm that was cleared. */
@@ -115,6 +125,26 @@ export class ClusterView {
     return this.facts.autopilot.find(({ memberId }) => memberId === id);
   }
 
+  /** Whether its process runs, and does not serve. On old data, it waits under its former ID. */
+  isWaiting({ id, clientUrls }: MemberFacts): boolean {
+    const waiting = this.facts.autopilot.filter(({ isServing }) => !isServing);
+    return waiting.some(({ memberId, endpoint }) => memberId === id || clientUrls.includes(endpoint));
+  }
+
+  /** The voters that have run before, and show no sign of a process: their names, or without a member list their endpoints. */
+  get absent(): string[] {
+    const { listProblem, strayEndpoints: strays, autopilot } = this.facts;
+    const down = this.silent.filter((each) => !each.isLearner && each.name !== "" && !this.isWaiting(each)).map(nameOf);
+    if (listProblem === null) return down.filter((name) => !strays.some(({ leftOverName }) => leftOverName === name));
+    const silent = strays.filter(({ answer }) => !isKnown(answer)).map(({ endpoint }) => endpoint);
+    return silent.filter((url) => !autopilot.some(({ endpoint }) => endpoint === url));
+  }
+
+  /** The names on autopilot's list from which it gets no answer. They need not be members. */
+  get unreached(): string | undefined {
+    return this.facts.autopilot.flatMap(({ waits }) => waits).find(({ unreached }) => unreached)?.unreached?.names;
+  }
+
   /** Whether a member runs this part of autopilot. */
   hasAutopilot(member: MemberFacts, part: "space" | "members" | "repair"): boolean {
     return this.pilotOf(member)?.parts.includes(part) === true;
@@ -127,9 +157,8 @@ export class ClusterView {
 
   /** Whether a person must choose between two histories. Who gets the backup follows from that decision. */
   get hasHistoryChoice(): boolean {
-    return this.facts.autopilot.some(({ waits }) =>
-      waits.some(({ name, needsPerson }) => needsPerson && HISTORY_CHOICES.includes(name)),
-    );
+    const waits = this.facts.autopilot.flatMap((pilot) => pilot.waits);
+    return waits.some(({ name, needsPerson }) => needsPerson && (name === "forked" || name === "replaced"));
   }
 
   hasAlarm(type: string): boolean {
@@ -167,6 +196,14 @@ export class ClusterView {
     const { endpoints, skipped } = this.facts;
     const flags = skipped.length === 0 ? {} : { skip: skipped.join(",") };
     return step(title, commandLine(this.#connection, ["doctor"], endpoints, { flags }));
+  }
+
+  /** The step for members that show no sign of a process. */
+  start(names: readonly string[] = this.absent, remark = ""): Step {
+    const who = names.join(" and ") || "the members that are down";
+    return this.checkAgain(
+      `Start ${who}${remark}. If a start fails, see its log and \`walnut doctor DIR\`. Then check again`,
+    );
   }
 
   /** Adds a member that was removed. As a learner: a voter that then does not start could cost the quorum. */

@@ -11,8 +11,8 @@ import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
 export interface Unknown {
   /** Why, for example `etcdserver: permission denied`. */
   readonly unknown: string;
-  /** Why no connection was made, if that shows whether a process runs: the port is closed, or TLS fails. */
-  readonly connection?: "refused" | "tls" | undefined;
+  /** Why no connection was made, if that shows whether a process runs: the port is closed, TLS fails, or it has another protocol. */
+  readonly connection?: "refused" | "tls" | "other-protocol" | undefined;
 }
 
 /** Whether the fact could be read. */
@@ -280,6 +280,8 @@ export interface KeysHash {
 export interface StrayEndpoint {
   readonly endpoint: string;
   readonly answer: { readonly id: string; readonly clusterId: string | null } | Unknown;
+  /** Its name, if it has no leader, and has the peer URL of a member in the list. */
+  readonly leftOverName?: string | undefined;
 }
 
 /** A certificate that a port has sent, or that is in a file of the client's flags. */

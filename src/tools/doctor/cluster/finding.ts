@@ -28,7 +28,7 @@ export interface Finding<Name = CheckName> {
   readonly members: readonly string[];
   /** What is wrong, in sentences. */
   readonly summary: string;
-  /** In the order in which to take them: those that lose nothing come first. */
+  /** In the order in which to take them. An alternative begins another way; the way that loses least comes first. */
   readonly steps: readonly Step[];
 }
 
@@ -48,3 +48,9 @@ export interface Outcome {
 export function step(title: string, ...commands: readonly string[]): Step {
   return { title, loses: null, commands };
 }
+
+/** Whether the step is taken instead of all before it. The steps up to the next alternative belong to it. */
+export const isAlternative = ({ title }: Step): boolean => title.startsWith("Or, ");
+
+/** The same step as an alternative. */
+export const or = (way: Step): Step => ({ ...way, title: `Or, ${way.title[0]!.toLowerCase()}${way.title.slice(1)}` });

@@ -1,35 +1,20 @@
 /** Shortens a report for the terminal and the page: each fault once, and what repeats in one sentence. Pipes and JSON have everything. */
 import type { Incident } from "../../../base/incidents/incidents.js";
 import { groupsOf } from "../../../base/majority.js";
+import { explains, isAmong } from "./causes.js";
 import { namesOf } from "./cluster-view.js";
 import type { ClusterFacts } from "./facts.js";
 import type { Finding } from "./finding.js";
 
-const OF_NO_QUORUM = ["no-leader", "autopilot-no-quorum", "writes-fail"];
-
-/** By the code of a finding: the findings that it causes. A finding of the quorum explains them on all members, any other only on its own. */
-const EFFECTS: Readonly<Record<string, readonly string[]>> = {
-  "quorum-lost": OF_NO_QUORUM,
-  "no-election": OF_NO_QUORUM,
-  "member-cut-off": ["member-lags", "writes-fail", "autopilot-unreached"],
-  "disk-stalled": ["member-lags", "stalls", "writes-fail", "disk-slow"],
-  "backup-other-cluster": ["autopilot-backup-rejected", "backup-lags"],
-  "alarm-nospace": ["near-quota"],
-};
+/** The symptoms that add nothing to their cause. Any other may have a fact that changes the next step, and stays. */
+const FOLDED = "no-leader|writes-fail|member-(lags|waits)|stalls|disk-slow|autopilot-(unreached|backup-rejected)";
 
 /** Findings that are merged across members: on similar machines they often occur together, and have the same remedy. */
 const SHARED = ["too-little-cpu", "disk-slow", "writes-fail", "many-open-files"];
 
 /** Leaves out the effects of other findings, and reports a shared problem once. */
 export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]): Finding[] {
-  const explains = (cause: Finding, { code, members }: Finding): boolean =>
-    EFFECTS[cause.code]?.includes(code) === true &&
-    (cause.check === "quorum" || members.every((id) => cause.members.includes(id)));
-  const causes = findings.filter((each) => !findings.some((cause) => explains(cause, each)));
-  // Warnings about the past, and about a lag that another finding may explain, follow the other warnings.
-  const rankOf = ({ check, code, severity }: Finding): number =>
-    severity === "note" ? 3 : severity === "critical" ? 0 : check === "incidents" ? 2 : Number(code === "backup-lags");
-  causes.sort((a, b) => rankOf(a) - rankOf(b));
+  const causes = findings.filter((each) => !isAmong(FOLDED, each.code) || !findings.some((by) => explains(by, each)));
   return causes.flatMap((finding) => {
     const alike = SHARED.includes(finding.code) ? causes.filter(({ code }) => code === finding.code) : [finding];
     if (alike[0] !== finding) return [];

@@ -234,8 +234,8 @@ test("every step for a lost quorum has commands, but for making sure that the ot
     const { steps } = findingOf(facts([survivor, "down", "down"], more), "quorum-lost");
     const bare = steps.filter(({ commands, template = [] }) => commands.length + template.length === 0);
     assert.deepEqual(
-      bare.map(({ title }) => title.slice(0, 10)),
-      ["Go on only"],
+      bare.map(({ title }) => title.slice(0, 11)),
+      ["Or, only if"],
     );
   }
 });
@@ -312,13 +312,4 @@ test("no command is sent to a member whose disk hangs", () => {
   const given = facts([{ ...sparse, isStalled: true }, sparse, sparse]);
   assert.deepEqual(commandsOf(given, "disk-stalled"), []);
   assert.deepEqual(commandsOf(given, "alarm-nospace"), ["defrag @m2", "defrag @m3", "alarm disarm @m2,@m3"]);
-});
-
-test("the revocation list is suspected only if the member still sends its certificate", () => {
-  const advice = (certificates: readonly CertificateFacts[]): string => {
-    const more = { certificates, folder: { path: "/c", files: [], members: [] } };
-    return findingOf(facts([{ connectedPeers: ["a2"] }, "down", {}], more), "member-unreachable").steps[0]!.title;
-  };
-  assert.match(advice(withCertificate("2029-07-01", "2031-07-01").certificates), /empty or damaged/);
-  assert.match(advice([{ use: "server", place: "http://m2:2379", validity: DENIED }]), /^(?!.*damaged).*open files/);
 });

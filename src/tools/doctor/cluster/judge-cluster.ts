@@ -5,6 +5,7 @@
  */
 import { isCopyId } from "../../../base/copy-id.js";
 import type { Incident } from "../../../base/incidents/incidents.js";
+import { causesFirst } from "./causes.js";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.js";
 import { checkAutopilot } from "./checks/autopilot.js";
 import { checkBackup } from "./checks/backup.js";
@@ -23,10 +24,10 @@ import { checkAlarms } from "./checks/alarms.js";
 import { checkReclaimable, checkSize } from "./checks/space.js";
 import { checkTimeouts, showsTimeouts } from "./checks/timeouts.js";
 import { checkVersions } from "./checks/versions.js";
-import { ClusterView, HISTORY_CHOICES } from "./cluster-view.js";
+import { ClusterView } from "./cluster-view.js";
 import type { Connection } from "./command-lines.js";
 import { backupOf, CHECK_NAMES, type CheckName, type ClusterFacts } from "./facts.js";
-import type { Finding, Outcome, Severity } from "./finding.js";
+import type { Finding, Outcome } from "./finding.js";
 
 const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   quorum: checkQuorum,
@@ -71,7 +72,7 @@ export interface ClusterReport<Name = CheckName> {
   /** The worst result of a check. */
   readonly verdict: ClusterVerdict;
   readonly checks: readonly CheckResult<Name>[];
-  /** A choice between two histories comes first, because other findings follow from it. Then the most severe come first. */
+  /** The most severe first, each after the findings that explain it. */
   readonly findings: readonly Finding<Name>[];
 }
 
@@ -80,8 +81,6 @@ export interface JudgedCluster extends ClusterReport {
   /** The incidents of the last hour, the oldest first. */
   readonly incidents: readonly Incident[];
 }
-
-const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly Severity[];
 
 /** @param connection for the commands of the findings */
 export function judgeCluster(facts: ClusterFacts, connection: Connection): JudgedCluster {
@@ -115,13 +114,7 @@ export function reportOf<Name extends string>(
     return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps.map(withoutWaitReason) };
   });
   const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
-  const rankOf = ({ code, severity }: Finding<Name>): number =>
-    HISTORY_CHOICES.some((cause) => code === `autopilot-${cause}`) ? -1 : WORST_FIRST.indexOf(severity);
-  return {
-    verdict: verdictOf(findings, hasGaps),
-    checks,
-    findings: findings.toSorted((a, b) => rankOf(a) - rankOf(b)),
-  };
+  return { verdict: verdictOf(findings, hasGaps), checks, findings: causesFirst(findings) };
 }
 
 function outcomeOf(check: CheckName, cluster: ClusterView): Outcome {

@@ -16,13 +16,10 @@ function alarmFinding(cluster: ClusterView, type: string): Problem {
   const raised = cluster.alarms.filter((alarm) => alarm.type === type);
   const members = cluster.facts.members.filter(({ id }) => raised.some(({ member }) => member === id));
   const start = `The alarm ${type} is raised${members.length === 0 ? "" : ` for ${namesOf(members)}`}`;
-  const common = { severity: "critical", members: idsOf(members) } as const;
   const hasQuorum = cluster.answering.some(({ state }) => state.hasLeader);
   const steps = !hasQuorum ? [] : type === "NOSPACE" ? noSpaceSteps(cluster) : corruptSteps(cluster);
-  if (type === "NOSPACE") {
-    return { code: "alarm-nospace", ...common, summary: `${start}: only reads and deletions are served.`, steps };
-  }
-  return { code: `alarm-${type.toLowerCase()}`, ...common, summary: `${start}: writes are rejected.`, steps };
+  const summary = `${start}: ${type === "NOSPACE" ? "only reads and deletions are served" : "writes are rejected"}.`;
+  return { code: `alarm-${type.toLowerCase()}`, severity: "critical", members: idsOf(members), summary, steps };
 }
 
 function noSpaceSteps(cluster: ClusterView): Step[] {
@@ -33,15 +30,9 @@ function noSpaceSteps(cluster: ClusterView): Step[] {
 
 function corruptSteps(cluster: ClusterView): Step[] {
   const { findings = [], gaps = [] } = checkHashes(cluster);
-  if (findings.length > 0)
-    return [cluster.checkAgain("Take the steps for the members that differ, below. Then check again")];
-  if (gaps.length > 0) {
-    return [
-      cluster.checkAgain(
-        "Do not clear the alarm before the hashes of all voters are compared, which needs root. Check again",
-      ),
-    ];
-  }
+  if (findings.length > 0) return []; // the members that differ have the steps
+  const compare = "Do not clear the alarm before the hashes of all voters are compared, which needs root. Check again";
+  if (gaps.length > 0) return [cluster.checkAgain(compare)];
   return [disarm(cluster, "The hashes of all voters are equal now. Clear the alarm")];
 }
 

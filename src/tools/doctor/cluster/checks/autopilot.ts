@@ -1,12 +1,17 @@
 /** What autopilot cannot settle without a person. */
-import { type ClusterView, counted, namesOf, pilotName } from "../cluster-view.js";
+import { withoutAdvice } from "../../../../base/backup-rejection.js";
+import { groupsOf } from "../../../../base/majority.js";
+import { type ClusterView, counted, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
-import { type Outcome, type Problem, type Step, step } from "../finding.js";
+import { or, type Outcome, type Problem, type Step, step } from "../finding.js";
 import { waitSentence } from "../pilot-sentences.js";
+
+/** For a wait of which the report knows no more. */
+export const READ_WAIT: Step = step('The reason and any way out are in the log there, at "autopilot waits"');
 
 const KEEP_THIS_SIDE: Step = {
   title:
-    "Choose one side. To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
+    "To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
   loses: "writes that only the serving members have; their files are kept",
   template: ["# Replace DIR with that member's --data-dir.", "walnut autopilot set-aside DIR"],
   commands: [],
@@ -20,6 +25,8 @@ const REJOIN = step(
   "Do not continue: the cluster has a leader. Repair the network of the waiting member, which then catches up by itself",
 );
 
+const REPAIR_BACKUP = step("Repair the access to the backup. The member's log has the error, and it goes on by itself");
+
 /** The waits that report a missing leader. They may be wrong: a member cannot tell a cluster without a leader from its own isolation. */
 const LEADERLESS = ["no-quorum", "no-election"];
 
@@ -28,21 +35,17 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
   const pilots = cluster.facts.autopilot;
   const waits = pilots.flatMap((pilot) => pilot.waits.map((wait) => ({ pilot, ...wait })));
   const isRefuted = (name: string): boolean => cluster.serving.length > 0 && LEADERLESS.includes(name);
-  const byReason = new Map<string, typeof waits>();
-  for (const wait of waits.filter(({ needsPerson }) => needsPerson)) {
-    if (wait.name === "backup-rejected" && cluster.hasHistoryChoice) continue; // its reason advises a hand-over
+  const asking = waits.filter(({ needsPerson, name, pilot }) => {
+    if (name === "backup-rejected" && cluster.hasHistoryChoice) return false;
     // If the member answers, the check of the leader tells whether it is still cut off.
-    if (isRefuted(wait.name) && cluster.answering.some(({ id }) => id === wait.pilot.memberId)) continue;
-    const key = wait.reason ?? wait.name;
-    byReason.set(key, [...(byReason.get(key) ?? []), wait]);
-  }
-  const findings = [...byReason.values()].map((same): Problem => {
+    return needsPerson && !(isRefuted(name) && cluster.answering.some(({ id }) => id === pilot.memberId));
+  });
+  const findings = groupsOf(asking, ({ reason, name }) => reason ?? name).map((same): Problem => {
     const { name, situation, choices = [], pilot: first } = same[0]!;
     const steps = isRefuted(name) ? [REJOIN] : stepsOf(cluster, first, same[0]!);
     // The commands are steps of their own. Releases before 0.3 send them only as a part of the reason.
     const told = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
     const reason = isRefuted(name) ? "it finds no leader, although other members have one" : told;
-    if (name === "forked" && choices.length === 1) steps.unshift(KEEP_THIS_SIDE);
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
     return {
@@ -52,11 +55,8 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       summary:
         reason === null
           ? `${start}: ${waitSentence(waiting.length === 1 ? "the member" : "each member", same[0]!).lead}.`
-          : `${start}: ${reason}.`,
-      steps:
-        reason === null
-          ? [step('The reason and the way out are in the log there, at "autopilot waits"'), ...steps]
-          : steps,
+          : `${start}: ${withoutAdvice(reason)}.`,
+      steps: reason === null ? [READ_WAIT, ...steps] : steps,
     };
   });
   const state = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
@@ -65,24 +65,29 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
 
 function stepsOf(cluster: ClusterView, pilot: PilotFacts, { name, choices = [] }: PilotFacts["waits"][number]): Step[] {
   const hasLeader = cluster.leader !== undefined || cluster.serving.length > 0;
-  const offered = (some: readonly PilotChoice[]): Step[] => some.map((choice) => choiceStep(pilot, choice));
+  const offered = choices.map((choice) => choiceStep(pilot, choice));
   if (name === "peer-tls") return [cluster.checkAgain(`${tlsRemedy(cluster)}. Then check again`)];
   if (hasLeader && name === "backup-unread") return [DROP_FORCE];
   if (hasLeader && name === "behind-backup")
-    return [REJOIN, ...offered(choices.filter(({ kind }) => kind !== "continue"))];
+    return [REJOIN, ...offered.filter((_, i) => choices[i]!.kind !== "continue").map(or)];
   // After a lost quorum, only the check of the quorum sees enough to advise a command.
-  return name === "no-quorum" && cluster.answering.length > 0 ? [] : offered(choices);
+  if (name === "no-quorum" && cluster.answering.length > 0) return [];
+  // A member that is down may have the writes that a choice would give up.
+  const mayReturn = !hasLeader && cluster.absent.length > 0 && (choices.length > 0 || name === "two-clusters");
+  const ways = [
+    ...(name === "backup-unread" || name === "backup-unusable" ? [REPAIR_BACKUP] : mayReturn ? [cluster.start()] : []),
+    ...(name === "forked" && choices.length === 1 ? [KEEP_THIS_SIDE] : []),
+    ...offered,
+  ];
+  return ways.map((way, i) => (i === 0 ? way : or(way)));
 }
 
 function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
   if (wrongClock && wrongClock !== "this machine") return `Correct the clock of ${wrongClock}`;
-  const unseen = wrongClock === undefined ? "each member" : namesOf(silent);
-  const copy = "Give all machines a current copy of the same cluster directory";
-  const renew =
-    "Renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
-  const files =
-    hasClusterDir === undefined ? `${renew}, or the copies of the cluster directory` : hasClusterDir ? copy : renew;
-  return unseen === "" ? files : `Check the clock of ${unseen}. ${files}`;
+  if (wrongClock === undefined || silent.length > 0 || hasClusterDir === undefined)
+    return 'Read the logs of both sides, at "rejected connection"';
+  if (hasClusterDir) return "Give all machines a current copy of the same cluster directory";
+  return "Renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides";
 }
 
 /** The step for a command that a member offers. */

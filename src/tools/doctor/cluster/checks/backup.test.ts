@@ -87,7 +87,7 @@ test("the restore of an old state is a warning with its date and its age", () =>
 });
 
 test("a choice between two histories comes first, and no hand-over is advised while it is open", () => {
-  const reason = "it has another history. Run `walnut archive hand-over`";
+  const reason = "it has another history, so this cluster (c1) is not backed up. Run `walnut archive hand-over`";
   const backup = { ...PAGE, duty: "leader", lagSeconds: 400, ...failing("BACKUP_OTHER_CLUSTER", reason) };
   const wait = { at: "2030-06-01T00:00:00Z", part: "members", needsPerson: true };
   for (const name of ["forked", "replaced"]) {
@@ -99,7 +99,7 @@ test("a choice between two histories comes first, and no hand-over is advised wh
     const { verdict, findings } = judgeCluster(facts, { flags: {}, variables: [] });
     assert.deepEqual(
       [verdict, ...findings.map(({ code }) => code)],
-      ["critical", `autopilot-${name}`, "backup-lags", "backup-other-cluster"],
+      ["critical", `autopilot-${name}`, "backup-other-cluster", "backup-lags"],
     );
     assert.doesNotMatch(JSON.stringify(findings), /hand-over/);
   }

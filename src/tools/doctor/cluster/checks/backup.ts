@@ -1,11 +1,15 @@
 /** Whether the continuous backup is current, and can be restored. */
+import { HELD_BY_LEFT_OVER, noOwnWrites, withoutAdvice } from "../../../../base/backup-rejection.js";
 import { formatDuration } from "../../../../base/go-values.js";
+import { groupsOf } from "../../../../base/majority.js";
 import { shellWord } from "../../../../base/shell-word.js";
 import { utcText } from "../../../../base/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.js";
-import { type Outcome, type Problem, type Step, step } from "../finding.js";
+import { or, type Outcome, type Problem, type Step, step } from "../finding.js";
+import { incidentsIn } from "./incidents.js";
+import { stopLeftOver } from "./members.js";
 
 const LAG_WARNING_SECONDS = 10;
 const LAG_CRITICAL_SECONDS = 300;
@@ -33,14 +37,14 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
   BACKUP_DENIED:
     "Mount the share again, or correct the URL, the credentials or their rights. Only for a new backup, create the bucket or folder",
   BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
-  BACKUP_OTHER_CLUSTER: "Give this cluster a --backup-url of its own, and restart its members one at a time",
   BACKUP_WRONG_KEY:
     "Keep all keys that were used in the file of --backup-identity-file. The leader uploads a snapshot for its recipients by itself",
   BACKUP_DAMAGED: "Find out what else changes or removes objects there, such as a lifecycle rule",
   BACKUP_DIFFERS: "See whether the check hashes names a member, and save a snapshot of another one now",
-  BACKUP_THREAD_ENDED: "If it lasts, check the member's memory and the disks that the backup uses, and restart it",
-  BACKUP_SOURCE_FAILED: "Make room in the folder of --backup-scratch-dir, or check the member's disk",
+  DISK_FULL: "Make room in the folder of --backup-scratch-dir",
 };
+
+const READ_LOG = 'The details are in the log there, in the lines about "the backup"';
 
 export function checkBackup(cluster: ClusterView): Outcome {
   const all = cluster.answering.flatMap((member): BackedUp[] => {
@@ -126,10 +130,7 @@ function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[
     const summary = `There is no --backup-url on ${namesOf(lacking)}: nothing is backed up while such a member leads.`;
     return [{ code: "backup-not-on-member", severity: "warning", members, summary, steps: [restart] }];
   }
-  const move = all
-    .filter(({ member }) => !member.isLearner && cluster.current.includes(member))
-    .slice(0, 1)
-    .map(({ member }) => step(`Let ${nameOf(member)} lead`, cluster.command(["move-leader", member.id], [leader])));
+  const move = letLead(cluster, all);
   const summary = `Nothing is backed up: the leader, ${nameOf(leader)}, has no --backup-url.`;
   return [{ code: "backup-not-on-leader", severity: "critical", members, summary, steps: [...move, restart] }];
 }
@@ -169,105 +170,97 @@ function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): 
   if (lagSeconds <= LAG_WARNING_SECONDS) return [];
   const newest = cluster.contacts().toSorted((a, b) => b.state.appliedIndex - a.state.appliedIndex)[0] ?? member;
   const options = { ...LONG_COMMAND, withoutUser: cluster.facts.loginProblem !== null };
-  return [
-    {
-      code: "backup-lags",
-      severity: lagSeconds > LAG_CRITICAL_SECONDS ? "critical" : "warning",
-      members: [member.id],
-      summary: `The backup of ${nameOf(member)} lacks the writes of the last ${timeText(lagSeconds)}.`,
-      steps: [
-        step(
-          "Fix the backup's other problems first. If it has none, the store is too slow, or a first snapshot is being uploaded",
-        ),
-        step(
-          "Until then, keep a snapshot on another machine",
-          cluster.command(["snapshot", "save", "backup.db"], [newest], options),
-        ),
-      ],
-    },
-  ];
+  const save = cluster.command(["snapshot", "save", "backup.db"], [newest], options);
+  const severity = lagSeconds > LAG_CRITICAL_SECONDS ? "critical" : "warning";
+  const summary = `The backup of ${nameOf(member)} lacks the writes of the last ${timeText(lagSeconds)}.`;
+  const steps = [step("Until it has caught up, keep a snapshot on another machine", save)];
+  return [{ code: "backup-lags", severity, members: [member.id], summary, steps }];
 }
 
 /** Members and tasks with the same reason share a finding. */
 function problems(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
   const found = all.flatMap((each) => each.page.problems.map((problem) => ({ ...each, ...problem })));
-  const keyOf = ({ code, reason }: (typeof found)[number]): string => `${code} ${reason}`;
-  return [...new Set(found.map(keyOf))].map((key): Problem => {
-    const same = found.filter((each) => keyOf(each) === key);
-    const { code, reason, page } = same[0]!;
+  return groupsOf(found, ({ code, reason }) => `${code} ${reason}`).map((same): Problem => {
+    const { code, reason, member } = same[0]!;
     const members = membersOf(same);
     const tasks = [...new Set(same.map(({ task }) => task))].join(", ");
     const isRejected = code === "BACKUP_OTHER_CLUSTER";
-    const finding = {
-      code: `backup-${code
-        .replace(/^BACKUP_/, "")
-        .replaceAll("_", "-")
-        .toLowerCase()}`,
+    const isLeader = members.length === 1 && member === cluster.leader;
+    const repair = Object.hasOwn(WAYS_OUT, code) ? [step(WAYS_OUT[code]!)] : [];
+    const read = reason === null || (repair.length === 0 && !isRejected) ? [step(READ_LOG)] : [];
+    const move = isLeader && /^BACKUP_(UNREACHABLE|DENIED)$/.test(code) ? leadElsewhere(cluster, same[0]!, all) : [];
+    return {
+      code: `backup-${code.replace(/^BACKUP_/, "")}`.replaceAll("_", "-").toLowerCase(),
       severity: isRejected ? "critical" : "warning",
       members: idsOf(members),
-    } as const;
-    // The member's reason advises a hand-over, which would settle only half of the conflict.
-    if (isRejected && cluster.hasHistoryChoice) {
-      const summary = `The writes of ${namesOf(members)} are not backed up, because the backup has another history.`;
-      const choose = "Choose a history first, as shown above. Then check again";
-      return { ...finding, summary, steps: [cluster.checkAgain(choose)] };
-    }
-    return {
-      ...finding,
-      summary: `The backup fails on ${namesOf(members)} (${tasks}): ${reason ?? code}.`,
-      steps: [
-        ...(reason === null ? [step('The reason is in the log there, in the lines about "the backup"')] : []),
-        step(Object.hasOwn(WAYS_OUT, code) ? WAYS_OUT[code]! : WAYS_OUT["BACKUP_SOURCE_FAILED"]!),
-        ...(isRejected ? handOver(cluster, page) : []),
-      ],
+      summary: `The backup fails on ${namesOf(members)}${isLeader ? ", the leader" : ""} (${tasks}): ${withoutAdvice(reason ?? code)}.`,
+      steps: [...move, ...read, ...(isRejected ? waysToOwn(cluster, same[0]!, reason ?? "") : repair)],
     };
   });
 }
 
-function handOver({ facts: { clusterId } }: ClusterView, { url }: BackupPage): Step[] {
-  if (url === null || clusterId === null) return [];
-  return [
-    {
-      ...step(
-        "Or, if this cluster should have the backup's data, stop its members and move their data directories away. With --autopilot they then restore the backup; without it, use `walnut snapshot restore`",
-      ),
-      loses: "the writes of this cluster",
-    },
-    {
-      title: "Or, if this cluster replaces the other one, give it the backup",
-      loses: "the other cluster's backup, once retention removes it",
-      commands: [`walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`],
-    },
-  ];
+/** Only to a voter that has read the store since the uploads stopped, and only once: the store may reject the writes of all. */
+function leadElsewhere(cluster: ClusterView, { page: led }: BackedUp, all: readonly BackedUp[]): Step[] {
+  const since = Date.parse(cluster.facts.time) - led.lagSeconds * 1000;
+  if (incidentsIn(cluster).some(({ cause, time }) => cause === "transfer" && time >= since)) return [];
+  const ageMax = Math.min(led.lagSeconds - SEEN_APART_SECONDS, SEEN_SECONDS_MAX);
+  const reaching = all.filter(
+    ({ page: { seen, problems: own } }) => seen?.timeline && seen.ageSeconds < ageMax && !own[0],
+  );
+  return letLead(cluster, reaching, ", which still reaches the store");
+}
+
+function letLead(cluster: ClusterView, some: readonly BackedUp[], why = ""): Step[] {
+  const next = membersOf(some).find((member) => !member.isLearner && cluster.current.includes(member));
+  if (next === undefined) return [];
+  return [step(`Let ${nameOf(next)} lead${why}`, cluster.command(["move-leader", next.id], [cluster.leader!]))];
+}
+
+/** The ways to a backup for a cluster whose URL has that of another one. */
+function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, reason: string): Step[] {
+  if (cluster.hasHistoryChoice) return []; // a hand-over would settle only half of that conflict
+  if (reason.includes(HELD_BY_LEFT_OVER)) return [stopLeftOver(cluster)];
+  const { clusterId } = cluster.facts;
+  const ownUrl = step("Give this cluster a --backup-url of its own, and restart its members one at a time");
+  if (url === null || clusterId === null) return [ownUrl];
+  const how = cluster.managesMembers ? "" : `, run \`walnut snapshot restore ${shellWord(url)}\` for each`;
+  const take = step(
+    `To take the backup's data, stop all members, move their data directories away${how}, and start them`,
+  );
+  const command = `walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`;
+  const give = step("Or, if this cluster replaces the other one, give it the backup", command);
+  const handOver = { ...give, loses: "the other cluster's backup, once retention removes it" };
+  if (!reason.includes(noOwnWrites(member.state.revision)))
+    return [ownUrl, { ...or(take), loses: "the writes of this cluster" }, handOver];
+  return [take, { ...or(ownUrl), loses: "the writes that only the backup has" }, handOver];
 }
 
 function rehearsal({ member, page }: BackedUp): Problem[] {
   const { url, rehearsalOutcome, rehearsalOverdueSeconds: overdue } = page;
   const members = [member.id];
-  const verify = step(
-    "See what can be restored. This needs the store's credentials, and WALNUT_BACKUP_IDENTITY_FILE for an encrypted backup",
-    ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`]),
-  );
   if (rehearsalOutcome === "failed") {
     const summary =
       "The last rehearsal of a restore has failed. The leader uploads a new snapshot, and rehearses again.";
-    return [{ code: "backup-rehearsal-failed", severity: "critical", members, summary, steps: [verify] }];
+    return [{ code: "backup-rehearsal-failed", severity: "critical", members, summary, steps: [verify(url)] }];
   }
   if (overdue <= OVERDUE_SECONDS) return [];
   const summary = `A rehearsal of a restore has been due for ${timeText(overdue)}.`;
-  const steps = [step(`End the backup's other problems; the log of ${nameOf(member)} has them, too`), verify];
+  const steps = [step(`Read the log of ${nameOf(member)}`), verify(url)];
   return [{ code: "backup-rehearsal-overdue", severity: "warning", members, summary, steps }];
+}
+
+function verify(url: string | null): Step {
+  const needs = "the store's credentials, and WALNUT_BACKUP_IDENTITY_FILE for an encrypted backup";
+  return step(
+    `See what can be restored. This needs ${needs}`,
+    ...(url ? [`walnut archive verify ${shellWord(url)}`] : []),
+  );
 }
 
 function recentGap({ member, page: { gapAgeSeconds: age = null, url } }: BackedUp): Problem[] {
   if (age === null || age > GAP_SHOWN_SECONDS) return [];
   const summary = `${nameOf(member)} found ${timeText(age)} ago that entries or objects of the backup are lost. Some earlier moments cannot be restored.`;
-  const steps = [
-    step("See which times can be restored", ...(url === null ? [] : [`walnut archive verify ${shellWord(url)}`])),
-    step(
-      `The log of ${nameOf(member)} has the cause. After a long outage of the store, raise --max-wals. Otherwise find out what changes or removes objects there`,
-    ),
-  ];
+  const steps = [verify(url), step(`The log of ${nameOf(member)} has the cause`)];
   return [{ code: "backup-gap", severity: "warning", members: [member.id], summary, steps }];
 }
 

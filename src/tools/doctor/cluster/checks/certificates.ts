@@ -119,7 +119,9 @@ function problemOf(
     summary: `The certificate ${subject === "" ? "" : `${subject} `}of ${place} ${what}.`,
     steps: [cluster.checkAgain(`${remedy}. Then check again`)],
   });
-  const renewal = (cluster.hasClusterDir === true ? RENEWALS_IN_FOLDER[use] : undefined) ?? RENEWALS[use];
+  const replacement = (cluster.hasClusterDir === true ? RENEWALS_IN_FOLDER[use] : undefined) ?? RENEWALS[use];
+  const late = owners.find((owner) => cluster.hasLateClock(owner));
+  const renewal = late === undefined ? replacement : `Correct the clock of ${nameOf(late)}, which has dated it`;
   const isValidForMembers = cluster.answering.some(
     ({ state: { events } }) => events !== null && isKnown(events) && now + (events.aheadMs ?? 0) <= until,
   );

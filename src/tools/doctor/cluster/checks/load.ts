@@ -38,7 +38,7 @@ function problemsOf(cluster: ClusterView, member: Answering, { recent, files }: 
     warn(
       "writes-fail",
       `Writes through ${name} timed out ${during(recent.failingMinutes)}.`,
-      top("Solve the other problems of this report first. If there are none, see which clients cause the load"),
+      top("Read its log, and see what its clients do"),
     );
   }
   if (recent !== null && recent.laggingMinutes >= LAGGING_MINUTES_MIN) {

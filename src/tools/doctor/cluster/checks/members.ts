@@ -1,8 +1,8 @@
 /** Whether every member of the list runs, and whether learners wait for their promotion. */
-import { REVOKED_CLIENTS_FILE } from "../../../../base/security-page.js";
 import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
-import { type Outcome, type Problem, step } from "../finding.js";
+import { type Outcome, type Problem, type Step, step } from "../finding.js";
+import { READ_WAIT } from "./autopilot.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
 
 /** Members that do not answer, and endpoints that belong to no member. */
@@ -21,116 +21,97 @@ export function checkMembers(cluster: ClusterView): Outcome {
   return { seen: silent.length === 0 && seen !== "" ? "all answer" : seen, findings, gaps };
 }
 
-const why = ({ state }: MemberFacts): string => (state as Unknown).unknown;
-
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  // A member on old data waits under its former ID.
-  const pilot =
-    cluster.pilotOf(member) ?? cluster.facts.autopilot.find(({ endpoint }) => member.clientUrls.includes(endpoint));
-  if (pilot?.isServing === false) return isWaiting(cluster, member);
-  if (member.clientUrls.length === 0) return neverStarted(cluster, member);
-  return cluster.isConnected(member) ? isUnreachable(cluster, member) : isDown(cluster, member);
-}
-
-function isWaiting(cluster: ClusterView, member: MemberFacts): Problem {
-  return {
-    code: "member-waits",
-    severity: "warning",
-    members: [member.id],
-    summary: `${nameOf(member)} runs with autopilot, but does not serve yet.`,
-    steps: cluster.serving.length > 0 ? [cluster.checkAgain("See what autopilot waits for. Then check again")] : [],
-  };
-}
-
-/** The unreachable member may be a part of the quorum, so its removal is not offered. */
-function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
-  const name = nameOf(member);
-  // A member that hangs, or has no file descriptor left, sends no certificate.
-  const shakesHands = cluster.facts.certificates.some(
-    ({ place, validity }) => member.clientUrls.includes(place) && isKnown(validity),
-  );
-  const remedy =
-    shakesHands && cluster.hasClusterDir === true
-      ? `read in its log why it rejects clients. If its ${REVOKED_CLIENTS_FILE} is empty or damaged, copy that file again`
-      : "read its log: it may have too many open files. If the log names no cause, the process may hang: restart it";
-  const title = `Make sure that this machine reaches the client URL of ${name}. If it does, ${remedy}. Then check again`;
-  return {
-    code: "member-unreachable",
-    severity: "warning",
-    members: [member.id],
-    summary: `${name} is connected to other members, but does not answer: ${why(member)}.`,
-    steps: cluster.serving.length > 0 ? [cluster.checkAgain(title)] : [],
-  };
-}
-
-function isDown(cluster: ClusterView, member: MemberFacts): Problem {
-  const name = nameOf(member);
-  const contacts = cluster.contacts();
-  const spare =
-    cluster.answeringVoters.filter(({ state }) => state.hasLeader && !state.isStalled).length - cluster.majority;
+  const [name, why] = [nameOf(member), (member.state as Unknown).unknown];
   const hasQuorum = cluster.serving.length > 0;
-  const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
-  // Only a closed port shows that no process runs.
-  const start =
-    (member.state as Unknown).connection === "refused"
-      ? `Start ${name}`
-      : `The process of ${name} hangs or is paused, or its machine cannot be reached. Resume the process, or kill it and start it again`;
-  const byHand = [
-    cluster.checkAgain(`${start}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`),
-    step(
-      `Only if ${name} or its data is lost for good, remove it`,
-      cluster.command(["member", "remove", member.id], contacts),
-    ),
+  const common = { severity: "warning", members: [member.id] } as const;
+  if (cluster.isWaiting(member)) return waits(name, [member.id]);
+  if (member.clientUrls.length === 0) return neverStarted(cluster, member);
+  // It may be a part of the quorum, so its removal is not offered.
+  if (cluster.isConnected(member)) {
+    const summary = `${name} is connected to other members, but does not answer: ${why}.`;
+    return { code: "member-unreachable", ...common, summary, steps: [revive(cluster, member)] };
+  }
+  const working = cluster.answeringVoters.filter(({ state }) => state.hasLeader && !state.isStalled);
+  const isLast = hasQuorum && working.length === cluster.majority && !member.isLearner;
+  const summary = `${name} does not answer: ${why}.${isLast ? " If one more voter fails, the quorum is lost." : ""}`;
+  // Without a quorum the members cannot be changed, and the finding on the quorum has the steps.
+  const steps = hasQuorum ? [revive(cluster, member), ...replace(cluster, member)] : [];
+  return { code: "member-down", ...common, summary, steps };
+}
+
+function waits(name: string, members: readonly string[]): Problem {
+  const summary = `${name} runs with autopilot, but does not serve yet.`;
+  return { code: "member-waits", severity: "warning", members, summary, steps: [READ_WAIT] };
+}
+
+/** The step for a silent member, by what its port has shown. */
+export function revive(cluster: ClusterView, member: MemberFacts): Step {
+  const [name, urls, { connection }] = [nameOf(member), member.clientUrls.join(", "), member.state as Unknown];
+  const advise = (title: string): Step => cluster.checkAgain(`${title}. Then check again`);
+  if (cluster.hasLateClock(member))
+    return advise(`Correct the clock of ${name}: its certificate shows that it is behind`);
+  if (connection === "tls") return advise(`${name} runs, but TLS fails. Read its log, at "rejected connection"`);
+  if (cluster.isConnected(member))
+    return advise(`The cause is unknown. Read the log of ${name}, and try ${urls} there`);
+  if (connection === "refused") return cluster.start([name]);
+  if (connection === "other-protocol")
+    return advise(`Free the port of ${urls}, where another program answers (\`ss -ltnp\` names it), and start ${name}`);
+  return advise(
+    `The cause is unknown. On the machine of ${name}, read its log, and see with \`ss -ltnp\` who has its port`,
+  );
+}
+
+function replace(cluster: ClusterView, member: MemberFacts): Step[] {
+  const [name, contacts] = [nameOf(member), cluster.contacts()];
+  if (cluster.managesMembers)
+    return [step(`Or, if its data is lost, start ${name} ${asEmpty(cluster)}`), TAKE_OFF_LIST];
+  const remove = cluster.command(["member", "remove", member.id], contacts);
+  return [
+    step(`Or, only if ${name} or its data is lost for good, remove it`, remove),
     cluster.addAgain(member, contacts),
     cluster.checkAgain("When it runs, promote it with the command that this prints"),
   ];
-  const byAutopilot = [
-    cluster.checkAgain(
-      `${start}. If its data is lost, start it with ${cluster.hasClusterDir === true ? "" : "--autopilot and "}an empty data directory: it joins by itself. Then check again`,
-    ),
-    step("Or, if it is to leave the cluster, take it off the list of members"),
-  ];
-  const steps = cluster.managesMembers ? byAutopilot : byHand;
-  return {
-    code: "member-down",
-    severity: "warning",
-    members: [member.id],
-    summary: `${name} does not answer: ${why(member)}.${risk}`,
-    steps: hasQuorum ? steps : [], // the members cannot be changed then; the finding on the quorum has the steps
-  };
 }
+
+const TAKE_OFF_LIST = step("Or, if it is to leave the cluster, take it off the list of members");
+
+const asEmpty = ({ hasClusterDir }: ClusterView): string =>
+  `with ${hasClusterDir === true ? "" : "--autopilot and "}a new, empty data directory: it joins by itself`;
 
 function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
   // Only the members of a new cluster have a name before their first start.
   const how = member.name === "" ? " with an empty data directory and --initial-cluster-state=existing" : "";
   const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
-  const byHand = [
-    cluster.checkAgain(`Start it${how}. Then check again`),
-    ...(cluster.serving.length === 0 ? [] : [step("Or, if it was added by mistake, remove it", remove)]),
-  ];
-  const byAutopilot =
-    "A member that autopilot has just added needs a moment. Otherwise start it with --autopilot, or take it off the list. Then check again";
+  const hasQuorum = cluster.serving.length > 0;
+  const name = member.name || `the member at ${member.peerUrls.join(",")}`;
+  const start = cluster.start([name], hasQuorum && cluster.managesMembers ? ` ${asEmpty(cluster)}` : how);
+  const drop = cluster.managesMembers ? TAKE_OFF_LIST : step("Or, if it was added by mistake, remove it", remove);
+  const isJoining = cluster.managesMembers && member.isLearner && member.name === "";
   return {
     code: "member-not-started",
     severity: "warning",
     members: [member.id],
     summary: `Member ${nameOf(member)} (${member.peerUrls.join(", ")}) has never started.`,
-    steps: cluster.managesMembers ? [cluster.checkAgain(byAutopilot)] : byHand,
+    steps: isJoining
+      ? [cluster.checkAgain("Autopilot is adding it. Check again")]
+      : hasQuorum
+        ? [start, drop]
+        : [start],
   };
 }
 
-function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Problem {
-  const list = step("Compare it with the member list", cluster.command(["member", "list"], cluster.contacts()));
-  const steps = cluster.facts.listProblem === null ? [list] : [];
+function isStray(cluster: ClusterView, { endpoint, answer, leftOverName }: StrayEndpoint): Problem {
   const pilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
-  if (pilot?.isServing === false) {
-    const summary = `${pilotName(pilot)} runs with autopilot, but does not serve yet.`;
-    return { code: "member-waits", severity: "warning", members: [], summary, steps: [] };
-  }
+  if (pilot?.isServing === false) return waits(pilotName(pilot), []);
   if (!isKnown(answer)) {
     const summary = `An endpoint does not answer: ${answer.unknown}.`;
+    const { unreached, facts } = cluster;
+    const next = unreached ? cluster.start([unreached]) : step("No member advertises it: correct or drop it");
+    const steps = facts.listProblem === null ? [next] : [];
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
   }
+  const drop = step("Remove the endpoint from the clients, or stop that member");
   const isForeign = answer.clusterId !== null && answer.clusterId !== cluster.facts.clusterId;
   const whose = isForeign ? `of another cluster, ${answer.clusterId}` : "which is not in the member list";
   return {
@@ -138,8 +119,15 @@ function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Pro
     severity: "critical",
     members: [answer.id],
     summary: `${endpoint} answers as member ${answer.id}, ${whose}. Clients with these endpoints see different data.`,
-    steps: [...steps, step("Remove the endpoint from the clients, or stop that member")],
+    steps: [leftOverName ? stopLeftOver(cluster) : drop],
   };
+}
+
+/** The step for members of a former cluster that still run. */
+export function stopLeftOver(cluster: ClusterView): Step {
+  const names = cluster.facts.strayEndpoints.flatMap(({ leftOverName }) => leftOverName || []).join(" and ");
+  const stop = names ? `Stop ${names}, left over from another cluster` : "If such a member still runs, stop it";
+  return cluster.checkAgain(`${stop}. Keep its files. Then check again in a minute`);
 }
 
 /** A learner may be a standby on purpose, so one that keeps up is only a note. `checkLag` reports the others. */

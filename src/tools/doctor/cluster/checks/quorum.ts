@@ -1,27 +1,15 @@
 /** Whether a majority of the voters works together, and the way back if it does not. */
+import { BLOCKING_WAITS, isAmong } from "../causes.js";
 import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
-import { isKnown, type MemberFacts, type PilotChoice, type PilotFacts } from "../facts.js";
+import { isKnown, type MemberFacts, type PilotChoice, type PilotFacts, type Unknown } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
 import { COPY_DIRECTORY, FORCE_WITH_KUBEADM, FORCE_WITH_SYSTEMD, UNFORCE_WITH_KUBEADM } from "../machine-lines.js";
-import { choiceStep } from "./autopilot.js";
+import { choiceStep, READ_WAIT } from "./autopilot.js";
 import { suspects } from "./hashes.js";
+import { revive } from "./members.js";
 
-const IF_NO_START = "If one does not start, run `walnut doctor` on its data directory";
-
-/** The waits of autopilot that show another cause for a missing leader than lost members. */
-const OTHER_CAUSES = [
-  "peer-tls",
-  "no-election",
-  "unreached",
-  "two-clusters",
-  "duplicate",
-  "other-name",
-  "forked",
-  "replaced",
-  "behind-backup",
-  "backup-unread",
-];
+const OR_NETWORK = ", or repair the network";
 
 /** A confirmed read proves the quorum. Members that do not answer disprove nothing: only this machine may be cut off from them. */
 export function checkQuorum(cluster: ClusterView): Outcome {
@@ -32,14 +20,20 @@ export function checkQuorum(cluster: ClusterView): Outcome {
     ? `${answeringVoters.length} of ${counted(voters.length, "voter answers", "voters answer")}, ${majority} needed`
     : counted(answering.length, "member answers", "members answer");
   if (cluster.serving.length > 0) return { seen };
-  if (answering.some(({ state }) => state.hasLeader)) return { seen, ...unconfirmed(cluster) };
+  if (answering.some(({ state }) => state.hasLeader)) return unconfirmed(cluster, seen);
   const waits = facts.autopilot.flatMap((pilot) => pilot.waits);
-  if (waits.some(({ name, choices }) => OTHER_CAUSES.includes(name) || (name === "no-answer" && choices?.length)))
-    return { seen, ...explainedByAutopilot(cluster) };
+  if (waits.some(({ name, choices }) => isAmong(BLOCKING_WAITS, name) || (name === "no-answer" && choices?.length))) {
+    const summary = "There is no leader, so writes and linearizable reads fail. Autopilot has found the cause.";
+    return critical(seen, "no-election", answering, summary, cluster.absent.length > 0 ? [cluster.start()] : []);
+  }
   // Of the members that reach each other, only one offers to continue.
   if ((hasList && answeringVoters.length >= majority) || offersToContinue(cluster).length > 1)
-    return { seen, ...noElection(cluster) };
-  return { seen, ...lost(cluster, seen) };
+    return noElection(cluster, seen);
+  return lost(cluster, seen);
+}
+
+function critical(seen: string, code: string, about: readonly MemberFacts[], summary: string, steps: Step[]): Outcome {
+  return { seen, findings: [{ code, severity: "critical", members: idsOf(about), summary, steps }] };
 }
 
 function noAnswer(cluster: ClusterView): Outcome {
@@ -52,46 +46,34 @@ function noAnswer(cluster: ClusterView): Outcome {
       .map(({ answer }) => answer),
   ].flatMap((fact) => ("unknown" in fact ? [fact] : []));
   const silent = failures.map(({ unknown }) => unknown);
-  const steps =
-    waiting.length > 0
-      ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
-      : failures.length > 0 && failures.every(({ connection }) => connection === "tls")
-        ? [step("The members are running, but TLS fails. Correct that as described, and check again")]
-        : [
-            step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
-            cluster.checkAgain(
-              `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
-            ),
-            step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
-          ];
-  const summary =
-    waiting.length === 0
-      ? `No member answers: ${silent.join("; ")}.`
-      : `No member serves: ${[`autopilot waits on ${waiting.map(pilotName).join(", ")}`, ...silent].join("; ")}.`;
-  return { seen: "", findings: [{ code: "no-answer", severity: "critical", members: [], summary, steps }] };
+  if (waiting.length === 0)
+    return critical("", "no-answer", [], `No member answers: ${silent.join("; ")}.`, reach(cluster, failures));
+  const summary = `No member serves: ${[`autopilot waits on ${waiting.map(pilotName).join(", ")}`, ...silent].join("; ")}.`;
+  const names = cluster.unreached;
+  if (names === undefined) return critical("", "no-answer", [], summary, [silent[0] ? cluster.start() : READ_WAIT]);
+  const drop = `Or, if a machine is gone for good, take ${names} off the list of members on the others. Empty members then restore their backup, if they have one`;
+  const steps = [cluster.start([names], OR_NETWORK), { ...step(drop), loses: `any writes that are only on ${names}` }];
+  return critical("", "no-answer", [], summary, steps);
 }
 
-function unconfirmed(cluster: ClusterView): Omit<Outcome, "seen"> {
-  const failures = cluster.answering.flatMap(({ state: { read } }) => (isKnown(read) ? [read.failure] : []));
-  if (failures.length === 0) return { gaps: cluster.gaps(({ read }) => read, cluster.answering) };
-  const summary = `There is a leader, but no member has served a linearizable read: ${failures[0]}.`;
-  const steps = [
-    cluster.checkAgain("An election may just have ended. Check again"),
-    step("If this stays, look for a disk that hangs, and for lost packets between the members"),
+function reach(cluster: ClusterView, failures: readonly Unknown[]): Step[] {
+  const faults = failures.map(({ connection }) => connection);
+  if (faults.length > 0 && faults.every((fault) => fault === "tls"))
+    return [step("The members are running, but TLS fails. Correct that as described, and check again")];
+  if (faults.includes("other-protocol"))
+    return [step("A port has another protocol. Correct the URL, or free the port: `ss -ltnp` names its program")];
+  const read = "The cause is unknown. Read the members' logs: one that has started without a quorum does not answer";
+  return [
+    faults.includes("refused") ? cluster.start([]) : step(read),
+    step("Or, if a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
   ];
-  return { findings: [{ code: "reads-fail", severity: "critical", members: [], summary, steps }] };
 }
 
-function explainedByAutopilot(cluster: ClusterView): Omit<Outcome, "seen"> {
-  const isTls = cluster.facts.autopilot.some(({ waits }) => waits.some(({ name }) => name === "peer-tls"));
-  const cause = isTls
-    ? "The members run, but a peer certificate is rejected: it may have expired. No data is lost"
-    : "Autopilot has found the cause";
-  const summary = `There is no leader, so writes and linearizable reads fail. ${cause}.`;
-  const steps = [cluster.checkAgain("Follow the findings of autopilot in this report. Then check again")];
-  return {
-    findings: [{ code: "no-election", severity: "critical", members: idsOf(cluster.answering), summary, steps }],
-  };
+function unconfirmed(cluster: ClusterView, seen: string): Outcome {
+  const failures = cluster.answering.flatMap(({ state: { read } }) => (isKnown(read) ? [read.failure] : []));
+  if (failures.length === 0) return { seen, gaps: cluster.gaps(({ read }) => read, cluster.answering) };
+  const summary = `There is a leader, but no member has served a linearizable read: ${failures[0]}.`;
+  return critical(seen, "reads-fail", [], summary, [cluster.checkAgain("Read the leader's log, and check again")]);
 }
 
 /** The members that have compared their logs with those that they reach, and would go on alone. */
@@ -104,7 +86,7 @@ function offersToContinue({ facts }: ClusterView): { readonly pilot: PilotFacts;
   });
 }
 
-function noElection(cluster: ClusterView): Omit<Outcome, "seen"> {
+function noElection(cluster: ClusterView, seen: string): Outcome {
   const voters = cluster.answeringVoters;
   const urls = voters.flatMap(({ peerUrls }) => peerUrls).join(", ") || "their peer URLs";
   const isMajority = cluster.facts.listProblem === null && voters.length >= cluster.majority;
@@ -112,23 +94,14 @@ function noElection(cluster: ClusterView): Omit<Outcome, "seen"> {
     ? "A majority of the voters is running, but has"
     : "Several members run with their data, but do not reach each other, and have";
   const summary = `${who} elected no leader. Writes and linearizable reads fail.`;
-  const steps = [
-    cluster.checkAgain(
-      `Make sure that the members reach each other at ${urls}, and accept each other's certificates: their logs say why not. Then check again`,
-    ),
-  ];
-  return { findings: [{ code: "no-election", severity: "critical", members: idsOf(voters), summary, steps }] };
+  const read = `Read in their logs why the members do not reach each other at ${urls}. Then check again`;
+  return critical(seen, "no-election", voters, summary, [cluster.checkAgain(read)]);
 }
 
-function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
-  const { facts, majority, answeringVoters } = cluster;
+function lost(cluster: ClusterView, seen: string): Outcome {
+  const { facts } = cluster;
   const best = bestSurvivor(cluster);
-  const down = cluster.silent.filter(({ isLearner }) => !isLearner);
   const hidden = cluster.silent.filter((member) => cluster.isConnected(member));
-  const start =
-    facts.listProblem === null
-      ? `Start ${namesOf(down)}, or repair the network; the cluster recovers by itself with ${counted(majority - answeringVoters.length, "more voter")}`
-      : "Start the members that are down, or repair the network; the cluster then recovers by itself";
   const among =
     facts.listProblem === null ? ` (${best.state.endpoint})` : ", of those in --endpoints (name all members there)";
   const summary =
@@ -136,14 +109,23 @@ function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
     `The best survivor is ${nameOf(best)}${among}: it has committed entry ${best.state.commitIndex}, revision ${best.state.revision}.` +
     (suspects(cluster).includes(best) ? " Its data may be corrupt: prefer a recent backup." : "") +
     (hidden.length === 0 ? "" : ` There may be more entries on ${namesOf(hidden)}, running without an answer.`);
-  const empty = cluster.managesMembers
-    ? " A member counts only with its own data: autopilot cannot replace one without a quorum."
-    : "";
-  const steps = [
-    cluster.checkAgain(`${start}.${empty} ${IF_NO_START}. Then check again`),
-    ...(cluster.hasAutopilot(best, "members") ? continueAlone(cluster, best) : newCluster(cluster, best)),
-  ];
-  return { findings: [{ code: "quorum-lost", severity: "critical", members: [best.id], summary, steps }] };
+  const alone = cluster.hasAutopilot(best, "members") ? continueAlone(cluster, best) : newCluster(cluster, best);
+  return critical(seen, "quorum-lost", [best], summary, [regainQuorum(cluster, best), ...alone]);
+}
+
+function regainQuorum(cluster: ClusterView, best: Answering): Step {
+  const { absent, silent, facts, majority, answeringVoters } = cluster;
+  const blocked = silent.find(({ state }) => isAmong("tls|other-protocol", (state as Unknown).connection ?? ""));
+  if (blocked !== undefined) return revive(cluster, blocked);
+  const waiting = facts.autopilot.filter(({ isServing, memberId }) => !isServing && memberId !== best.id);
+  if (absent.length === 0 && waiting.length > 0) {
+    const restart = `Restart ${waiting.map(pilotName).join(" and ")} on the newest data directory that still exists`;
+    const isStuck = waiting.every(({ waits }) => waits.some(({ needsPerson }) => needsPerson));
+    return cluster.checkAgain(`${isStuck ? restart : "Wait for the members that are starting"}. Then check again`);
+  }
+  const more = facts.listProblem === null ? ` with ${counted(majority - answeringVoters.length, "more voter")}` : "";
+  const own = cluster.managesMembers ? ". A member counts only with its own data" : "";
+  return cluster.start(absent, `${OR_NETWORK}; the cluster recovers by itself${more}${own}`);
 }
 
 /** `--force-new-cluster` keeps the committed entries, so the commit index decides. Intact data counts more; a voter wins a tie. */
@@ -164,14 +146,11 @@ function continueAlone(cluster: ClusterView, best: Answering): Step[] {
   const pilot = cluster.pilotOf(best)!;
   const offered = offersToContinue(cluster).find((each) => each.pilot === pilot)?.choice;
   // A member that waits during its start rejects a command that it has not offered.
-  if (offered === undefined && !pilot.isServing && pilot.waits.some(({ name }) => name !== "election"))
-    return [cluster.checkAgain(`Or do what autopilot on ${pilotName(pilot)} says in this report. Then check again`)];
+  if (offered === undefined && !pilot.isServing && pilot.waits.some(({ name }) => name !== "election")) return [];
   return [
-    step(
-      "Go on only if a majority is lost for good. A member that is merely cut off must be stopped first: there would be two clusters",
-    ),
+    step("Or, only if a majority is lost for good, first stop any member that is cut off: there would be two clusters"),
     choiceStep(pilot, offered ?? { kind: "continue", command: null, effect: null }),
-    cluster.checkAgain("Start the other members as always: they join by themselves. Then check again"),
+    cluster.checkAgain("The other members join by themselves once they run. Check again"),
   ];
 }
 
@@ -182,7 +161,7 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
   const how = best.isLearner ? ", with Walnut, because etcd fails to do that on a learner" : "";
   return [
     step(
-      `Go on only if a majority is lost for good. Stop ${hasList ? namesOf(others) : "all other members"}, and make sure that none of them starts again with its old data directory: there would be two clusters`,
+      `Or, only if a majority is lost for good, stop ${hasList ? namesOf(others) : "all other members"}, and make sure that none of them starts again with its old data directory: there would be two clusters`,
     ),
     backUp(cluster, best),
     {

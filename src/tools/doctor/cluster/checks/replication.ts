@@ -40,7 +40,7 @@ function stuckEntries(cluster: ClusterView, member: Answering): Problem | undefi
   const { stuckSeconds, steppedDownAt } = member.state.replication;
   const name = nameOf(member);
   const cause = "its heartbeats reach the other members, but its entries do not";
-  const advice = `Check that large packets pass from ${name} to the others, for example with ping -M do -s 1472. A wrong MTU is the usual cause`;
+  const advice = `Check that large packets pass from ${name} to the others, for example with ping -M do -s 1472`;
   const common = { members: [member.id], steps: [step(advice)] };
   if (stuckSeconds >= STUCK_SECONDS_MIN && member === cluster.leader) {
     const summary = `No write has succeeded for ${Math.round(stuckSeconds)} seconds. ${name} leads, and ${cause}.`;
@@ -62,7 +62,7 @@ function severalLeaders(cluster: ClusterView, leaders: readonly Answering[]): Pr
     steps: [
       cluster.checkAgain("That can last for a moment after an election. Check again"),
       step(
-        "If it stays, --force-new-cluster has split the cluster, and each side accepts writes. See who is on which side, and stop one side",
+        "If it stays, the cluster is split, and each side accepts writes. See who is on which side, and stop one side",
         ...lists,
       ),
     ],
@@ -96,13 +96,11 @@ export function checkLag(cluster: ClusterView): Outcome {
 }
 
 function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
-  const { read, hasLeader, commitIndex } = member.state;
+  const { read, hasLeader } = member.state;
   const name = nameOf(member);
   const behind = entriesBehind(cluster, member);
   const failure = isKnown(read) && hasLeader && cluster.serving.length > 0 ? read.failure : null;
   if (behind <= LAG_ENTRIES_MAX && failure === null) return undefined;
-  const hasReceived = commitIndex >= cluster.facts.committedBefore - LAG_ENTRIES_MAX;
-  const cause = hasReceived ? "its disk and its CPU" : "its disk and the network to the leader";
   const lag = behind > 0 ? [`is ${counted(behind, "entry", "entries")} behind`] : [];
   const unread = failure === null ? [] : [`has not served a linearizable read: ${failure}`];
   return {
@@ -110,13 +108,6 @@ function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
     severity: "warning",
     members: [member.id],
     summary: `${name} ${[...lag, ...unread].join(", and ")}.`,
-    // A member that is cut off or stalled has another finding, with the cause and the steps.
-    steps:
-      cluster.isCutOff(member) || member.state.isStalled
-        ? []
-        : [
-            cluster.checkAgain("A member that has just started catches up by itself. Check again"),
-            step(`If ${name} does not catch up, look at ${cause}`),
-          ],
+    steps: [cluster.checkAgain(`If ${name} does not catch up, read its log and that of the leader. Check again`)],
   };
 }

@@ -12,6 +12,9 @@ const FREE_SHARE_MAX = 0.5;
 /** Less is not worth the pause of a defragmentation. */
 const FREE_BYTES_MIN = 100_000_000;
 
+const ONLY_HISTORY = "Autopilot removes only the history from db, so";
+const MAKES_ROOM = "Autopilot defragments when writes need the room, and then clears any alarm. Check again";
+
 const quotaOf = ({ quota }: MemberState): number => (isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity);
 const shareOf = (state: MemberState): number => state.dbBytes / quotaOf(state);
 const freeBytesOf = ({ dbBytes, dbBytesInUse }: MemberState): number => Math.max(0, dbBytes - dbBytesInUse);
@@ -64,29 +67,27 @@ export function checkReclaimable(cluster: ClusterView): Outcome {
  */
 export function freeSpace(cluster: ClusterView, ...then: readonly Step[]): Step[] {
   const { answering } = cluster;
-  const contacts = cluster.contacts();
-  if (answering.every((member) => cluster.hasAutopilot(member, "space"))) {
-    const title = "Autopilot compacts, defragments, and clears the alarm when there is room. Check again";
-    return [cluster.checkAgain(title), whatFills(cluster, contacts)];
-  }
   const fits = (bytesOf: (state: MemberState) => number): boolean =>
     answering.every(({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX);
-  if (fits(({ dbBytes }) => dbBytes)) return [...then, whatFills(cluster, contacts)];
+  if (answering.every((member) => cluster.hasAutopilot(member, "space"))) {
+    // Autopilot clears only the alarm of its own member.
+    const isOrphan = cluster.alarms.some(({ member }) => cluster.silent.some(({ id }) => id === (member ?? id)));
+    const byHand = isOrphan ? [...then] : [];
+    if (!fits(({ dbBytesInUse }) => dbBytesInUse)) return [whatFills(cluster, ONLY_HISTORY), ...byHand];
+    return isOrphan ? byHand : [cluster.checkAgain(MAKES_ROOM), whatFills(cluster)];
+  }
+  if (fits(({ dbBytes }) => dbBytes)) return [...then, whatFills(cluster)];
   if (fits(({ dbBytesInUse }) => dbBytesInUse)) return [...defragment(cluster, answering), ...then];
-  return [...compact(cluster, contacts), ...defragment(cluster, answering), ...then, whatFills(cluster, contacts)];
+  return [...compact(cluster), ...defragment(cluster, answering), ...then, whatFills(cluster)];
 }
 
-function compact(cluster: ClusterView, contacts: readonly Answering[]): Step[] {
+function compact(cluster: ClusterView): Step[] {
   const revision = Math.max(...cluster.answering.map(({ state }) => state.revision));
   if (cluster.answering.some(({ state }) => (state.compactRevision ?? 0) >= revision)) return [];
   const flags = { physical: "", ...LONG_COMMAND.flags };
-  const command = cluster.command(["compaction", String(revision)], contacts, { flags });
+  const command = cluster.command(["compaction", String(revision)], cluster.contacts(), { flags });
   return [
-    {
-      title: "Compact the history",
-      loses: `the older versions of keys, before revision ${revision}`,
-      commands: [command],
-    },
+    { ...step("Compact the history", command), loses: `the older versions of keys, before revision ${revision}` },
   ];
 }
 
@@ -111,8 +112,7 @@ function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
   ];
 }
 
-function whatFills(cluster: ClusterView, contacts: readonly Answering[]): Step {
-  const title =
-    "If db is still near its quota, or fills again, see what fills it. Delete keys, revoke leaked leases, or raise --quota-backend-bytes on all members";
-  return step(title, cluster.command(["sizes"], contacts.slice(0, 1)));
+function whatFills(cluster: ClusterView, when = "If db is still near its quota, or fills again,"): Step {
+  const title = `${when} see what fills it. Delete keys, revoke leaked leases, or raise --quota-backend-bytes on all members`;
+  return step(title, cluster.command(["sizes"], cluster.contacts().slice(0, 1)));
 }

@@ -2,6 +2,7 @@
 import { count, fieldsOf, fits, maybeJson, object, textOf } from "../../../../base/json.js";
 import type { BackupPage } from "../facts.js";
 
+const restore = object({ at: count, stateAt: count, index: count });
 const seen = object({ timeline: count, index: count });
 
 /** Null for any other page, such as that of a proxy. */
@@ -16,7 +17,7 @@ export function parseBackupPage(text: string): BackupPage | null {
     isConditional: typeof isConditional === "boolean" ? isConditional : null,
     isEncrypted: typeof isEncrypted === "boolean" ? isEncrypted : null,
     recipientsId: textOf(page["recipientsId"]),
-    restore: restoreOf(page["restore"]),
+    restore: fits(restore, page["restore"]) ? (page["restore"] as BackupPage["restore"]) : null,
     timeline: number("timeline") ?? 0,
     lastIndex: number("lastIndex") ?? 0,
     lagSeconds: number("lagSeconds") ?? 0,
@@ -33,11 +34,4 @@ export function parseBackupPage(text: string): BackupPage | null {
       reason: textOf(reason),
     })),
   };
-}
-
-function restoreOf(value: unknown): BackupPage["restore"] {
-  const { at, stateAt, index } = fieldsOf(value);
-  return typeof at === "number" && typeof stateAt === "number" && typeof index === "number"
-    ? { at, stateAt, index }
-    : null;
 }

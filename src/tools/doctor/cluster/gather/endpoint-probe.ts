@@ -21,16 +21,11 @@ import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
 import { parseSecurityPage } from "./security-page.js";
 
 /** The first answers of an endpoint. */
-export interface Visit {
+export interface Visit extends Pick<MemberState, "read" | "backup" | "security" | "quotas" | "events"> {
   readonly probe: EndpointProbe;
   readonly sample: Sample;
-  readonly read: MemberState["read"];
   readonly list: { readonly clusterId: string; readonly members: readonly Member[] } | Unknown;
   readonly metrics: Metrics | Unknown;
-  readonly backup: MemberState["backup"];
-  readonly security: MemberState["security"];
-  readonly quotas: MemberState["quotas"];
-  readonly events: MemberState["events"];
 }
 
 /** Any key would do: the read counts it, and returns no value. */
@@ -220,6 +215,7 @@ export function timeout(ms: number): AbortSignal {
 }
 
 function connectionFaultOf(error: unknown): Unknown["connection"] {
+  if (unreachableIn(error)?.hasOtherProtocol === true) return "other-protocol";
   if (tlsAdviceOf(error) !== undefined) return "tls";
   return unreachableIn(error)?.isRefused === true ? "refused" : undefined;
 }

@@ -170,8 +170,8 @@ test("an expired certificate is named, although it keeps the client from connect
   await once(server.listen(0, "127.0.0.1"), "listening");
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const report = await examine([endpoint], { callTimeoutMs: 300, tls: { ca: ca! } });
-  assert.deepEqual(codesOf(report), ["no-answer", "certificate-expired"]);
-  assert.equal(report.findings[1]!.summary, `The certificate CN=old of ${endpoint} expired at 2021-01-01T00:00:00Z.`);
+  assert.deepEqual(codesOf(report), ["certificate-expired", "no-answer"]);
+  assert.equal(report.findings[0]!.summary, `The certificate CN=old of ${endpoint} expired at 2021-01-01T00:00:00Z.`);
   assert.deepEqual(
     report.facts.certificates.map(({ use }) => use),
     ["server", "authority"],

@@ -138,35 +138,27 @@ async function hashesOf(voters: readonly Sampled[]): Promise<ReadonlyMap<Sampled
 }
 
 function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash: MemberState["hash"]): MemberState {
-  const { metrics, sample: earlier } = first;
-  const { version, hasLeader, isLeader, commitIndex, appliedIndex, revision, dbBytes, dbBytesInUse, isStalled } =
-    latest;
+  const { probe, metrics, sample: earlier, list: _list, ...pages } = first;
+  const { id: _id, clusterId: _clusterId, isLearner: _isLearner, quotaBytes: toldQuota, ...status } = latest;
+  const { commitIndex, appliedIndex, revision } = status;
   const page = isKnown(metrics) ? metrics : undefined;
   const missing = isKnown(metrics) ? { unknown: "/metrics does not have it" } : metrics;
-  const quotaBytes = latest.quotaBytes ?? page?.value("etcd_server_quota_backend_bytes");
+  const quotaBytes = toldQuota ?? page?.value("etcd_server_quota_backend_bytes");
   const startSeconds = page?.value("process_start_time_seconds");
   const leaders = page?.value("etcd_server_leader_changes_seen_total");
   return {
-    endpoint: first.probe.endpoint,
-    version,
+    ...status,
+    ...pages,
+    endpoint: probe.endpoint,
     walnutVersion: page?.walnutVersion ?? null,
-    hasLeader,
-    isLeader,
-    commitIndex,
-    appliedIndex,
-    revision,
     // etcd updates its metrics later than its status, so only a status is exact.
     isSteady:
       [earlier, latest].every(({ clusterId }) => clusterId !== null) &&
       [earlier.appliedIndex, commitIndex].every((index) => index === appliedIndex) &&
       earlier.revision === revision,
-    read: first.read,
-    dbBytes,
-    dbBytesInUse,
     quota: quotaBytes === undefined ? missing : { bytes: Math.max(0, quotaBytes) },
     compactRevision: page?.value("etcd_debugging_mvcc_compact_revision") ?? null,
     alarms,
-    isStalled,
     replication: {
       stuckSeconds: page?.value("walnut_replication_stuck_seconds") ?? 0,
       steppedDownAt: page?.value("walnut_replication_step_down_timestamp_seconds") ?? 0,
@@ -174,12 +166,8 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     connectedPeers: page?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
     ...measuredOf(metrics),
     hash,
-    backup: first.backup,
-    security: first.security,
-    quotas: first.quotas,
-    events: first.events,
     run: startSeconds === undefined || leaders === undefined ? null : { startedAt: startSeconds * 1000, leaders },
-    servesAnybody: first.probe.servesAnybody,
+    servesAnybody: probe.servesAnybody,
     switchWarnings: page?.labelsSet("walnut_switch_warning", "code") ?? [],
     v2Requests: page?.sum("etcd_http_received_total", "method") ?? 0,
   };

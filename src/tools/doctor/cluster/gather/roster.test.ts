@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { memberAt } from "./roster.js";
+import type { Visit } from "./endpoint-probe.js";
+import { memberAt, rosterOf, straysAmong } from "./roster.js";
 
 test("a silent endpoint belongs to the one member whose host it abbreviates, or whose name its autopilot has", () => {
   const members = ["db-0.db.ns.svc", "db-1.db.ns.svc", "db.east", "db.west"].map((host, i) => ({
@@ -21,4 +22,22 @@ test("a silent endpoint belongs to the one member whose host it abbreviates, or 
   assert.equal(nameAt("http://db-0.db.ns.svc.cluster.local:2379"), "m0");
   assert.equal(nameAt("http://localhost:1", "m2"), "m2");
   for (const other of ["db-1.db:2380", "db-1.d:2379", "db:2379"]) assert.equal(nameAt(`http://${other}`), undefined);
+});
+
+test("a member of another cluster is left over only if it has no leader, and the peer URL of a listed member", () => {
+  const visit = (clusterId: string, ID: bigint, hasLeader: boolean, peerUrl: string): Visit => {
+    const members = [{ ID, name: "m3", peerURLs: [peerUrl], clientURLs: [], isLearner: false }];
+    const sample = { id: ID.toString(16), clusterId, hasLeader, appliedIndex: 1 } as Visit["sample"];
+    return { ...({} as Visit), sample, list: { clusterId, members } };
+  };
+  const leftOverName = (hasLeader: boolean, peerUrl: string): string | undefined => {
+    const visits = new Map([
+      ["new:1", visit("c2", 2n, true, "http://m3")],
+      ["old:1", visit("c1", 1n, hasLeader, peerUrl)],
+    ]);
+    return straysAmong(["old:1"], rosterOf(visits), visits, [])[0]!.leftOverName;
+  };
+  assert.equal(leftOverName(false, "http://m3"), "m3");
+  assert.equal(leftOverName(true, "http://m3"), undefined);
+  assert.equal(leftOverName(false, "http://elsewhere"), undefined);
 });

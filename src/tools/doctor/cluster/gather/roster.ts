@@ -16,11 +16,12 @@ export interface Roster {
   readonly members: readonly Listed[];
 }
 
-/** The member list of the cluster that most endpoints belong to, from the member that has applied the most. */
+/** The member list of the cluster that most endpoints belong to (a leader or the revision breaks a tie), from the member that has applied the most. */
 export function rosterOf(visits: Visits): Roster {
   const answers = [...visits.values()].filter(isKnown);
   const votes = (visit: Visit): number => answers.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
-  const clusterId = answers.toSorted((a, b) => votes(b) - votes(a)).map(clusterIdOf)[0] ?? null;
+  const lead = ({ sample }: Visit): number => (sample.hasLeader ? Number.MAX_SAFE_INTEGER : sample.revision);
+  const clusterId = answers.toSorted((a, b) => votes(b) - votes(a) || lead(b) - lead(a)).map(clusterIdOf)[0] ?? null;
   const own = answers
     .filter((visit) => belongsTo(clusterId, visit))
     .toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex);
@@ -60,9 +61,10 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
     .map(([endpoint, visit]): Unknown =>
       isKnown(visit) ? { unknown: `${endpoint}: another member answers, ${visit.sample.id}` } : visit,
     );
+  const faults = reasons.flatMap(({ connection }) => connection ?? []);
   return {
     unknown: reasons.map(({ unknown }) => unknown).join("; ") || "it has no client URL",
-    connection: (["tls", "refused"] as const).find((fault) => reasons.some((each) => each.connection === fault)),
+    connection: faults.find((fault) => fault !== "refused") ?? faults[0],
   };
 }
 
@@ -77,7 +79,13 @@ export function straysAmong(
     const visit = visits.get(endpoint)!;
     const pilot = pilots.find((each) => each.endpoint === endpoint);
     if (memberAt(endpoint, roster, visits, pilot?.name) !== undefined) return [];
-    return [{ endpoint, answer: isKnown(visit) ? { id: visit.sample.id, clusterId: clusterIdOf(visit) } : visit }];
+    if (!isKnown(visit)) return [{ endpoint, answer: visit }];
+    const { list, sample } = visit;
+    const own =
+      isKnown(list) && !sample.hasLeader ? list.members.find(({ ID }) => ID.toString(16) === sample.id) : null;
+    const isReplaced = roster.members.some(({ peerUrls }) => peerUrls.some((url) => own?.peerURLs.includes(url)));
+    const answer = { id: sample.id, clusterId: clusterIdOf(visit) };
+    return [{ endpoint, answer, ...(isReplaced && { leftOverName: own!.name }) }];
   });
 }
 

@@ -68,7 +68,7 @@ function continueBackup(facts: DirectoryFacts, { path, flags, index }: KnownBack
   const token = `recovered-${identityOf(facts).cluster}`;
   return {
     action: "recover-base",
-    title: `Apply the log to the backup ${path}, which ends with entry ${index}. When the member runs, walnut doctor --cluster-dir shows how to resume the backup`,
+    title: `Apply the log to the backup ${path}, which ends with entry ${index}. When the member runs, resume the backup with the \`archive hand-over\` command that walnut doctor --cluster-dir prints`,
     ...stateLoss(lossAfter(facts, reach)),
     ...restore(facts, source, [], [fetch, command], token),
   };

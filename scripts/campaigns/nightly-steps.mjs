@@ -88,6 +88,7 @@ export const STEPS = [
     campaign("moving-clients", "", "--clients 200 --only follower"),
     campaign("applications", "", "coredns --fault killed"),
   ].map(inClusters),
+  { ...campaign("incidents", "--advice --seed SEED"), name: "incidents-advice" },
   backupOn("minio", "markers", "lifecycle"),
   backupOn("garage"),
   backupOn("rclone"),

@@ -11,7 +11,8 @@ export type Report = Pick<ClusterReport, "findings" | "verdict"> & {
   readonly incidents?: readonly Incident[];
 };
 
-const shell = (line: string): ReturnType<typeof run> =>
+/** Runs a command line as a report prints it. */
+export const shell = (line: string): ReturnType<typeof run> =>
   run("sh", ["-c", line.replace(/^walnut /, '"$@" '), "sh", ...walnut().command]);
 
 /** The whole report is kept in the run's folder. */

@@ -249,7 +249,7 @@ const expiredCertificate = onCluster({ hasPeerTls: true }, async ({ fleet, write
   for (const machine of machines) machine.start();
   for (const machine of machines) assert.match(await machine.waits("peer-tls"), /expired/);
   const { stdout } = await fleet.doctor(machines);
-  assert.match(stdout, /fail because of a peer certificate .*expired.*There is no leader/s);
+  assert.match(stdout, /a peer certificate is rejected/);
   assert.doesNotMatch(stdout, /force-new-cluster|autopilot continue/);
   assert.match((await machines[0].order("continue", "--yes")).stderr, /does not offer this choice/);
   install(Date.now() + 3_600_000);

@@ -47,10 +47,7 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
 const READ_LOG = 'The details are in the log there, in the lines about "the backup"';
 
 export function checkBackup(cluster: ClusterView): Outcome {
-  const all = cluster.answering.flatMap((member): BackedUp[] => {
-    const page = backupOf(member);
-    return page === undefined ? [] : [{ member, page }];
-  });
+  const all = withPages(cluster.answering);
   const uploading = uploaders(cluster);
   const leading = uploading.find(({ page }) => page.duty === "leader");
   const findings = [
@@ -78,11 +75,7 @@ export function checkBackup(cluster: ClusterView): Outcome {
 /** The members that know how far the backup is. One that is cut off stands in for the leader, but does not see the leader's uploads. */
 export function uploaders(cluster: ClusterView): BackedUp[] {
   const { leader } = cluster;
-  const members = leader === undefined ? cluster.current : [leader];
-  return members.flatMap((member) => {
-    const page = backupOf(member);
-    return page === undefined || page.duty === "none" ? [] : [{ member, page }];
-  });
+  return withPages(leader === undefined ? cluster.current : [leader]).filter(({ page }) => page.duty !== "none");
 }
 
 /**
@@ -329,3 +322,6 @@ function restored(all: readonly BackedUp[]): Problem[] {
 }
 
 const membersOf = (some: readonly BackedUp[]): Answering[] => [...new Set(some.map(({ member }) => member))];
+
+const withPages = (members: readonly Answering[]): BackedUp[] =>
+  members.filter(backupOf).map((member) => ({ member, page: backupOf(member)! }));

@@ -22,7 +22,9 @@ export function checkMembers(cluster: ClusterView): Outcome {
 }
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  const [name, why] = [nameOf(member), (member.state as Unknown).unknown];
+  const [name, { unknown, connection }] = [nameOf(member), member.state as Unknown];
+  // A client's error ends with a guess, which would contradict a known cause.
+  const why = connection === "other-protocol" || cluster.hasLateClock(member) ? unknown.split(/[.,] /)[0] : unknown;
   const hasQuorum = cluster.serving.length > 0;
   const common = { severity: "warning", members: [member.id] } as const;
   if (cluster.isWaiting(member)) return waits(name, [member.id]);

@@ -23,7 +23,8 @@ export function checkQuorum(cluster: ClusterView): Outcome {
   if (answering.some(({ state }) => state.hasLeader)) return unconfirmed(cluster, seen);
   const waits = facts.autopilot.flatMap((pilot) => pilot.waits);
   if (waits.some(({ name, choices }) => isAmong(BLOCKING_WAITS, name) || (name === "no-answer" && choices?.length))) {
-    const summary = "There is no leader, so writes and linearizable reads fail. Autopilot has found the cause.";
+    const cause = waits.some(({ name }) => name === "peer-tls") ? "a peer certificate is rejected" : "autopilot waits";
+    const summary = `There is no leader, because ${cause}. Writes and linearizable reads fail.`;
     return critical(seen, "no-election", answering, summary, cluster.absent.length > 0 ? [cluster.start()] : []);
   }
   // Of the members that reach each other, only one offers to continue.
@@ -150,7 +151,7 @@ function continueAlone(cluster: ClusterView, best: Answering): Step[] {
   return [
     step("Or, only if a majority is lost for good, first stop any member that is cut off: there would be two clusters"),
     choiceStep(pilot, offered ?? { kind: "continue", command: null, effect: null }),
-    cluster.checkAgain("The other members join by themselves once they run. Check again"),
+    cluster.checkAgain("Once the other members run, they join by themselves. Check again"),
   ];
 }
 

@@ -51,7 +51,8 @@ function noAnswer(cluster: ClusterView): Outcome {
     return critical("", "no-answer", [], `No member answers: ${silent.join("; ")}.`, reach(cluster, failures));
   const summary = `No member serves: ${[`autopilot waits on ${waiting.map(pilotName).join(", ")}`, ...silent].join("; ")}.`;
   const names = cluster.unreached;
-  if (names === undefined) return critical("", "no-answer", [], summary, [silent[0] ? cluster.start() : READ_WAIT]);
+  if (names === undefined)
+    return critical("", "no-answer", [], summary, [cluster.absent[0] ? cluster.start() : READ_WAIT]);
   const drop = `Or, if a machine is gone for good, take ${names} off the list of members on the others. Empty members then restore their backup, if they have one`;
   const steps = [cluster.start([names], OR_NETWORK), { ...step(drop), loses: `any writes that are only on ${names}` }];
   return critical("", "no-answer", [], summary, steps);

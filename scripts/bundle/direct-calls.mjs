@@ -22,6 +22,7 @@ export function withDirectCalls(files) {
 
 /** `invariant(holds, () => text)` becomes `(holds) || invariant(false, text)`: no call, and no closure with a context for its variables. */
 function withInlineInvariants(code) {
+  if (!code.includes("invariant(")) return code; // parsing takes half of the time of a build
   const edits = [];
   walk(parseAst(code), ({ type, expression: call }) => {
     if (type !== "ExpressionStatement" || call.type !== "CallExpression" || call.arguments.length !== 2) return;

@@ -1,6 +1,6 @@
 /**
  * Signed tokens (JSON Web Tokens). A token contains its user, auth revision and expiry, so members need not store it, and every change of users
- * and roles invalidates all tokens.
+ * and roles invalidates all tokens for requests about keys.
  *
  * Verifying a signature takes tens of microseconds and a promise, so valid tokens are cached until they expire.
  */

@@ -192,9 +192,18 @@ function callSite(): string {
   Error.captureStackTrace(trace, callSite);
   Error.stackTraceLimit = usual;
   const frame = trace.stack?.split("\n").at(FRAMES) ?? "";
-  const [, path, folder = "", file, line] = /([^(]*?([^/\\(]+[/\\])?([^/\\(]+)):(\d+):\d+\)?$/.exec(frame) ?? [];
-  if (path === undefined || file === undefined || line === undefined) return "undefined";
-  return positionInSource(path.replace(/^ *at /, ""), file, line) ?? `${folder}${file}:${line}`;
+  if (!positions.has(frame)) positions.set(frame, positionOf(frame));
+  return positions.get(frame)!;
+}
+
+/** By the text of a stack frame. A slow member logs its slow calls, which must not make it much slower. */
+const positions = new Map<string, string>();
+
+function positionOf(frame: string): string {
+  const [, path, line] = /(?:^ *at |\()([^(]+):(\d+):\d+\)?$/.exec(frame) ?? [];
+  if (path === undefined || line === undefined) return "undefined";
+  const parts = path.split(/[/\\]/);
+  return positionInSource(path, parts.at(-1)!, line) ?? `${parts.slice(-2).join("/")}:${line}`;
 }
 
 function consoleText(level: LogLevel, caller: unknown, message: string, fields: LogFields): string {

@@ -4,6 +4,8 @@ import { recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
 import { MemberError } from "../../server/member/errors.js";
 import { startWhenUnlocked } from "./locked-start.js";
 
+const PATHS = { dbPath: "/data/db", walDir: "/data" };
+
 for (const [heldMs, outcome] of [
   [5_000, "started"],
   [31_000, "DATA_DIR_LOCKED"],
@@ -14,11 +16,26 @@ for (const [heldMs, outcome] of [
     let isLocked = other.tryLock("database");
     const start = () =>
       isLocked ? Promise.reject(new MemberError("DATA_DIR_LOCKED", "")) : Promise.resolve("started");
-    const ended = startWhenUnlocked(platform, "/data/db", start).catch(({ code }: MemberError) => code);
+    const ended = startWhenUnlocked(platform, PATHS, start).catch(({ code }: MemberError) => code);
     await platform.clock.run(heldMs);
     await other.close();
     isLocked = false;
     await platform.clock.run(1_000);
     assert.equal(await ended, outcome);
+  });
+}
+
+for (const state of ["replaces db", "has lost its files"]) {
+  test(`a start is not repeated while the other process ${state}`, async (t) => {
+    const platform = { disk: new SimDisk(), clock: new SimClock(), log: recordingLog() };
+    if (state === "replaces db") {
+      for (const name of ["db", "0-0.wal"]) await platform.disk.open(`/data/${name}`, "create");
+      (await platform.disk.open("/data/1-9.wal", "create")).tryLock("segment");
+    }
+    const start = t.mock.fn(() => Promise.reject(new MemberError("DATA_DIR_LOCKED", "")));
+    const ended = assert.rejects(startWhenUnlocked(platform, PATHS, start), { code: "DATA_DIR_LOCKED" });
+    await platform.clock.run(31_000);
+    await ended;
+    assert.equal(start.mock.callCount(), 1);
   });
 }

@@ -145,7 +145,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         },
       );
     const { nodePlatform } = await import("../../base/platform/node/index.js");
-    const starting = startWhenUnlocked({ ...nodePlatform(), log }, layoutOf(dataDir).dbPath, start);
+    const starting = startWhenUnlocked({ ...nodePlatform(), log }, layoutOf(dataDir, settings.member.walDir), start);
     walnut = await starting;
   } finally {
     bar.close();

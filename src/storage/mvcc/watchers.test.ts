@@ -621,6 +621,22 @@ test("a compaction right after a large revision cancels no watcher that was in s
   await s.during(finished);
 });
 
+test("nor does it cancel one whose receiver is full, but which has missed nothing", async (t) => {
+  const scenario = await large(t);
+  const { s, watchers } = scenario;
+  const full = new Recorder();
+  watch(watchers, one("quiet"), full);
+  scenario.deleteAll();
+  full.isReady = false;
+  for (const value of ["1", "2", "3"]) s.put("other", value);
+  const { finished } = s.store.compact(6);
+  for (; watchers.hasWork; await s.clock.run(100)) watchers.catchUp();
+  await s.during(finished);
+  full.isReady = true;
+  s.put("quiet", "1");
+  assert.deepEqual(full.notifications, ["+quiet=1@7"]);
+});
+
 test("a large revision is delivered once, even if the store is replaced during the delivery", async (t) => {
   const scenario = await large(t);
   const { s, watchers, expected } = scenario;

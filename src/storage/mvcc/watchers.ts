@@ -638,7 +638,8 @@ export class Watchers implements Observer {
     let examined = 0;
     for (const watcher of this.#queue) {
       if (++examined > EXAMINED_PER_SCAN_MAX) break;
-      if (!watcher.receiver.isReady) {
+      // One that is owed its history may have no further events, and then catches up without its receiver.
+      if (!watcher.receiver.isReady && (!watcher.isOwed || watcher.next < this.#compactRevisionFor(store, watcher))) {
         this.#stall(watcher);
       } else if (watcher.next < this.#compactRevisionFor(store, watcher)) {
         this.#removeUnsynced(watcher);

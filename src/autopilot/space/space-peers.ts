@@ -41,8 +41,10 @@ export class SpacePeers {
 
   onRound(answers: readonly Answer[]): readonly SpacePeer[] {
     const { steering, memberId, clusterId } = this.#member;
-    const now = this.#run.context.platform.clock.now();
-    const passedMs = Math.max(1, now - this.#roundAt);
+    const { platform, timing } = this.#run.context;
+    const now = platform.clock.now();
+    // Time in which nobody has asked is no silence.
+    const passedMs = Math.min(Math.max(1, now - this.#roundAt), timing.calmRoundMs + timing.answerMs);
     this.#roundAt = now;
     const others = steering.members().filter(({ id }) => id !== memberId);
     this.#peers = others.map(({ id, name, peerUrls }) => {
@@ -62,7 +64,7 @@ export class SpacePeers {
     });
     const missesOf = ({ id, silentMs }: SpacePeer): number => (silentMs === 0 ? 0 : (this.#misses.get(id) ?? 0) + 1);
     this.#misses = new Map(this.#peers.map((peer) => [peer.id, missesOf(peer)]));
-    const expected = this.#peers.filter(({ silentMs }) => silentMs < this.#run.context.timing.catchUpMs);
+    const expected = this.#peers.filter(({ silentMs }) => silentMs < timing.catchUpMs);
     this.quotaBytesMin = Math.min(...expected.map(({ space }) => space?.quotaBytes ?? Infinity));
     return this.#peers;
   }

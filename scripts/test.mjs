@@ -152,6 +152,8 @@ if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' 
 // Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
 const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
 if (certificates !== undefined) env.WALNUT_NPM_CA_CERTS = certificates;
+// Otherwise bash takes the sockets that Node gives it for a remote login, and runs the user's ~/.bashrc.
+env.SHLVL = "1";
 
 // Also for commands that a test starts by name, such as `npm` or the installed `walnut`.
 const { testedNode } = await import("../dist/test/support/runtime.js");

@@ -15,6 +15,9 @@ import { afterSilence, CONNECTION_AGE_MS_MAX, type PeerTimeouts } from "./timeou
  */
 const PADDING = `\r\nX-Padding: ${"0".repeat(4_096)}\r\n`;
 
+/** Each TLS handshake takes milliseconds of both event loops, so only so many connections to a Walnut member are opened at a time. */
+export const OPENING_MAX = 8;
+
 export interface CallsDependencies {
   readonly dialer: Dialer;
   readonly clock: Clock;
@@ -26,23 +29,26 @@ export interface PendingCall {
   /** Head and body, one character for each byte. */
   readonly request: string;
   readonly answerBytesMax: number;
-  /** Whether the other member answers it as soon as it can, so that other calls may wait behind it. */
-  readonly isQuick: boolean;
   /** Those that may still answer it. */
   readonly connections: Set<CallConnection>;
   resolve(answer: Answer): void;
   reject(error: unknown): void;
 }
 
+/** The connections to one URL that take further calls. */
+export class CallPool extends Set<CallConnection> {
+  /** The connections that are being opened, including those for a single call. */
+  opening = 0;
+}
+
 export class CallConnection implements AnswerListener {
   readonly #url: string;
   readonly #d: CallsDependencies;
-  readonly #pool: Set<CallConnection>;
+  readonly #pool: CallPool;
   readonly #openedAt: number;
   readonly #opening = new AbortController();
   /** In the order of their answers. */
   readonly #calls: PendingCall[] = [];
-  #lastSlow: PendingCall | undefined;
   #socket: Socket | undefined;
   #unsent = "";
   #hasAnswered = false;
@@ -51,25 +57,25 @@ export class CallConnection implements AnswerListener {
   /** Runs while a connection that has answered before owes an answer. */
   #silence: Timer | undefined;
 
-  /** @param pool the connections that take further calls; this one enters and leaves it by itself */
-  constructor(url: string, d: CallsDependencies, pool: Set<CallConnection>) {
+  /** @param pool this connection enters and leaves it by itself */
+  constructor(url: string, d: CallsDependencies, pool: CallPool) {
     this.#url = url;
     this.#d = d;
     this.#openedAt = d.clock.now();
     this.#pool = pool.add(this);
-    d.dialer.connect(url, this.#opening.signal).then(
-      (socket) => this.#use(socket),
-      (error: unknown) => this.#close(error),
-    );
+    pool.opening++;
+    d.dialer
+      .connect(url, this.#opening.signal)
+      .finally(() => pool.opening--)
+      .then(
+        (socket) => this.#use(socket),
+        (error: unknown) => this.#close(error),
+      );
   }
 
   /** Number of answers that it owes. */
   get load(): number {
     return this.#calls.length;
-  }
-
-  get hasOnlyQuickCalls(): boolean {
-    return this.#lastSlow?.connections.has(this) !== true;
   }
 
   get isOpening(): boolean {
@@ -82,7 +88,6 @@ export class CallConnection implements AnswerListener {
 
   send(call: PendingCall): void {
     call.connections.add(this);
-    if (!call.isQuick) this.#lastSlow = call;
     if (this.#calls.push(call) === 1) this.#watchSilence();
     if (this.#unsent === "") nextTick(() => this.#flush());
     this.#unsent += this.load > 1 && this.#needsPadding ? call.request.replace("\r\n", PADDING) : call.request;
@@ -134,17 +139,19 @@ export class CallConnection implements AnswerListener {
     this.#unsent = "";
   }
 
-  #watchSilence(): void {
+  #watchSilence(forMs = this.#d.timeouts.dialMs / 2): void {
     this.#silence?.cancel();
-    if (this.#hasAnswered && this.load > 0)
-      this.#silence = afterSilence(this.#d.clock, this.#d.timeouts.dialMs / 2, () => this.#onSilence());
+    if (this.#hasAnswered && this.load > 0) this.#silence = afterSilence(this.#d.clock, forMs, () => this.#onSilence());
   }
 
   /** The first call may be the one that the other member holds back, so nothing is sent behind it again. */
   #onSilence(): void {
+    // All connections to a slow member are silent at once, and replacing them all would keep it slow.
+    if (!this.#needsPadding && this.#pool.opening >= OPENING_MAX)
+      return this.#watchSilence(this.#d.timeouts.dialMs / 20);
     this.#pool.delete(this);
     const first = this.#calls[0]!;
-    if (!first.isQuick && first.connections.size === 1 && first.connections.has(this)) {
+    if (first.connections.size === 1 && first.connections.has(this)) {
       const alone = new CallConnection(this.#url, this.#d, this.#pool);
       alone.send(first);
       alone.retire();

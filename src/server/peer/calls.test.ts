@@ -65,11 +65,9 @@ test("calls share one TLS connection, even if the answer is that a lease does no
   assert.equal(counting.handshakes, 1);
   assert.equal(fixture.logCount("rejected request on peer endpoint"), 0);
 
-  for (let round = 0; round < 3; round++) {
-    const burst = Array.from({ length: 3 * PEER_CALL_CONNECTIONS_MAX }, () => follower.renewLease([leader.url], 7n));
-    assert.deepEqual(new Set(await Promise.all(burst)), new Set([60]));
-  }
-  assert.ok(counting.handshakes <= 12, `${counting.handshakes} connections for bursts of renewals`);
+  const burst = Array.from({ length: 3 * PEER_CALL_CONNECTIONS_MAX }, () => follower.renewLease([leader.url], 7n));
+  assert.deepEqual(new Set(await Promise.all(burst)), new Set([60]));
+  assert.ok(counting.handshakes <= PEER_CALL_CONNECTIONS_MAX, `${counting.handshakes} connections for a burst`);
 });
 
 test("a member that is starting is not dialed again for each refused stream and message", async (t) => {

@@ -14,17 +14,12 @@ import {
 } from "../../base/limits.js";
 import type { Timer } from "../../base/platform/index.js";
 import type { Answer } from "./answer-reader.js";
-import { CallConnection, type CallsDependencies } from "./call-connection.js";
+import { CallConnection, CallPool, type CallsDependencies, OPENING_MAX } from "./call-connection.js";
 import type { DialOptions } from "./dialer.js";
 import { PeerError } from "./errors.js";
-import { PIPELINING_HEADER, QUICK_RENEWALS } from "./headers.js";
+import { PIPELINING_HEADER } from "./headers.js";
 import { afterSilence } from "./timeouts.js";
 import { peerAddress } from "./urls.js";
-
-/** Each TLS handshake takes milliseconds of both event loops, so a burst of calls opens only so many connections to a Walnut member. */
-const OPENING_MAX = 8;
-/** Quick calls queue up only if a member is slow, and handshakes would make it slower. So this many share a connection before another is opened. */
-const SHARING_MAX = 16;
 
 export interface Call extends Pick<DialOptions, "method" | "path" | "headers"> {
   readonly body?: string | Uint8Array;
@@ -39,9 +34,9 @@ export class Calls {
   readonly #url: string;
   readonly #host: string;
   readonly #d: CallsDependencies;
-  readonly #pool = new Set<CallConnection>();
-  /** `PIPELINING_HEADER` of the last renewal. Undefined if the member holds back the renewal of an expired lease, and all calls behind it. */
-  #pipelining: string | undefined = "unknown";
+  readonly #pool = new CallPool();
+  /** Whether the other member holds back the renewal of an expired lease, and all calls behind it. */
+  #mayBlock = false;
 
   /** @throws PeerError for an invalid URL */
   constructor(url: string, d: CallsDependencies) {
@@ -54,7 +49,6 @@ export class Calls {
   async send(call: Call): Promise<Answer> {
     const { path, timeoutMs, once = false, answerBytesMax = PEER_RESPONSE_BYTES_MAX } = call;
     const request = encodeRequest(this.#host, call);
-    const isQuick = path === "/leases" && this.#pipelining === QUICK_RENEWALS;
     const connections = new Set<CallConnection>();
     let timer: Timer | undefined;
     try {
@@ -62,12 +56,11 @@ export class Calls {
         timer = afterSilence(this.#d.clock, timeoutMs, () => {
           reject(new PeerError("PEER_TIMEOUT", `${this.#url}${path} does not answer within ${timeoutMs} ms`));
         });
-        const connection =
-          (once ? undefined : this.#maybeKept(isQuick)) ?? new CallConnection(this.#url, this.#d, this.#pool);
-        connection.send({ request, answerBytesMax, isQuick, connections, resolve, reject });
+        const connection = (once ? undefined : this.#maybeKept()) ?? new CallConnection(this.#url, this.#d, this.#pool);
+        connection.send({ request, answerBytesMax, connections, resolve, reject });
         if (once) connection.retire();
       });
-      if (path === "/leases" && answer.status === 200) this.#pipelining = answer.header(PIPELINING_HEADER);
+      if (path === "/leases" && answer.status === 200) this.#mayBlock = answer.header(PIPELINING_HEADER) === undefined;
       return answer;
     } finally {
       timer?.cancel();
@@ -78,23 +71,19 @@ export class Calls {
     }
   }
 
-  /** A slow answer delays those behind it, so other calls share a connection only when no further one is allowed. */
-  #maybeKept(isQuick: boolean): CallConnection | undefined {
+  /** A slow answer delays those behind it, so calls share a connection only when no further one is allowed. */
+  #maybeKept(): CallConnection | undefined {
     let best: CallConnection | undefined;
-    let bestQuick: CallConnection | undefined;
     let opening = 0;
     for (const connection of this.#pool) {
       if (connection.isOpening) opening++;
       if (connection.load === 0) return connection;
-      if (connection.load < (best?.load ?? Infinity)) best = connection;
-      if (connection.hasOnlyQuickCalls && connection.load < (bestQuick?.load ?? SHARING_MAX)) bestQuick = connection;
+      if (best === undefined || connection.load < best.load) best = connection;
     }
-    if (isQuick && bestQuick !== undefined) return bestQuick;
     const { size } = this.#pool;
-    const mayOpen =
-      this.#pipelining === undefined
-        ? size < BLOCKING_PEER_CALL_CONNECTIONS_MAX
-        : size < PEER_CALL_CONNECTIONS_MAX && opening < OPENING_MAX;
+    const mayOpen = this.#mayBlock
+      ? size < BLOCKING_PEER_CALL_CONNECTIONS_MAX
+      : size < PEER_CALL_CONNECTIONS_MAX && opening < OPENING_MAX;
     return mayOpen ? undefined : best;
   }
 }

@@ -53,8 +53,6 @@ export function isOfOtherHistory(request: Headed, local: LocalIdentity): boolean
 export const ERROR_CODE_HEADER = "x-walnut-error";
 /** In the answer to a renewal: pipelined requests to this member need no padding, and do not wait behind an expired lease. */
 export const PIPELINING_HEADER = "x-walnut-pipelining";
-/** Its value if renewals do not wait for the disk either. Earlier releases send 1. */
-export const QUICK_RENEWALS = "2";
 
 /** etcd's texts; the client side compares them. */
 export const INCOMPATIBLE_VERSION = "incompatible version";

@@ -29,7 +29,6 @@ import {
   isOfOtherHistory,
   peerUrlsOf,
   PIPELINING_HEADER,
-  QUICK_RENEWALS,
   receiverOf,
   senderOf,
   SERVER_VERSION_HEADER,
@@ -132,7 +131,7 @@ export class Routes {
       case "/downgrade/enabled":
         return this.#downgrade(request, headers);
       case "/leases":
-        headers[PIPELINING_HEADER] = QUICK_RENEWALS;
+        headers[PIPELINING_HEADER] = "1";
         return this.#renewLease(request);
       case "/leases/internal":
         return this.#leaseTimeToLive(request);

@@ -37,6 +37,10 @@ export class SlowClients {
     await Promise.all([
       ...times(leases, (i) => pause((i * ARRIVAL_MS) / leases).then(() => this.#keepLease(i + 1))),
       ...times(forMs / BETWEEN_CALLS_MS, (i) => pause(i * BETWEEN_CALLS_MS).then(() => this.#putAndGet(String(i)))),
+      // The first renewal of a new lease waits for the leader's disk, and must not hold up the others.
+      ...times(forMs / BETWEEN_CALLS_MS, (i) =>
+        pause(i * BETWEEN_CALLS_MS).then(() => this.#keepLease(leases + 1 + i)),
+      ),
       this.#takeLocks(endAt),
     ]);
     await pause(PATIENCE_MS); // for the last events

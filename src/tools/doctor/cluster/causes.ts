@@ -13,6 +13,7 @@ const CAUSES: readonly (readonly [causes: string, symptoms: string, only?: "own"
   ["endpoint-foreign", "member-(down|not-started)|autopilot-two-clusters|backup-other-cluster"],
   ["autopilot-(forked|replaced)", "several-leaders|members-differ|endpoint-foreign|backup-(lags|other-cluster)"],
   [`autopilot-(${BLOCKING_WAITS}|backup-unusable|other-cluster|would-lose|state-existing|files-.*)`, NO_SERVICE],
+  ["autopilot-(two-clusters|forked|replaced)", "member-not-started"],
   ["quorum-lost|no-election", "no-leader|autopilot-no-quorum|writes-fail"],
   ["member-cut-off", "member-lags|writes-fail|autopilot-unreached", "own"],
   ["disk-stalled", "member-lags|stalls|writes-fail|disk-slow", "own"],

@@ -134,7 +134,8 @@ export class ClusterView {
   /** The voters that have run before, and show no sign of a process: their names, or without a member list their endpoints. */
   get absent(): string[] {
     const { listProblem, strayEndpoints: strays, autopilot } = this.facts;
-    const down = this.silent.filter((each) => !each.isLearner && each.name !== "" && !this.isWaiting(each)).map(nameOf);
+    const gone = this.silent.filter((each) => !each.isLearner && !this.isWaiting(each) && !this.isConnected(each));
+    const down = gone.flatMap(({ name }) => name || []);
     if (listProblem === null) return down.filter((name) => !strays.some(({ leftOverName }) => leftOverName === name));
     const silent = strays.filter(({ answer }) => !isKnown(answer)).map(({ endpoint }) => endpoint);
     return silent.filter((url) => !autopilot.some(({ endpoint }) => endpoint === url));

@@ -122,7 +122,6 @@ const INCIDENTS: readonly (readonly [string, ClusterFacts, RegExp])[] = [
   ["live data fills db", withAlarm("a1", 2e9, "full"), /^.*Delete keys.*$/],
   ["a forgotten member keeps the backup", withLeftOver(true), /^Stop m3, .*$/],
   ["a forgotten member is not among the endpoints", withLeftOver(false), /^If such a member still runs, stop it.*$/],
-  ["an old disk has no writes of its own", withOldDisk(400), /^To take the backup's data.*\nOr, .*of its own.* loses /],
   [
     "an old disk has got a write since the count",
     withOldDisk(399),
@@ -136,6 +135,11 @@ const INCIDENTS: readonly (readonly [string, ClusterFacts, RegExp])[] = [
   ],
   ["another program has the port", sampleFacts([{}, {}, silent("other-protocol")]), /^Free the port of http:..m3:2379/],
   ["that costs the quorum", sampleFacts([LEADERLESS, silent("other-protocol")]), /^Free the port of http:..m2:2379/],
+  [
+    "TLS fails at one voter, and another is down",
+    sampleFacts([LEADERLESS, silent("tls"), silent("refused")]),
+    /^m2 runs.*\nStart m3.*\nOr, /,
+  ],
   ["a clock is before the authority's start", secure("tls", START, "2031-01-01T06:00:00Z"), /^Correct the clock of m3/],
   [
     "a clock is years behind",
@@ -194,4 +198,11 @@ test("folding keeps the sizes during NOSPACE, and what autopilot knows about a l
     foldFindings(facts, judgeCluster(facts, { flags: {}, variables: [] }).findings).map(({ code }) => code);
   assert.ok(shown(withAlarm("a1", 2e9, "full")).includes("near-quota"));
   assert.ok(shown(sampleFacts([LEADERLESS, silent()], { autopilot: [empty(2)] })).includes("autopilot-no-quorum"));
+});
+
+test("an old disk without writes of its own takes the backup's data, after the checks that keep this from losing any", () => {
+  const [take, other] = judgeCluster(withOldDisk(400), { flags: {}, variables: [] }).findings[0]!.steps;
+  assert.match(take!.title, /^To take the backup's data, stop the clients, .*archive verify/);
+  assert.match(take!.loses!, /after revision 400/);
+  assert.match(`${other!.title} loses ${other!.loses}`, /^Or, .*of its own.* loses the writes/);
 });

@@ -11,21 +11,18 @@ export const READ_WAIT: Step = step('The reason and any way out are in the log t
 
 const KEEP_THIS_SIDE: Step = {
   title:
-    "To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
+    "Choose one side. To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
   loses: "writes that only the serving members have; their files are kept",
   template: ["# Replace DIR with that member's --data-dir.", "walnut autopilot set-aside DIR"],
   commands: [],
 };
 
+const STAY = "Do not continue: the cluster has a leader";
 const DROP_FORCE = step(
-  "Do not continue: the cluster has a leader, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network",
+  `${STAY}, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network`,
 );
-
-const REJOIN = step(
-  "Do not continue: the cluster has a leader. Repair the network of the waiting member, which then catches up by itself",
-);
-
-const REPAIR_BACKUP = step("Repair the access to the backup. The member's log has the error, and it goes on by itself");
+const REJOIN = step(`${STAY}. Repair the network of the waiting member, which then catches up by itself`);
+const REPAIR_BACKUP = step("Read the backup's error in the member's log, and repair that");
 
 /** The waits that report a missing leader. They may be wrong: a member cannot tell a cluster without a leader from its own isolation. */
 const LEADERLESS = ["no-quorum", "no-election"];
@@ -59,6 +56,7 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       steps: reason === null ? [READ_WAIT, ...steps] : steps,
     };
   });
+  findings.sort((a, b) => Number(a.steps.length === 0) - Number(b.steps.length === 0));
   const state = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
   return { seen: `on ${counted(pilots.length, "member")}, ${state}`, findings };
 }

@@ -217,15 +217,16 @@ function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, re
   const ownUrl = step("Give this cluster a --backup-url of its own, and restart its members one at a time");
   if (url === null || clusterId === null) return [ownUrl];
   const how = cluster.managesMembers ? "" : `, run \`walnut snapshot restore ${shellWord(url)}\` for each`;
-  const take = step(
-    `To take the backup's data, stop all members, move their data directories away${how}, and start them`,
-  );
+  const check = `stop the clients, and see that \`walnut archive verify ${shellWord(url)}\` passes`;
+  const replace = `stop all members, move their data directories away${how}, and start them`;
+  const take = step(`To take the backup's data, ${check}. Then ${replace}`);
   const command = `walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`;
   const give = step("Or, if this cluster replaces the other one, give it the backup", command);
   const handOver = { ...give, loses: "the other cluster's backup, once retention removes it" };
   if (!reason.includes(noOwnWrites(member.state.revision)))
     return [ownUrl, { ...or(take), loses: "the writes of this cluster" }, handOver];
-  return [take, { ...or(ownUrl), loses: "the writes that only the backup has" }, handOver];
+  const late = `any write after revision ${member.state.revision}; there is none yet`;
+  return [{ ...take, loses: late }, { ...or(ownUrl), loses: "the writes that only the backup has" }, handOver];
 }
 
 function rehearsal({ member, page }: BackedUp): Problem[] {

@@ -22,9 +22,9 @@ export function checkMembers(cluster: ClusterView): Outcome {
 }
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  const [name, { unknown, connection }] = [nameOf(member), member.state as Unknown];
+  const [name, { unknown }] = [nameOf(member), member.state as Unknown];
   // A client's error ends with a guess, which would contradict a known cause.
-  const why = connection === "other-protocol" || cluster.hasLateClock(member) ? unknown.split(/[.,] /)[0] : unknown;
+  const why = cluster.hasLateClock(member) ? unknown.split(/[.,] /)[0] : unknown;
   const hasQuorum = cluster.serving.length > 0;
   const common = { severity: "warning", members: [member.id] } as const;
   if (cluster.isWaiting(member)) return waits(name, [member.id]);
@@ -58,7 +58,7 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
     return advise(`The cause is unknown. Read the log of ${name}, and try ${urls} there`);
   if (connection === "refused") return cluster.start([name]);
   if (connection === "other-protocol")
-    return advise(`Free the port of ${urls}, where another program answers (\`ss -ltnp\` names it), and start ${name}`);
+    return advise(`Free the port of ${urls} if \`ss -ltnp\` shows another program there, and start ${name}`);
   return advise(
     `The cause is unknown. On the machine of ${name}, read its log, and see with \`ss -ltnp\` who has its port`,
   );
@@ -72,10 +72,11 @@ function replace(cluster: ClusterView, member: MemberFacts): Step[] {
   return [
     step(`Or, only if ${name} or its data is lost for good, remove it`, remove),
     cluster.addAgain(member, contacts),
-    cluster.checkAgain("When it runs, promote it with the command that this prints"),
+    cluster.checkAgain(PROMOTE),
   ];
 }
 
+export const PROMOTE = "When it runs, promote it with the command that this prints";
 const TAKE_OFF_LIST = step("Or, if it is to leave the cluster, take it off the list of members");
 
 const asEmpty = ({ hasClusterDir }: ClusterView): string =>
@@ -87,19 +88,17 @@ function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
   const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
   const hasQuorum = cluster.serving.length > 0;
   const name = member.name || `the member at ${member.peerUrls.join(",")}`;
-  const start = cluster.start([name], hasQuorum && cluster.managesMembers ? ` ${asEmpty(cluster)}` : how);
+  const empty = { ...cluster.start([name], ` ${asEmpty(cluster)}`), loses: "writes that only its old files have" };
+  const start = hasQuorum && cluster.managesMembers ? empty : cluster.start([name], how);
   const drop = cluster.managesMembers ? TAKE_OFF_LIST : step("Or, if it was added by mistake, remove it", remove);
+  const steps = hasQuorum ? [start, drop] : [start];
   const isJoining = cluster.managesMembers && member.isLearner && member.name === "";
   return {
     code: "member-not-started",
     severity: "warning",
     members: [member.id],
     summary: `Member ${nameOf(member)} (${member.peerUrls.join(", ")}) has never started.`,
-    steps: isJoining
-      ? [cluster.checkAgain("Autopilot is adding it. Check again")]
-      : hasQuorum
-        ? [start, drop]
-        : [start],
+    steps: isJoining ? [cluster.checkAgain("Autopilot is adding it. Check again")] : steps,
   };
 }
 
@@ -109,11 +108,11 @@ function isStray(cluster: ClusterView, { endpoint, answer, leftOverName }: Stray
   if (!isKnown(answer)) {
     const summary = `An endpoint does not answer: ${answer.unknown}.`;
     const { unreached, facts } = cluster;
-    const next = unreached ? cluster.start([unreached]) : step("No member advertises it: correct or drop it");
+    const next = unreached ? cluster.start([unreached]) : step("Compare it with the member list");
     const steps = facts.listProblem === null ? [next] : [];
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
   }
-  const drop = step("Remove the endpoint from the clients, or stop that member");
+  const drop = step("See which cluster has the right data. Then take the other one's endpoints from the clients");
   const isForeign = answer.clusterId !== null && answer.clusterId !== cluster.facts.clusterId;
   const whose = isForeign ? `of another cluster, ${answer.clusterId}` : "which is not in the member list";
   return {

@@ -7,7 +7,7 @@ import { type Outcome, type Step, step } from "../finding.js";
 import { COPY_DIRECTORY, FORCE_WITH_KUBEADM, FORCE_WITH_SYSTEMD, UNFORCE_WITH_KUBEADM } from "../machine-lines.js";
 import { choiceStep, READ_WAIT } from "./autopilot.js";
 import { suspects } from "./hashes.js";
-import { revive } from "./members.js";
+import { PROMOTE, revive } from "./members.js";
 
 const OR_NETWORK = ", or repair the network";
 
@@ -112,22 +112,23 @@ function lost(cluster: ClusterView, seen: string): Outcome {
     (suspects(cluster).includes(best) ? " Its data may be corrupt: prefer a recent backup." : "") +
     (hidden.length === 0 ? "" : ` There may be more entries on ${namesOf(hidden)}, running without an answer.`);
   const alone = cluster.hasAutopilot(best, "members") ? continueAlone(cluster, best) : newCluster(cluster, best);
-  return critical(seen, "quorum-lost", [best], summary, [regainQuorum(cluster, best), ...alone]);
+  return critical(seen, "quorum-lost", [best], summary, [...regainQuorum(cluster, best), ...alone]);
 }
 
-function regainQuorum(cluster: ClusterView, best: Answering): Step {
+function regainQuorum(cluster: ClusterView, best: Answering): Step[] {
   const { absent, silent, facts, majority, answeringVoters } = cluster;
-  const blocked = silent.find(({ state }) => isAmong("tls|other-protocol", (state as Unknown).connection ?? ""));
-  if (blocked !== undefined) return revive(cluster, blocked);
+  const down = silent.filter((member) => absent.includes(nameOf(member)));
+  if (down.some(({ state }) => isAmong("tls|other-protocol", (state as Unknown).connection ?? "")))
+    return down.map((member) => revive(cluster, member));
   const waiting = facts.autopilot.filter(({ isServing, memberId }) => !isServing && memberId !== best.id);
   if (absent.length === 0 && waiting.length > 0) {
     const restart = `Restart ${waiting.map(pilotName).join(" and ")} on the newest data directory that still exists`;
     const isStuck = waiting.every(({ waits }) => waits.some(({ needsPerson }) => needsPerson));
-    return cluster.checkAgain(`${isStuck ? restart : "Wait for the members that are starting"}. Then check again`);
+    return [cluster.checkAgain(`${isStuck ? restart : "Wait for the members that are starting"}. Then check again`)];
   }
   const more = facts.listProblem === null ? ` with ${counted(majority - answeringVoters.length, "more voter")}` : "";
   const own = cluster.managesMembers ? ". A member counts only with its own data" : "";
-  return cluster.start(absent, `${OR_NETWORK}; the cluster recovers by itself${more}${own}`);
+  return [cluster.start(absent, `${OR_NETWORK}; the cluster recovers by itself${more}${own}`)];
 }
 
 /** `--force-new-cluster` keeps the committed entries, so the commit index decides. Intact data counts more; a voter wins a tie. */
@@ -182,10 +183,7 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
 }
 
 function addOthers(cluster: ClusterView, best: Answering, others: readonly MemberFacts[]): Step[] {
-  const promote = step(
-    "When it runs, promote it with the command that this prints",
-    cluster.command(["doctor"], [best]),
-  );
+  const promote = step(PROMOTE, cluster.command(["doctor"], [best]));
   if (cluster.facts.listProblem !== null) return [addUnknown(cluster, best), promote];
   return others.filter((member) => member.name !== "").flatMap((member) => [cluster.addAgain(member, [best]), promote]);
 }

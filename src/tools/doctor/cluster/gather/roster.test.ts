@@ -24,20 +24,21 @@ test("a silent endpoint belongs to the one member whose host it abbreviates, or 
   for (const other of ["db-1.db:2380", "db-1.d:2379", "db:2379"]) assert.equal(nameAt(`http://${other}`), undefined);
 });
 
-test("a member of another cluster is left over only if it has no leader, and the peer URL of a listed member", () => {
-  const visit = (clusterId: string, ID: bigint, hasLeader: boolean, peerUrl: string): Visit => {
+test("a member of another cluster is left over only if it has no leader, no higher revision, and the peer URL of a listed member", () => {
+  const visit = (clusterId: string, ID: bigint, hasLeader: boolean, peerUrl: string, revision = 5): Visit => {
     const members = [{ ID, name: "m3", peerURLs: [peerUrl], clientURLs: [], isLearner: false }];
-    const sample = { id: ID.toString(16), clusterId, hasLeader, appliedIndex: 1 } as Visit["sample"];
+    const sample = { id: ID.toString(16), clusterId, hasLeader, revision, appliedIndex: 1 } as Visit["sample"];
     return { ...({} as Visit), sample, list: { clusterId, members } };
   };
-  const leftOverName = (hasLeader: boolean, peerUrl: string): string | undefined => {
+  const leftOverName = (hasLeader: boolean, peerUrl: string, revision?: number): string | undefined => {
     const visits = new Map([
       ["new:1", visit("c2", 2n, true, "http://m3")],
-      ["old:1", visit("c1", 1n, hasLeader, peerUrl)],
+      ["old:1", visit("c1", 1n, hasLeader, peerUrl, revision)],
     ]);
     return straysAmong(["old:1"], rosterOf(visits), visits, [])[0]!.leftOverName;
   };
   assert.equal(leftOverName(false, "http://m3"), "m3");
+  assert.equal(leftOverName(false, "http://m3", 6), undefined);
   assert.equal(leftOverName(true, "http://m3"), undefined);
   assert.equal(leftOverName(false, "http://elsewhere"), undefined);
 });

@@ -16,11 +16,13 @@ export interface Roster {
   readonly members: readonly Listed[];
 }
 
-/** The member list of the cluster that most endpoints belong to (a leader or the revision breaks a tie), from the member that has applied the most. */
+/** Of two clusters, the later one has a leader, or was restored more often: each restore of a backup adds 10⁹ revisions. */
+const lead = ({ sample }: Visit): number => (sample.hasLeader ? Number.MAX_VALUE : Math.floor(sample.revision / 1e9));
+
+/** The member list of the cluster that most endpoints belong to (`lead` breaks a tie), from the member that has applied the most. */
 export function rosterOf(visits: Visits): Roster {
   const answers = [...visits.values()].filter(isKnown);
   const votes = (visit: Visit): number => answers.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
-  const lead = ({ sample }: Visit): number => (sample.hasLeader ? Number.MAX_SAFE_INTEGER : sample.revision);
   const clusterId = answers.toSorted((a, b) => votes(b) - votes(a) || lead(b) - lead(a)).map(clusterIdOf)[0] ?? null;
   const own = answers
     .filter((visit) => belongsTo(clusterId, visit))
@@ -81,8 +83,9 @@ export function straysAmong(
     if (memberAt(endpoint, roster, visits, pilot?.name) !== undefined) return [];
     if (!isKnown(visit)) return [{ endpoint, answer: visit }];
     const { list, sample } = visit;
-    const own =
-      isKnown(list) && !sample.hasLeader ? list.members.find(({ ID }) => ID.toString(16) === sample.id) : null;
+    const later = [...visits.values()].filter(isKnown).filter((other) => lead(other) > lead(visit));
+    const isOld = later.some((other) => belongsTo(roster.clusterId, other) && other.sample.revision >= sample.revision);
+    const own = isKnown(list) && isOld ? list.members.find(({ ID }) => ID.toString(16) === sample.id) : null;
     const isReplaced = roster.members.some(({ peerUrls }) => peerUrls.some((url) => own?.peerURLs.includes(url)));
     const answer = { id: sample.id, clusterId: clusterIdOf(visit) };
     return [{ endpoint, answer, ...(isReplaced && { leftOverName: own!.name }) }];

@@ -22,8 +22,9 @@ export class LentSource {
 
   /** Only one call at a time may have `handled`. */
   async status(handled?: Handled): Promise<SourceStatus> {
+    if (handled === undefined) return this.source.status();
     let quietAt = 0;
-    for (let left = LOOKS_MAX; handled !== undefined && this.source.hasNews?.(handled) === false; left--) {
+    for (let left = LOOKS_MAX; this.source.hasNews?.(handled) === false; left--) {
       quietAt = Math.floor(this.#clock.wallNow());
       if (left === 0 || this.#isEnding) break;
       await new Promise<void>((resolve) => (this.#onLook = resolve));

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT, VERSION } from "../../packaging/release.js";
+import { groupsOf } from "../../src/base/majority.js";
 import { placeReport } from "../report.js";
 import { drawBarChart } from "./bar-chart.js";
 import { headlinesOf, type Row, tableOf } from "./rows.js";
@@ -14,6 +15,8 @@ const MARKS = {
 };
 
 export interface Result {
+  /** Set once it is stored. */
+  readonly version?: string;
   readonly group: string;
   /** The machine and the options. */
   readonly method: string;
@@ -22,27 +25,29 @@ export interface Result {
   readonly remark?: string | undefined;
 }
 
-/** In Markdown. */
+/** In Markdown, with a table for each run. */
 export function reportOf(results: readonly Result[], etcdName: string): string {
-  const methods = new Set(results.map(({ method }) => method));
-  const table = tableOf(
-    results.flatMap(({ rows }) => rows),
-    etcdName,
-  );
-  return [...methods, table, ...results.flatMap(({ remark }) => remark ?? [])].join("\n\n");
+  const parts = groupsOf(results, ({ method }) => method).flatMap((run) => {
+    const rows = run.flatMap((each) => each.rows);
+    const table = rows.length > 0 ? [tableOf(rows, etcdName)] : [];
+    return [
+      `Walnut ${run[0]!.version ?? VERSION}, ${run[0]!.method}`,
+      ...table,
+      ...run.flatMap(({ remark }) => remark ?? []),
+    ];
+  });
+  return parts.join("\n\n");
 }
 
-/** Replaces the figures of a group in the manual and the README, and drops those of other versions. @param groups all names, in the order of the table */
+/** Replaces the figures of a group in the manual and the README. @param groups all names, in the order of the table */
 export function publish(result: Result, groups: readonly string[], etcdName: string): void {
-  const kept = (readFileSync(FILE, "utf8").match(/.+/g) ?? [])
-    .map((line) => JSON.parse(line) as Result & { readonly version: string })
-    .filter(({ version }) => version === VERSION);
+  const kept = (readFileSync(FILE, "utf8").match(/.+/g) ?? []).map((line) => JSON.parse(line) as Result);
   const results = groups.flatMap((name) => [result, ...kept].find(({ group }) => group === name) ?? []);
   writeFileSync(FILE, results.map((each) => `${JSON.stringify({ version: VERSION, ...each })}\n`).join(""));
   const rows = results.flatMap((each) => each.rows);
   writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, etcdName));
   place("docs/reference/performance.md", `![Walnut compared with etcd](bench.svg)\n\n${reportOf(results, etcdName)}\n`);
-  place("README.md", `${tableOf(headlinesOf(rows), etcdName)}\n`);
+  place("README.md", `${headlinesOf(rows, etcdName)}\n`);
 }
 
 function place(file: string, report: string): void {

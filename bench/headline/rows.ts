@@ -1,5 +1,5 @@
 /** The rows of the table that compares Walnut with etcd, and their text. */
-import { describeSpread, spread, type Spread } from "../figures.js";
+import { describeSpread, readable, spread, type Spread } from "../figures.js";
 import type { Group, RowDefinition } from "./group.js";
 
 /** The rounds of a group, in the same order for both servers, or the reason why there are none. */
@@ -31,18 +31,28 @@ function compare(theirs: readonly number[], ours: readonly number[]): Comparison
   return { etcd, walnut, ratio: { ...ratios, median: walnut.median / etcd.median } };
 }
 
-const HEADLINES = new Set([
-  "secure, three members, 40 puts/s: CPU a put",
-  "secure, three members, 40 puts/s: anonymous memory",
-  "three members, 40 puts/s: CPU a put",
-  "leader killed: the longest call",
-  "three members of 0.15 cores, 40 puts/s, the first 18 s: p99",
-  "three members on a busy host, one put in flight",
-  "three members, 16 puts of 2 KB in flight",
+/** The rows for the README, with their titles there. A rate becomes a time, so that less is better in each. */
+const HEADLINES = new Map([
+  ["leader killed: the longest call", "the longest call when the leader is killed"],
+  ["three members, 16 puts of 2 KB in flight", "1,000 puts, 16 at a time"],
+  ["secure, three members, idle: CPU", "CPU time of an idle secure cluster"],
+  ["secure, three members, 40 puts/s: CPU a put", "CPU time of a secure put, at 40 a second"],
+  ["three members on a busy host, one put in flight", "1,000 puts, one at a time, on a busy host"],
+  ["secure, three members, 40 puts/s: anonymous memory", "memory of a secure member"],
 ]);
 
-/** The rows for the README, which include those where etcd is better. */
-export const headlinesOf = (rows: readonly Row[]): Row[] => rows.filter(({ title }) => HEADLINES.has(title));
+/** In Markdown, from the row in which Walnut is furthest ahead. */
+export function headlinesOf(rows: readonly Row[], etcdName: string): string {
+  const lines = rows.flatMap(({ title, unit, better, result }) => {
+    if (!HEADLINES.has(title) || typeof result === "string") return [];
+    const figures = [result.etcd, result.walnut].map(({ median }) => (better === "more" ? 1000 / median : median));
+    const cells = figures.map((figure) => `${readable(figure)} ${better === "more" ? "s" : unit}`);
+    const ratio = figures[1]! / figures[0]!;
+    return { ratio, text: `| ${[HEADLINES.get(title), ...cells, ratio.toFixed(2)].join(" | ")} |` };
+  });
+  const sorted = lines.sort((a, b) => a.ratio - b.ratio).map(({ text }) => text);
+  return [`| three members; less is better | ${etcdName} | Walnut | ratio |`, "|-|-:|-:|-:|", ...sorted].join("\n");
+}
 
 export const describeRatio = (ratio: Spread): string => describeSpread(ratio, (value) => value.toFixed(2));
 

@@ -17,7 +17,7 @@ export const CAMPAIGNS = {
   repair: program(
     "--disable-warning=WalnutWarning dist/test/campaigns/repair.js",
     "lets each mishap happen to a member with autopilot",
-    "3 min",
+    "15 min",
   ),
   salvage: program("dist/test/campaigns/salvage.js", "salvages 1,200 databases with random damage", "5 min"),
   "salvage-large": program(

@@ -122,7 +122,7 @@ function regainQuorum(cluster: ClusterView, best: Answering): Step[] {
     return down.map((member) => revive(cluster, member));
   const waiting = facts.autopilot.filter(({ isServing, memberId }) => !isServing && memberId !== best.id);
   if (absent.length === 0 && waiting.length > 0) {
-    const restart = `Restart ${waiting.map(pilotName).join(" and ")} on the newest data directory that still exists`;
+    const restart = `Restart ${waiting.map(pilotName).join(" and ")} on the newest data of their own, if that still exists`;
     const isStuck = waiting.every(({ waits }) => waits.some(({ needsPerson }) => needsPerson));
     return [cluster.checkAgain(`${isStuck ? restart : "Wait for the members that are starting"}. Then check again`)];
   }
@@ -151,7 +151,7 @@ function continueAlone(cluster: ClusterView, best: Answering): Step[] {
   // A member that waits during its start rejects a command that it has not offered.
   if (offered === undefined && !pilot.isServing && pilot.waits.some(({ name }) => name !== "election")) return [];
   return [
-    step("Or, only if a majority is lost for good, first stop any member that is cut off: there would be two clusters"),
+    step("Or, only if a majority is lost for good, first stop any member that is cut off, or you get two clusters"),
     choiceStep(pilot, offered ?? { kind: "continue", command: null, effect: null }),
     cluster.checkAgain("Once the other members run, they join by themselves. Check again"),
   ];

@@ -277,7 +277,9 @@ function admit(facts: ClusterFacts): Change | undefined {
 /** Returns a wait if a listed member belongs to another cluster, as after a wrong volume was mounted. */
 function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wait | undefined {
   const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
-  return foreign.length === 0 ? undefined : twoClustersWait([...members.filter(({ id }) => id === selfId), ...foreign]);
+  const own = answers.filter(({ cluster }) => cluster?.clusterId === clusterId);
+  const running = members.filter((member) => member.id === selfId || own.some((answer) => sharesUrl(answer, member)));
+  return foreign.length === 0 ? undefined : twoClustersWait([...running, ...foreign]);
 }
 
 /** Returns a wait if a member serves, but not at its listed address. Starting "the missing member" would start it a second time. */

@@ -76,7 +76,7 @@ export function twoClustersWait(answers: readonly Answer[]): Wait {
   const groups = groupsOf(answers, ({ cluster }) => cluster?.clusterId).map(namesOf);
   return askFor(
     "two-clusters",
-    `the listed members belong to different clusters (one at ${groups.join("; another at ")}). Correct the list, or stop the members of the wrong cluster and move their data away`,
+    `the listed members belong to different clusters (one at ${groups.join("; another at ")}). If the list is right, stop the members of the wrong cluster and move their data away, which gives up their writes`,
   );
 }
 

@@ -57,11 +57,10 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
   if (cluster.isConnected(member))
     return advise(`The cause is unknown. Read the log of ${name}, and try ${urls} there`);
   if (connection === "refused") return cluster.start([name]);
-  if (connection === "other-protocol")
+  const isTaken = cluster.facts.strayEndpoints.some(({ endpoint }) => member.clientUrls.includes(endpoint));
+  if (connection === "other-protocol" || isTaken)
     return advise(`Free the port of ${urls} if \`ss -ltnp\` shows another program there, and start ${name}`);
-  return advise(
-    `The cause is unknown. On the machine of ${name}, read its log, and see with \`ss -ltnp\` who has its port`,
-  );
+  return advise(`The cause is unknown. Read the log of ${name}, and see there with \`ss -ltnp\` who has its port`);
 }
 
 function replace(cluster: ClusterView, member: MemberFacts): Step[] {
@@ -112,7 +111,7 @@ function isStray(cluster: ClusterView, { endpoint, answer, leftOverName }: Stray
     const steps = facts.listProblem === null ? [next] : [];
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
   }
-  const drop = step("See which cluster has the right data. Then take the other one's endpoints from the clients");
+  const drop = step("See which cluster has the right data. Then stop the other one, or keep clients from it");
   const isForeign = answer.clusterId !== null && answer.clusterId !== cluster.facts.clusterId;
   const whose = isForeign ? `of another cluster, ${answer.clusterId}` : "which is not in the member list";
   return {

@@ -486,7 +486,13 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "watch-torn-between-pieces",
     what: "when a part of the history ends within a revision, the rest of the revision is skipped",
-    changes: [change("src/storage/mvcc/history-scan.js", "isPaused = true;", "this.#reached = revision + 1;")],
+    changes: [
+      change(
+        "src/storage/mvcc/history-scan.js",
+        "isPaused = this.#isStepOver;",
+        "if (this.#isStepOver) return (this.#reached = revision + 1), false;",
+      ),
+    ],
   },
   {
     name: "watch-compaction-not-reported",

@@ -157,9 +157,10 @@ test("a running member rebuilds a db that was deleted; if the log is purged, it 
   for (const isPurged of [false, true]) {
     const disk = await usedDisk();
     if (isPurged) await purge(disk);
-    const piloted = new Piloted(disk);
+    const piloted = new Piloted(disk, { segmentsKept: 0 });
     await piloted.until(() => piloted.member !== undefined);
     await disk.removeFile(dbPath);
+    await piloted.machine.clock.run(300_000); // until the next pass over the files
     if (isPurged) await piloted.until(() => piloted.wait === "would-lose");
     await (isPurged ? piloted.servesAfter() : piloted.servesAfter("stop", "restart"));
   }

@@ -112,7 +112,7 @@ test("a member whose port is not closed is not said to need a start", () => {
   const facts = { ...sound, members: sound.members.with(2, { ...sound.members[2]!, state: { unknown: "timed out" } }) };
   assert.match(
     briefText(facts, judgeCluster(facts, CONNECTION), { width: 120 }).join("\n"),
-    /^ {2}The cause is unknown. On the machine of m3/m,
+    /^ {2}The cause is unknown. Read the log of m3/m,
   );
 });
 

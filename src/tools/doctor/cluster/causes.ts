@@ -10,7 +10,7 @@ const NO_SERVICE = "no-answer|no-election|no-leader|member-waits";
 /** Patterns for the codes of causes and of their symptoms. Some hold only for the `own` members of the cause, or if it is `critical`. */
 const CAUSES: readonly (readonly [causes: string, symptoms: string, only?: "own" | "critical"])[] = [
   ["certificate-(expired|not-yet-valid)", "no-answer|no-election|autopilot-peer-tls", "critical"],
-  ["endpoint-foreign", "member-(down|not-started)|autopilot-two-clusters|backup-other-cluster"],
+  ["endpoint-foreign", "quorum-lost|member-(down|not-started)|autopilot-two-clusters|backup-other-cluster"],
   ["autopilot-(forked|replaced)", "several-leaders|members-differ|endpoint-foreign|backup-(lags|other-cluster)"],
   [`autopilot-(${BLOCKING_WAITS}|backup-unusable|other-cluster|would-lose|state-existing|files-.*)`, NO_SERVICE],
   ["autopilot-(two-clusters|forked|replaced)", "member-not-started"],

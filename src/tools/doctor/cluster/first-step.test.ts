@@ -122,11 +122,6 @@ const INCIDENTS: readonly (readonly [string, ClusterFacts, RegExp])[] = [
   ["live data fills db", withAlarm("a1", 2e9, "full"), /^.*Delete keys.*$/],
   ["a forgotten member keeps the backup", withLeftOver(true), /^Stop m3, .*$/],
   ["a forgotten member is not among the endpoints", withLeftOver(false), /^If such a member still runs, stop it.*$/],
-  [
-    "an old disk has got a write since the count",
-    withOldDisk(399),
-    /^Give .*\nOr, to take .* loses the writes of this/,
-  ],
   ["all disks and one machine are lost", ALL_EMPTY, /^Start m3.*\nOr, .*take m3 off the list.*restore.* loses .*$/],
   [
     "a link is saturated",
@@ -205,4 +200,12 @@ test("an old disk without writes of its own takes the backup's data, after the c
   assert.match(take!.title, /^To take the backup's data, stop the clients, .*archive verify/);
   assert.match(take!.loses!, /after revision 400/);
   assert.match(`${other!.title} loses ${other!.loses}`, /^Or, .*of its own.* loses the writes/);
+});
+
+test("a first step that may give up writes says so: another backup URL, and an empty start without autopilot", () => {
+  const stepsOf = (facts: ClusterFacts) => judgeCluster(facts, { flags: {}, variables: [] }).findings[0]!.steps;
+  const [move, take] = stepsOf(withOldDisk(399)).map(({ title, loses }) => `${title} loses ${loses}`);
+  assert.match(`${move}\n${take}`, /^Give .* loses the writes that only.*\nOr, to take .* loses the writes of this/);
+  const unstarted = { member: { name: "", clientUrls: [], state: { unknown: "it has no client URL" } } };
+  assert.match(stepsOf(sampleFacts([{}, {}, unstarted]))[0]!.loses!, /its old files/);
 });

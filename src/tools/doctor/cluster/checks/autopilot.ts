@@ -11,7 +11,7 @@ export const READ_WAIT: Step = step('The reason and any way out are in the log t
 
 const KEEP_THIS_SIDE: Step = {
   title:
-    "Choose one side. To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
+    "If the members that wait have the right data, stop the members that serve, run this on each of their machines, and start them again",
   loses: "writes that only the serving members have; their files are kept",
   template: ["# Replace DIR with that member's --data-dir.", "walnut autopilot set-aside DIR"],
   commands: [],
@@ -74,8 +74,8 @@ function stepsOf(cluster: ClusterView, pilot: PilotFacts, { name, choices = [] }
   const mayReturn = !hasLeader && cluster.absent.length > 0 && (choices.length > 0 || name === "two-clusters");
   const ways = [
     ...(name === "backup-unread" || name === "backup-unusable" ? [REPAIR_BACKUP] : mayReturn ? [cluster.start()] : []),
-    ...(name === "forked" && choices.length === 1 ? [KEEP_THIS_SIDE] : []),
-    ...offered,
+    ...(name === "forked" && choices.length === 1 ? [KEEP_THIS_SIDE, ...offered] : offered),
+    ...((name === "two-clusters" || name === "replaced") && choices.length === 1 ? [KEEP_THIS_SIDE] : []),
   ];
   return ways.map((way, i) => (i === 0 ? way : or(way)));
 }

@@ -214,10 +214,11 @@ function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, re
   if (cluster.hasHistoryChoice) return []; // a hand-over would settle only half of that conflict
   if (reason.includes(HELD_BY_LEFT_OVER)) return [stopLeftOver(cluster)];
   const { clusterId } = cluster.facts;
-  const ownUrl = step("Give this cluster a --backup-url of its own, and restart its members one at a time");
+  const move = step("Give this cluster a --backup-url of its own, and restart its members one at a time");
+  const ownUrl = { ...move, loses: "the writes that only that backup has, if they belong here; its files are kept" };
   if (url === null || clusterId === null) return [ownUrl];
   const how = cluster.managesMembers ? "" : `, run \`walnut snapshot restore ${shellWord(url)}\` for each`;
-  const check = `stop the clients, and see that \`walnut archive verify ${shellWord(url)}\` passes`;
+  const check = `stop the clients, check again, and see that \`walnut archive verify ${shellWord(url)}\` passes`;
   const replace = `stop all members, move their data directories away${how}, and start them`;
   const take = step(`To take the backup's data, ${check}. Then ${replace}`);
   const command = `walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`;
@@ -225,8 +226,7 @@ function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, re
   const handOver = { ...give, loses: "the other cluster's backup, once retention removes it" };
   if (!reason.includes(noOwnWrites(member.state.revision)))
     return [ownUrl, { ...or(take), loses: "the writes of this cluster" }, handOver];
-  const late = `any write after revision ${member.state.revision}; there is none yet`;
-  return [{ ...take, loses: late }, { ...or(ownUrl), loses: "the writes that only the backup has" }, handOver];
+  return [{ ...take, loses: `any change after revision ${member.state.revision}` }, or(ownUrl), handOver];
 }
 
 function rehearsal({ member, page }: BackedUp): Problem[] {

@@ -105,7 +105,7 @@ function replace(cluster: ClusterView, member: Answering, good: Answering, conta
     step(`Save a backup of ${nameOf(good)}`, cluster.command(["snapshot", "save", file], [good], LONG_COMMAND)),
     ...(member.state.isLeader ? [handOver] : []),
     step(`Remove ${name}`, cluster.command(["member", "remove", member.id], contacts)),
-    { ...step(`Stop ${name}, and move its data aside`), template: retire(member.id) },
+    { ...step(`Stop ${name}, and move its data aside`), loses: "writes that only it has", template: retire(member.id) },
     cluster.managesMembers
       ? step(`Start ${name} with --autopilot: it joins by itself`)
       : cluster.addAgain(member, contacts),

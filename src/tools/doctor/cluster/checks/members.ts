@@ -87,8 +87,8 @@ function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
   const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
   const hasQuorum = cluster.serving.length > 0;
   const name = member.name || `the member at ${member.peerUrls.join(",")}`;
-  const empty = { ...cluster.start([name], ` ${asEmpty(cluster)}`), loses: "writes that only its old files have" };
-  const start = hasQuorum && cluster.managesMembers ? empty : cluster.start([name], how);
+  const empty = hasQuorum && cluster.managesMembers ? ` ${asEmpty(cluster)}` : how;
+  const start = { ...cluster.start([name], empty), loses: empty ? "any writes that only its old files have" : null };
   const drop = cluster.managesMembers ? TAKE_OFF_LIST : step("Or, if it was added by mistake, remove it", remove);
   const steps = hasQuorum ? [start, drop] : [start];
   const isJoining = cluster.managesMembers && member.isLearner && member.name === "";
@@ -127,7 +127,7 @@ function isStray(cluster: ClusterView, { endpoint, answer, leftOverName }: Stray
 export function stopLeftOver(cluster: ClusterView): Step {
   const names = cluster.facts.strayEndpoints.flatMap(({ leftOverName }) => leftOverName || []).join(" and ");
   const stop = names ? `Stop ${names}, left over from another cluster` : "If such a member still runs, stop it";
-  return cluster.checkAgain(`${stop}. Keep its files. Then check again in a minute`);
+  return cluster.checkAgain(`${stop}. Keep its files: they may have later writes. Then check again in a minute`);
 }
 
 /** A learner may be a standby on purpose, so one that keeps up is only a note. `checkLag` reports the others. */

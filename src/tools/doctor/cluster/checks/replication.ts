@@ -62,7 +62,7 @@ function severalLeaders(cluster: ClusterView, leaders: readonly Answering[]): Pr
     steps: [
       cluster.checkAgain("That can last for a moment after an election. Check again"),
       step(
-        "If it stays, the cluster is split, and each side accepts writes. See who is on which side, and stop one side",
+        "If it stays, the cluster is split, and each side accepts writes. See who is on which side, and stop one side, which gives up its writes",
         ...lists,
       ),
     ],

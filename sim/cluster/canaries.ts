@@ -497,13 +497,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "watch-compaction-not-reported",
     what: "a watcher whose history is compacted continues with the remaining part",
-    changes: [
-      change(
-        "src/storage/mvcc/watchers.js",
-        "else if (watcher.next < this.#compactRevisionFor(store, watcher)) {",
-        "else if (false) {",
-      ),
-    ],
+    changes: [change("src/storage/mvcc/watchers.js", "else if (isCompacted) {", "else if (false) {")],
   },
   {
     name: "watch-future-revision-reported-early",

@@ -78,9 +78,14 @@ export interface FinishedCompaction {
 /** Number of hashes of past compactions to keep, as in etcd. */
 const HASHES_KEPT = 10;
 
-/** A compaction waits a minute at most for responses that are being sent. */
-const LOAN_CHECK_MS = 100;
-const LOAN_CHECKS_MAX = 600;
+/** A compaction waits a minute at most for watchers, and as long for responses that are being sent. */
+const CHECK_MS = 100;
+const CHECKS_MAX = 600;
+/** It waits 2 s for watchers with a full stream: they may never read on, and `etcdctl compact --physical` gives up after 5 s. */
+const FULL_RECEIVER_CHECKS_MAX = 20;
+
+/** Whether a compaction up to this revision would take events from a watcher that was synced. */
+export type NeedsHistory = (revision: number, withFullReceivers: boolean) => boolean;
 
 const KEY_BUCKET_NAME = bytesFromLatin1(BUCKETS.key);
 
@@ -118,6 +123,7 @@ interface CompactorDependencies {
 
 export class Compactor {
   readonly loans: HistoryLoans;
+  needsHistory: NeedsHistory | undefined;
   readonly #d: CompactorDependencies;
   readonly #batchMax: number;
   readonly #pauseMs: number;
@@ -126,6 +132,7 @@ export class Compactor {
   #seen = 0;
   #seenBytes = 0;
   #revision = -1;
+  #completeFrom = -1;
   #hashes: StoredHash[] = [];
   /** The last one of the queued compactions. Never rejects. */
   #jobs: Promise<void> = Promise.resolve();
@@ -152,9 +159,15 @@ export class Compactor {
     return this.#revision;
   }
 
+  /** The revision of the last compaction that may have begun to delete. */
+  get completeFrom(): number {
+    return this.#completeFrom;
+  }
+
   /** Restores the state from the marks; resumes a compaction that was scheduled and not finished. */
   restore(marks: CompactionMarks, current: number): void {
     this.#revision = marks.finished ?? -1;
+    this.#completeFrom = Math.max(this.#revision, marks.scheduled ?? -1);
     const scheduled = marks.scheduled ?? 0;
     if (scheduled === 0 || scheduled <= this.#revision) return;
     this.#d.log.info("resume scheduled compaction", { "scheduled-compact-revision": scheduled });
@@ -251,10 +264,12 @@ export class Compactor {
     const { backend, clock, log } = this.#d;
     const began = clock.now();
     await backend.commitNow();
+    for (let checks = 0; this.#waitsForWatchers(revision, checks); checks++) await this.#pause(CHECK_MS);
+    this.#completeFrom = revision;
     // Reads below the compact revision are rejected by now, so no further holds can be added.
     for (const { at, released } of this.#holds) if (at < revision) await released;
-    for (let left = LOAN_CHECKS_MAX; left > 0 && !this.#closed && this.loans.needsBefore(revision); left--)
-      await this.#pause(LOAN_CHECK_MS);
+    for (let left = CHECKS_MAX; left > 0 && !this.#closed && this.loans.needsBefore(revision); left--)
+      await this.#pause(CHECK_MS);
     const keep = new RevisionSet();
     const indexBegan = clock.now();
     await this.#afterScans(() => this.#scanIndex((low) => this.#d.index.compactSlice(low, revision, keep)));
@@ -278,7 +293,7 @@ export class Compactor {
       if (next === undefined) break;
       from = next;
       await backend.whenWritable();
-      const isUrgent = [...this.#urgencies].some((urgency) => urgency());
+      const isUrgent = this.#isUrgent;
       if (isUrgent && clock.now() - turnBegan < SLICE_MS_MAX / 2) continue;
       const progress = { batchMs: batchMs.at(-1)!, scannedBytes: this.#seenBytes, isNextWaiting: this.#unfinished > 1 };
       await (isUrgent ? clock.yield() : this.#pause(pace.nextPauseMs(progress)));
@@ -295,6 +310,16 @@ export class Compactor {
     this.#onCompacted({ revision, tookMs: clock.now() - began, deleted: this.#seen - keep.size, indexMs, batchMs });
     // After an interrupted compaction the hash would miss what that one deleted, and differ from the other members'.
     if (previous.completed) this.#storeHash({ revision, compactRevision: previous.revision, hash: hasher.hash });
+  }
+
+  get #isUrgent(): boolean {
+    return [...this.#urgencies].some((urgency) => urgency());
+  }
+
+  /** The next compaction ends the wait: an overloaded server must still free space. */
+  #waitsForWatchers(revision: number, checks: number): boolean {
+    if (this.#closed || this.#unfinished > 1 || checks >= CHECKS_MAX) return false;
+    return this.needsHistory?.(revision, checks < FULL_RECEIVER_CHECKS_MAX && !this.#isUrgent) === true;
   }
 
   /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */

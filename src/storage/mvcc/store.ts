@@ -30,7 +30,14 @@ import { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import type { PairVisitor } from "./bolt-interface.js";
 import { scanBucket } from "./bucket-scan.js";
-import { Compactor, type CompactionOptions, type KeyValueHash, readMarks, type StoredHash } from "./compaction.js";
+import {
+  Compactor,
+  type CompactionOptions,
+  type KeyValueHash,
+  readMarks,
+  type StoredHash,
+  type NeedsHistory,
+} from "./compaction.js";
 import { compactedError, corruptError, futureError, MvccError } from "./errors.js";
 import {
   measureHistory,
@@ -250,6 +257,15 @@ export class Store implements ReadView {
 
   get compactRevision(): number {
     return this.#compactor.revision;
+  }
+
+  /** The history is in `db` from this revision on, which is below `compactRevision` while a compaction waits for watchers. */
+  get completeFrom(): number {
+    return this.#compactor.completeFrom;
+  }
+
+  delayCompactions(needsHistory: NeedsHistory | undefined): void {
+    this.#compactor.needsHistory = needsHistory;
   }
 
   /** Keys that exist at the newest revision. */

@@ -63,8 +63,8 @@ export class Watcher {
   /** The first revision of which it may not have received all changes. */
   next = 0;
   state: WatcherState = "cancelled";
-  /** Whether it was synced, and its receiver has accepted everything since. See `OwedHistory`. */
-  isOwed = false;
+  /** Why it is no longer synced: the server spreads its work over turns, or its receiver was full. Undefined if it has never fallen behind. */
+  delayedBy: "server" | "receiver" | undefined = undefined;
   /** Events of the current transaction for this watcher. */
   found: WatchEvent[] | undefined = undefined;
 

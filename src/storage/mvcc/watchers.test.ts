@@ -310,6 +310,30 @@ test("a slow watcher whose history is compacted meanwhile is notified when its r
   assert.deepEqual(seen.notifications, ["+a=1@2", "compacted 4"]);
 });
 
+for (const [what, expected] of [
+  ["reads on within a second", "+a=1@2 +a=2@3 +a=3@4"],
+  ["holds up an urgent compaction", "compacted 4"],
+  ["holds up two compactions", "compacted 4"],
+] as const) {
+  test(`a watcher with a full receiver that ${what} gets ${expected}`, async (t) => {
+    const s = await storeFixture(t);
+    const watchers = watchersOf(s.store);
+    const seen = new Recorder();
+    watch(watchers, one("a"), seen);
+    seen.isReady = false;
+    for (const value of ["1", "2", "3"]) s.put("a", value);
+    if (what.includes("two")) s.store.compact(3);
+    s.store.compact(4);
+    const finished = s.store.finishCompactions(() => what.includes("urgent"));
+    await s.clock.run(1_000);
+    seen.isReady = true;
+    watchers.resume(seen);
+    catchUp(watchers);
+    assert.equal(seen.notifications.join(" "), expected);
+    await s.during(finished);
+  });
+}
+
 test("a long history is sent in parts of bounded size, each with whole revisions", async (t) => {
   const s = await storeFixture(t);
   const revisions = 2 * WATCH_SCAN_ROWS_MAX + 10;
@@ -424,6 +448,10 @@ test("a store without watchers in step has no observer", async (t) => {
     get compactRevision() {
       return s.store.compactRevision;
     },
+    get completeFrom() {
+      return s.store.completeFrom;
+    },
+    delayCompactions: (needs) => s.store.delayCompactions(needs),
     setObserver: (given) => (observer = given),
     visitHistory: (from, visit) => s.store.visitHistory(from, visit),
     pairBefore: (key, revision) => s.store.pairBefore(key, revision),
@@ -489,6 +517,10 @@ async function large(t: TestContext): Promise<Large> {
     get compactRevision() {
       return s.store.compactRevision;
     },
+    get completeFrom() {
+      return s.store.completeFrom;
+    },
+    delayCompactions: (needs) => s.store.delayCompactions(needs),
     setObserver: (observer) => s.store.setObserver(observer),
     visitHistory: (from, visit, fromSub) =>
       s.store.visitHistory(

@@ -23,7 +23,7 @@
  * - `next` of a watcher is the first revision of which it may not have received all changes; it never decreases;
  * - a synced watcher has received all of its changes up to the store's revision;
  * - a watcher whose next revision is below the compact revision gets no more changes, only the notification that they are compacted,
- *   unless only this module has delayed it (`owed-history.ts`);
+ *   unless it was synced and the compaction still waits for it: etcd would have queued its events in memory;
  * - a turn sends a bounded number of events, however much is written: watchers above the limit become unsynced, and then get many events
  *   at once;
  * - a call reads a bounded number of changes, however many a revision has.
@@ -40,8 +40,8 @@ import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { untilRead } from "../bolt/page-miss.js";
+import type { NeedsHistory } from "./compaction.js";
 import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
-import { OwedHistory } from "./owed-history.js";
 import type { RevisionRange, WatchEvents } from "./packed-events.js";
 import type { Change, HistoryVisitor, Observer } from "./store.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
@@ -51,7 +51,9 @@ import { WatcherQueue } from "./watcher-queue.js";
 
 /** The interface to the store that watchers need. */
 export interface WatchedStore extends History {
+  readonly completeFrom: number;
   setObserver(observer: Observer | undefined): void;
+  delayCompactions(needsHistory: NeedsHistory | undefined): void;
 }
 
 const LIMITS: WatchLimits = {
@@ -115,7 +117,6 @@ export class Watchers implements Observer {
   readonly #large: LargeTransaction[] = [];
   #delivery: Steps<void> | undefined;
   #isDeliveryNext = false;
-  #owed: OwedHistory | undefined;
   /** The first one is being read. */
   readonly #rereads = new Fifo<Reread>();
   #rereading: Steps<WatchEvents | undefined> | undefined;
@@ -162,7 +163,7 @@ export class Watchers implements Observer {
   /** Whether `catchUp` would do something. */
   get hasWork(): boolean {
     if (this.#store === undefined || this.#fetched !== undefined) return false;
-    if (this.#rereads.size > 0 || this.#owed !== undefined) return true;
+    if (this.#rereads.size > 0) return true;
     return this.#queue.size > 0 || this.#resuming.size > 0 || this.#scan !== undefined || this.#large.length > 0;
   }
 
@@ -175,6 +176,7 @@ export class Watchers implements Observer {
   attach(store: WatchedStore): void {
     invariant(this.#store === undefined, "watchers have one store at a time");
     this.#store = store;
+    store.delayCompactions(this.#needsHistory);
     // A watcher whose next revision does not exist yet has received everything.
     for (const watcher of [...this.#queue, ...[...this.#stalled.values()].flatMap((set) => [...set])]) {
       if (watcher.next > store.revision) this.#addSynced(watcher);
@@ -188,10 +190,10 @@ export class Watchers implements Observer {
     const store = this.#store;
     if (store === undefined) return;
     store.setObserver(undefined);
+    store.delayCompactions(undefined);
     this.#lastRevision = store.revision;
     this.#store = undefined;
     this.#fetched = undefined;
-    this.#releaseOwed();
     this.#scan?.return();
     this.#scan = undefined;
     this.#delivery?.return();
@@ -352,7 +354,7 @@ export class Watchers implements Observer {
     for (const group of groups.groups()) {
       for (const watcher of group) {
         watcher.state = "delayed";
-        this.#owe(watcher);
+        watcher.delayedBy = "server";
         watcher.next = Math.max(watcher.next, revision);
       }
     }
@@ -381,28 +383,24 @@ export class Watchers implements Observer {
     this.#synced.delete(watcher);
     watcher.next = revision;
     this.#addUnsynced(watcher);
-    if (watcher.receiver.isReady) this.#owe(watcher);
+    watcher.delayedBy = "server";
     this.#onWork();
   }
 
-  #owe(watcher: Watcher): void {
-    watcher.isOwed = true;
-    this.#owed ??= new OwedHistory(this.#store!);
-  }
-
-  #releaseOwed(): void {
-    this.#owed?.release();
-    this.#owed = undefined;
-  }
-
-  readonly #isOwedBefore = (revision: number): boolean => {
-    for (const { isOwed, next } of this.#queue) if (isOwed && next <= revision) return true;
+  readonly #needsHistory: NeedsHistory = (revision, withFullReceivers) => {
+    const { completeFrom } = this.#store!;
+    for (const watchers of [this.#queue, ...this.#stalled.values()]) {
+      for (const { delayedBy, next } of watchers) {
+        const isAwaited = delayedBy === "server" || (delayedBy === "receiver" && withFullReceivers);
+        if (isAwaited && next >= completeFrom && next <= revision) return true;
+      }
+    }
     return (this.#large[0]?.revision ?? Infinity) <= revision;
   };
 
   /** The revision before which the history is gone for this watcher. */
-  #compactRevisionFor(store: WatchedStore, { isOwed }: Watcher): number {
-    return ((isOwed ? this.#owed : undefined) ?? store).compactRevision;
+  #compactRevisionFor(store: WatchedStore, { delayedBy }: Watcher): number {
+    return delayedBy === undefined ? store.compactRevision : store.completeFrom;
   }
 
   #send(watcher: Watcher, events: readonly WatchEvent[], revision: number): void {
@@ -433,8 +431,6 @@ export class Watchers implements Observer {
     // Alternate between the two, so that neither waits until the other has no work.
     this.#isDeliveryNext = !this.#isDeliveryNext;
     const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
-    if (hasQueue || this.#large.length > 0) this.#owed?.advance(this.#isOwedBefore);
-    else this.#releaseOwed();
     if (this.#large.length > 0 && (this.#isDeliveryNext || !hasQueue)) this.#continueDelivery(store, this.#large[0]!);
     else if (hasQueue) return this.#continueScan(store);
     return undefined;
@@ -465,7 +461,7 @@ export class Watchers implements Observer {
   *#readAgain(store: WatchedStore, { watcher, from: first, to }: Reread): Steps<WatchEvents | undefined> {
     const batch = new WatcherBatch(watcher, first);
     for (let from = first; from <= to;) {
-      const { compactRevision } = store;
+      const compactRevision = this.#compactRevisionFor(store, watcher);
       if (from < compactRevision || to > store.revision) return undefined;
       from = yield* new HistoryScan(store, [batch], { from, to, compactRevision, limits: this.#limits }).read();
     }
@@ -638,10 +634,11 @@ export class Watchers implements Observer {
     let examined = 0;
     for (const watcher of this.#queue) {
       if (++examined > EXAMINED_PER_SCAN_MAX) break;
-      // One that is owed its history may have no further events, and then catches up without its receiver.
-      if (!watcher.receiver.isReady && (!watcher.isOwed || watcher.next < this.#compactRevisionFor(store, watcher))) {
+      const isCompacted = watcher.next < this.#compactRevisionFor(store, watcher);
+      // One that the server has delayed may have no further events, and then catches up without its receiver.
+      if (!watcher.receiver.isReady && (watcher.delayedBy !== "server" || isCompacted)) {
         this.#stall(watcher);
-      } else if (watcher.next < this.#compactRevisionFor(store, watcher)) {
+      } else if (isCompacted) {
         this.#removeUnsynced(watcher);
         watcher.state = "compacted";
         compacted.push(watcher);
@@ -712,7 +709,7 @@ export class Watchers implements Observer {
   #stall(watcher: Watcher): void {
     this.#queue.delete(watcher);
     watcher.state = "stalled";
-    watcher.isOwed = false;
+    watcher.delayedBy &&= "receiver";
     const stalled = this.#stalled.get(watcher.receiver);
     if (stalled === undefined) this.#stalled.set(watcher.receiver, new Set([watcher]));
     else stalled.add(watcher);

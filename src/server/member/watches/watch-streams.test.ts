@@ -337,7 +337,7 @@ test("a slow client gets that progress later, but not for a watcher that has mis
   for (const key of ["a", "b"]) stream.create(creation({ span: { key, end: undefined }, reportsProgress: true }));
   received.isReady = false;
   for (const key of ["b", "c", "c"]) s.put(key);
-  await s.store.compact(4).finished;
+  await s.compact(4);
   streams.keepResumable(4);
   assert.deepEqual(received.lines.slice(2), []);
   received.isReady = true;

@@ -159,7 +159,10 @@ export class Examination {
     const { error } = await this.#shell.run(commands, subject.folder, how === "shipped");
     const isBackupTooOld = evidence.backup < (way.backupIndexMin ?? 0);
     if (error !== undefined) {
-      const isExpected = isBackupTooOld && way.action === "recover-base" && /\bREPLAY_\w+/.test(error);
+      // The title of a way that ends at a gap in the log also names the newest backup that fits.
+      const isBackupTooNew = evidence.backup > Number(/ends between the entries \d+ and (\d+)/.exec(way.title)?.[1]);
+      const isExpected =
+        (isBackupTooOld || isBackupTooNew) && way.action === "recover-base" && /\bREPLAY_\w+/.test(error);
       if (!isExpected) this.faults.push(`${who} fails: ${error}`);
       return undefined;
     }

@@ -282,6 +282,17 @@ test("damage in earlier segments, however much, does not hide the way from a bac
   assert.equal(waysOf(await examine(disk))[0], "recover-base: nothing");
 });
 
+test("a backup from before a gap in the log is continued up to that gap", async () => {
+  const { disk } = await used();
+  const segments = await segmentsOf(disk);
+  for (const path of [dbPath, segments[0]!, segments[2]!]) await disk.removeFile(path);
+  assert.deepEqual(waysOf(await examine(disk)), [
+    "recover-base: nothing",
+    "recover-base: entries",
+    "restore-backup: since-backup",
+  ]);
+});
+
 test("the db of another cluster is not salvaged, although its damage hides from a start whose it is", async () => {
   const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "other" });
   await timePassesUntil(other, other.member.writes.put(putRequest("foreign", "v")));

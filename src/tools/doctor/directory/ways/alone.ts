@@ -79,7 +79,10 @@ function hasDamageWithin(facts: DirectoryFacts, low: number, high: number): bool
   if (facts.log.state !== "damaged") return false;
   const { segments, ranges, endsInDamage } = facts.log.history;
   const first = segments.findLast(({ index }) => index <= low)?.name ?? "";
-  const late = facts.log.damage.filter(({ segment }) => segment >= first).length;
+  const after = ranges.at(-1)!.high > high ? segments.find(({ index }) => index > high)?.name : undefined;
+  const late = facts.log.damage.filter(
+    ({ segment }) => segment >= first && (after === undefined || segment < after),
+  ).length;
   const gaps = Number(ranges[0]!.high < high) + ranges.filter((range) => range.low > high).length;
   return late > gaps + Number(endsInDamage);
 }
@@ -110,27 +113,29 @@ function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[]
   ];
 }
 
-/** A backup, and the last range of the log. @param reach the last entry that can be kept without a backup */
+/** A backup and a range of the log, the newest range first. @param reach the last entry that can be kept without a backup */
 function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
-  const history = historyOf(facts);
-  const last = history?.ranges.at(-1);
-  if (history === undefined || last === undefined || last.high <= reach) return [];
-  if (hasDamageWithin(facts, last.low, last.high)) return [];
+  const { ranges = [], restoredAt = 0 } = historyOf(facts) ?? {};
+  const usable = ranges.filter(({ low, high }) => high > reach && !hasDamageWithin(facts, low, high));
   const damaged = facts.log.state === "damaged" ? facts.log.damage.length : 0;
-  const backupIndexMin = Math.max(damaged > 0 ? last.low : last.low - 1, history.restoredAt + 1);
-  // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
-  const { command, source } = recoverCommand(facts, BACKUP, history.ranges.length > 1 ? last.high : "end");
   const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.`;
-  return [
-    {
+  return usable.toReversed().map(({ low, high }) => {
+    const backupIndexMin = Math.max(damaged > 0 ? low : low - 1, restoredAt + 1);
+    // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
+    const { command, source } = recoverCommand(facts, BACKUP, ranges.length > 1 ? high : "end");
+    const fits =
+      high === ranges.at(-1)!.high
+        ? `has the entries up to ${backupIndexMin} or later ones`
+        : `ends between the entries ${backupIndexMin} and ${high}`;
+    return {
       action: "recover-base",
-      title: `If a backup${history.restoredAt === 0 ? "" : " from after the restore of this directory"} has the entries up to ${backupIndexMin} or later ones, apply the log to it`,
-      ...stateLoss(lossAfter(facts, last.high)),
+      title: `If a backup${restoredAt === 0 ? "" : " from after the restore of this directory"} ${fits}, apply the log to it`,
+      ...stateLoss(lossAfter(facts, high)),
       needs: "backup",
       backupIndexMin,
       ...restore(facts, source, [remark], [command]),
-    },
-  ];
+    };
+  });
 }
 
 function restoreBackup(facts: DirectoryFacts, reach: number): WayOut {

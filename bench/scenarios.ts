@@ -32,8 +32,9 @@ function put(keys: KeyChoice, valueBytes: number): ScenarioCall {
   return { request: kvRequest("Put", { key: keyOf(0), value: valueOf(valueBytes) }, keys), revisions: 1 };
 }
 
-function get(): ScenarioCall {
-  const keys: KeyChoice = { kind: "random", count: MANY_KEYS };
+/** A linearizable get of one of the first keys. */
+export function get(count = MANY_KEYS): ScenarioCall {
+  const keys: KeyChoice = { kind: "random", count };
   return { request: kvRequest("Range", { key: keyOf(0) }, keys, { answerBytesMin: VALUE_BYTES }), revisions: 0 };
 }
 

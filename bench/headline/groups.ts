@@ -11,6 +11,7 @@ import {
   measureRest,
   measureSlowDisk,
 } from "./loads.js";
+import { measureOneMember } from "./one-member.js";
 import { measureIdle, measureRecommended, type Windows } from "./ordinary.js";
 import { measurePlane } from "./plane.js";
 import { measureConnections, measureCrowd, measureSecureCalls } from "./secure.js";
@@ -24,7 +25,7 @@ function group<Figures>(
   remark?: Group<Figures>["remark"],
 ): Group {
   const rows = lines.map(([title, unit, figure]): RowDefinition<Figures> => {
-    return { title, unit, better: unit === "puts/s" || unit === "objects/s" ? "more" : "less", figure };
+    return { title, unit, better: /^(?:puts|gets|events|objects)\/s$/.test(unit) ? "more" : "less", figure };
   });
   return { measure, rows, ...(remark && { remark }) };
 }
@@ -129,6 +130,12 @@ export const GROUPS: Readonly<Record<string, Group>> = {
       ["one member, 100 puts of 256 B in flight", "puts/s", ({ many }) => many.perSecond],
     ],
   ),
+  "one-member": group(measureOneMember, [
+    ["one member, one get in flight", "gets/s", ({ oneGet }) => oneGet],
+    ["one member, 100 gets in flight", "gets/s", ({ manyGets }) => manyGets],
+    ["one member, 100 watchers of one key", "events/s", ({ events }) => events],
+    ["one member, the log: a start that applies 50,000 entries", "s", ({ replaySeconds }) => replaySeconds],
+  ]),
   "slow-disk": group(
     measureSlowDisk,
     [

@@ -4,7 +4,7 @@
  *     npm run bench -- headline [--only GROUP,…] [--rounds 3] [--seconds 3] [--pods 300] [--executable FILE] [--profile FOLDER] [--write]
  *
  * The groups of rows are recommended, idle, ordinary, failover, plane, plane-three, crowd, connections, secure-calls, limited, busy,
- * puts-three, puts, slow-disk, list and rest. `limited` needs root, and `slow-disk` also needs nbdkit and nbdfuse. A row that cannot
+ * puts-three, puts, one-member, slow-disk, list and rest. `limited` needs root, and `slow-disk` also needs nbdkit and nbdfuse. A row that cannot
  * be measured says why. The group `release` compares this build with the last release instead of etcd.
  *
  * The servers take turns in every round. The executable is built from the last `npm run build`, unless `--executable` names one.

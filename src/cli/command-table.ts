@@ -113,7 +113,7 @@ const REPLAY_SOURCE = {
 } satisfies Flags;
 const RESTORE_SOURCE = {
   "--skip-hash-check": "do not verify the hash; needed for a file that was copied from a data directory",
-  "--to <point>": { help: `for a backup, an earlier state: ${POINT_HELP}`, parse: values.parsePointOrEnd },
+  "--to <point>": { help: `for a backup, an earlier state: ${POINT_HELP}`, parse: values.parseRestorePoint },
   ...BACKUP,
 } satisfies Flags;
 

@@ -126,7 +126,7 @@ async function pollWhileEmpty<Value>(
     if ((await disk.stat(layoutOf(dataDir).dbPath)) !== undefined)
       throw new AutopilotError(
         "AUTOPILOT_NO_CHOICE",
-        `${dataDir} has data, which this command never replaces: restore into a new cluster`,
+        `${dataDir} has data, which this command never replaces: restore into a new cluster, with a backup URL that is still empty`,
       );
     const found = await look();
     if (found !== undefined) return found;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseTime } from "../print/local-time.js";
-import { parsePoint } from "./flag-values.js";
+import { parsePoint, parseRestorePoint } from "./flag-values.js";
 
 test("a point is an index, a revision or a time", () => {
   assert.deepEqual(parsePoint("1419"), { kind: "index", index: 1419 });
@@ -25,4 +25,12 @@ test("a time without a date is the last such one, and covers its minute or secon
     last: at(2026, 11, 20, 15, 0, 8) - 1,
   });
   assert.equal(parseTime("2026-12-21T14:02:11.5+01:00", now)?.first, Date.UTC(2026, 11, 21, 13, 2, 11, 500));
+});
+
+test("a restore rejects a time in the future, but allows for the difference between two clocks", () => {
+  const inMinutes = (minutes: number): string => new Date(Date.now() + minutes * 60_000).toISOString();
+  assert.throws(() => parseRestorePoint(inMinutes(30)), /It is in the future.*Check the time zone/);
+  for (const text of [inMinutes(1), inMinutes(-60), "1419"])
+    assert.deepEqual(parseRestorePoint(text), parsePoint(text));
+  assert.equal(parseRestorePoint("end"), "end");
 });

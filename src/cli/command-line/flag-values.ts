@@ -156,6 +156,18 @@ export function parsePointOrEnd(text: string): Point | "end" {
   return text === "end" ? text : parsePoint(text);
 }
 
+/** The usual difference between the clocks of two machines. */
+const CLOCK_TOLERANCE_MS = 5 * 60_000;
+
+/** The same for a restore, where a time in the wrong zone could bring the mistake back unnoticed. */
+export function parseRestorePoint(text: string): Point | "end" {
+  const point = parsePointOrEnd(text);
+  if (point === "end" || point.kind !== "time" || point.first <= Date.now() + CLOCK_TOLERANCE_MS) return point;
+  return invalid(
+    `It is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone, or give an index, or end for the newest state.`,
+  );
+}
+
 export const RECOVERY_POINT_HELP =
   "the index of an entry (1234), a revision (rev:880), a time (14:02, 2026-12-21 14:02:11), or end for everything";
 

@@ -2,6 +2,7 @@
 import type { Site } from "../site.js";
 import { adoption, adoptionAsDependency } from "./adoption.js";
 import { commands } from "./commands.js";
+import { earlierMoment } from "./earlier-moment.js";
 import { fromBackup } from "./from-backup.js";
 import { mutualTls } from "./mutual-tls.js";
 import { operations } from "./operations.js";
@@ -30,6 +31,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario
   ["commands-tls", { run: (site) => commands(site, "tls") }],
   ["commands-mutual-tls", { run: (site) => commands(site, "mutual-tls") }],
   ["from-backup", { run: fromBackup }],
+  ["earlier-moment", { run: earlierMoment }],
   ["upgrade-alias", { run: upgradeWithAlias, needs: "release" }],
   ["values", { run: values }],
 ]);

@@ -50,7 +50,7 @@ async function eventsPerSecond(generator: LoadGenerator, server: Server): Promis
     const began = performance.now();
     const puts = { inFlight: 16, seed: 1, until: { kind: "count", requests: WATCHED_PUTS } } as const;
     await runCalls(generator, server, [smallPut()], puts);
-    await until(() => reader.events === WATCHERS * WATCHED_PUTS);
+    await until(() => reader.events === WATCHERS * WATCHED_PUTS, "all events", { everyMs: 5 });
     return (1000 * reader.events) / (performance.now() - began);
   } finally {
     reader.close();

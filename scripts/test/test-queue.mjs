@@ -66,7 +66,7 @@ const LONGEST = [
 ];
 
 /** A further process starts when so many cores were free for so long. Work of a low priority counts as free. */
-const FREE_CORES_MIN = 0.6;
+const FREE_CORES_MIN = 0.4;
 const FREE_FOR_MS = 1_000;
 
 /**

@@ -10,7 +10,7 @@ export const HANG_MS = 180_000;
 export interface UntilOptions {
   /** Default: `HANG_MS`. */
   readonly withinMs?: number;
-  /** Pause between two checks. Default: 5. */
+  /** Pause between two checks. Default: a tenth of the time waited, from 5 to 100, because many checks call a server. */
   readonly everyMs?: number;
 }
 
@@ -23,14 +23,15 @@ export interface UntilOptions {
 export async function until<Found>(
   check: () => Found | false | undefined | Promise<Found | false | undefined>,
   what: string | (() => string | Promise<string>) = check.toString(),
-  { withinMs = HANG_MS, everyMs = 5 }: UntilOptions = {},
+  { withinMs = HANG_MS, everyMs }: UntilOptions = {},
 ): Promise<Found> {
-  const deadline = realNow() + withinMs;
+  const began = realNow();
   for (;;) {
     const found = await check();
     if (found !== false && found !== undefined) return found;
-    if (realNow() > deadline)
+    const waitedMs = realNow() - began;
+    if (waitedMs > withinMs)
       throw new Error(`waited ${withinMs} ms for: ${typeof what === "string" ? what : await what()}`);
-    await new Promise((resolve) => void realSetTimeout(resolve, everyMs));
+    await new Promise((resolve) => void realSetTimeout(resolve, everyMs ?? Math.min(100, Math.max(5, waitedMs / 10))));
   }
 }

@@ -52,6 +52,8 @@ export interface LogHistory {
   readonly termAt: (index: number) => number | undefined;
   /** Whether no entry could be read after a damaged place, so that it is unknown how many there were. */
   readonly endsInDamage: boolean;
+  /** The last entry before each damaged place. Damage that has cost no entry lies within a range. */
+  readonly damagedAfter: readonly number[];
   readonly damagedTail: DamagedTail | undefined;
   readonly counts: LogCounts;
   /** The end of an undamaged log, after which its last segment has only zeros. */
@@ -231,6 +233,7 @@ export class HistorySink implements RecordSink {
   #received: WalSnapshot | undefined;
   #restoredAt = 0;
   #afterDamage = false;
+  readonly #damagedAfter = new Set<number>();
 
   /** @param firstIndex the index in the name of the first segment */
   constructor(firstIndex: number) {
@@ -305,6 +308,7 @@ export class HistorySink implements RecordSink {
   damage(): void {
     this.#installReceived(); // its hard state may be in that part
     this.#afterDamage = true;
+    if (this.#damagedAfter.size < DAMAGE_MAX) this.#damagedAfter.add(this.#last);
   }
 
   /**
@@ -327,6 +331,7 @@ export class HistorySink implements RecordSink {
       restoredAt: this.#restoredAt,
       changes: this.#changes,
       endsInDamage: this.#afterDamage,
+      damagedAfter: [...this.#damagedAfter].sort((a, b) => a - b),
       termAt: (index) => (index > this.#last ? undefined : this.#terms.at(index)),
     };
   }

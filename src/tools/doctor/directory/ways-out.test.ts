@@ -293,6 +293,19 @@ test("a backup from before a gap in the log is continued up to that gap", async 
   ]);
 });
 
+test("a way from a backup ends at damage that has cost no entry, because a replay stops there", async () => {
+  const { disk } = await used();
+  await purge(disk);
+  await disk.removeFile(dbPath);
+  const { facts, verdict } = await examine(disk);
+  const { low, high } = historyOf(facts)!.ranges[0]!;
+  Object.assign(historyOf(facts)!, { damagedAfter: [low + 2] });
+  const [later, earlier] = waysOut(facts, verdict);
+  assert.deepEqual([later!.backupIndexMin, earlier!.backupIndexMin], [low + 3, low - 1]);
+  assert.match(later!.template!.join(), new RegExp(`--to ${high} `));
+  assert.match(earlier!.template!.join(), new RegExp(`restore it instead.*--to ${low + 2} `));
+});
+
 test("the db of another cluster is not salvaged, although its damage hides from a start whose it is", async () => {
   const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "other" });
   await timePassesUntil(other, other.member.writes.put(putRequest("foreign", "v")));

@@ -12,6 +12,7 @@ import {
 } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
 import { reachFrom, reachOfLogAlone } from "../../../../storage/wal/history.js";
+import type { IndexRange } from "../../../../storage/wal/index-ranges.js";
 import {
   recoverCommand,
   restoreCommands,
@@ -23,6 +24,8 @@ import {
 import { behindBackup, commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
 
 const BACKUP = "BACKUP";
+/** A log with much damage has more ranges than anybody would try. */
+const RANGES_OFFERED_MAX = 3;
 
 export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const fromDb = isDatabaseForeign(facts, verdict.refusal) ? [] : restoreDatabase(facts, verdict);
@@ -46,8 +49,8 @@ export function withBackupWays(
   const { path, index } = backup;
   const end = lastKnownIndex(facts);
   if (lost === null && index <= end) return ways;
-  const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
-  const isContinued = reach > index && !hasDamageWithin(facts, index, reach);
+  const reach = reachFrom(replayableRanges(facts), index);
+  const isContinued = reach > index && !historyOf(facts)!.damagedAfter.includes(index);
   const restored: WayOut = {
     action: "restore-backup",
     title: `Restore the backup ${path}, which ends with entry ${index}`,
@@ -74,17 +77,13 @@ function continueBackup(facts: DirectoryFacts, { path, flags, index }: KnownBack
   };
 }
 
-/** `recover` stops at damage after its base, so each damaged place near these entries must be one that begins or ends their range. */
-function hasDamageWithin(facts: DirectoryFacts, low: number, high: number): boolean {
-  if (facts.log.state !== "damaged") return false;
-  const { segments, ranges, endsInDamage } = facts.log.history;
-  const first = segments.findLast(({ index }) => index <= low)?.name ?? "";
-  const after = ranges.at(-1)!.high > high ? segments.find(({ index }) => index > high)?.name : undefined;
-  const late = facts.log.damage.filter(
-    ({ segment }) => segment >= first && (after === undefined || segment < after),
-  ).length;
-  const gaps = Number(ranges[0]!.high < high) + ranges.filter((range) => range.low > high).length;
-  return late > gaps + Number(endsInDamage);
+/** The ranges of the log, divided at each damaged place: `recover` stops at damage after its base. */
+function replayableRanges(facts: DirectoryFacts): IndexRange[] {
+  const { ranges = [], damagedAfter = [] } = historyOf(facts) ?? {};
+  return ranges.flatMap(({ low, high }) => {
+    const ends = [...damagedAfter.filter((index) => index >= low && index < high), high];
+    return ends.map((end, at) => ({ low: at === 0 ? low : ends[at - 1]! + 1, high: end }));
+  });
 }
 
 /** No file shows whether this state or a salvage has more of the keys right. */
@@ -115,16 +114,17 @@ function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[]
 
 /** A backup and a range of the log, the newest range first. @param reach the last entry that can be kept without a backup */
 function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
-  const { ranges = [], restoredAt = 0 } = historyOf(facts) ?? {};
-  const usable = ranges.filter(({ low, high }) => high > reach && !hasDamageWithin(facts, low, high));
-  const damaged = facts.log.state === "damaged" ? facts.log.damage.length : 0;
-  const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.`;
-  return usable.toReversed().map(({ low, high }) => {
-    const backupIndexMin = Math.max(damaged > 0 ? low : low - 1, restoredAt + 1);
+  const { damagedAfter = [], restoredAt = 0 } = historyOf(facts) ?? {};
+  const ranges = replayableRanges(facts);
+  const offered = ranges.filter(({ high }) => high > reach).slice(-RANGES_OFFERED_MAX);
+  return offered.toReversed().map(({ low, high }, age) => {
+    const followsDamage = facts.log.state === "damaged" || damagedAfter.includes(low - 1);
+    const backupIndexMin = Math.max(followsDamage ? low : low - 1, restoredAt + 1);
+    const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.${age === 0 ? "" : ` If it ends after entry ${high}, restore it instead.`}`;
     // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
     const { command, source } = recoverCommand(facts, BACKUP, ranges.length > 1 ? high : "end");
     const fits =
-      high === ranges.at(-1)!.high
+      age === 0
         ? `has the entries up to ${backupIndexMin} or later ones`
         : `ends between the entries ${backupIndexMin} and ${high}`;
     return {

@@ -83,6 +83,8 @@ const CHECK_MS = 100;
 const CHECKS_MAX = 600;
 /** It waits 2 s for watchers with a full stream: they may never read on, and `etcdctl compact --physical` gives up after 5 s. */
 const FULL_RECEIVER_CHECKS_MAX = 20;
+/** With more compactions in the queue, none waits for watchers: an overloaded server must still free space. */
+const WAITING_MAX = 3;
 
 /** Whether a compaction up to this revision would take events from a watcher that was synced. */
 export type NeedsHistory = (revision: number, withFullReceivers: boolean) => boolean;
@@ -264,7 +266,7 @@ export class Compactor {
     const { backend, clock, log } = this.#d;
     const began = clock.now();
     await backend.commitNow();
-    for (let checks = 0; this.#waitsForWatchers(revision, checks); checks++) await this.#pause(CHECK_MS);
+    if (this.needsHistory?.(revision, true) === true) await this.#waitForWatchers(revision);
     this.#completeFrom = revision;
     // Reads below the compact revision are rejected by now, so no further holds can be added.
     for (const { at, released } of this.#holds) if (at < revision) await released;
@@ -316,10 +318,14 @@ export class Compactor {
     return [...this.#urgencies].some((urgency) => urgency());
   }
 
-  /** The next compaction ends the wait: an overloaded server must still free space. */
-  #waitsForWatchers(revision: number, checks: number): boolean {
-    if (this.#closed || this.#unfinished > 1 || checks >= CHECKS_MAX) return false;
-    return this.needsHistory?.(revision, checks < FULL_RECEIVER_CHECKS_MAX && !this.#isUrgent) === true;
+  async #waitForWatchers(revision: number): Promise<void> {
+    const isNeeded = (withFullReceivers: boolean): boolean => this.needsHistory?.(revision, withFullReceivers) === true;
+    let leftForReceivers = FULL_RECEIVER_CHECKS_MAX;
+    for (let left = CHECKS_MAX; left > 0 && !this.#closed && this.#unfinished <= WAITING_MAX; left--) {
+      // The time that the server needs is not taken from its clients.
+      if (!isNeeded(false) && (leftForReceivers-- <= 0 || this.#isUrgent || !isNeeded(true))) return;
+      await this.#pause(CHECK_MS);
+    }
   }
 
   /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */

@@ -311,9 +311,9 @@ test("a slow watcher whose history is compacted meanwhile is notified when its r
 });
 
 for (const [what, expected] of [
-  ["reads on within a second", "+a=1@2 +a=2@3 +a=3@4"],
-  ["holds up an urgent compaction", "compacted 4"],
-  ["holds up two compactions", "compacted 4"],
+  ["reads on within a second", "+a=1@2 +a=2@3 +a=3@4 +a=4@5 +a=5@6"],
+  ["holds up an urgent compaction", "compacted 6"],
+  ["holds up four compactions", "compacted 6"],
 ] as const) {
   test(`a watcher with a full receiver that ${what} gets ${expected}`, async (t) => {
     const s = await storeFixture(t);
@@ -321,9 +321,8 @@ for (const [what, expected] of [
     const seen = new Recorder();
     watch(watchers, one("a"), seen);
     seen.isReady = false;
-    for (const value of ["1", "2", "3"]) s.put("a", value);
-    if (what.includes("two")) s.store.compact(3);
-    s.store.compact(4);
+    for (const value of ["1", "2", "3", "4", "5"]) s.put("a", value);
+    for (const revision of what.includes("four") ? [3, 4, 5, 6] : [5, 6]) s.store.compact(revision);
     const finished = s.store.finishCompactions(() => what.includes("urgent"));
     await s.clock.run(1_000);
     seen.isReady = true;
@@ -667,6 +666,24 @@ test("nor does it cancel one whose receiver is full, but which has missed nothin
   full.isReady = true;
   s.put("quiet", "1");
   assert.deepEqual(full.notifications, ["+quiet=1@7"]);
+});
+
+test("a full receiver gets its time after the server has taken long for a large revision", async (t) => {
+  const { s, watchers, deleteAll } = await large(t);
+  const seen = new Recorder();
+  watch(watchers, one("other"), seen);
+  deleteAll();
+  for (const value of ["1", "2"]) s.put("other", value);
+  const { finished } = s.store.compact(5);
+  await s.clock.run(5_000);
+  seen.isReady = false;
+  catchUp(watchers);
+  await s.clock.run(1_000);
+  seen.isReady = true;
+  watchers.resume(seen);
+  catchUp(watchers);
+  assert.equal(seen.notifications.join(" "), "+other=1@4 +other=2@5");
+  await s.during(finished);
 });
 
 test("a large revision is delivered once, even if the store is replaced during the delivery", async (t) => {

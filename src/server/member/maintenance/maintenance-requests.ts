@@ -140,6 +140,8 @@ export class MaintenanceRequests {
     const began = clock.now();
     metrics.set("etcd_disk_defrag_inflight", 1);
     try {
+      // After `etcdctl compact`, the copy must not keep what is about to be deleted.
+      if (current.tables.store.isCompacting) await current.tables.store.finishCompactions(() => true);
       await current.tables.backend.defragment();
     } finally {
       metrics.set("etcd_disk_defrag_inflight", 0);

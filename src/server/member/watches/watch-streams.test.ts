@@ -346,3 +346,16 @@ test("a slow client gets that progress later, but not for a watcher that has mis
   clock.advance(1000);
   assert.deepEqual(received.lines.slice(2), ["1 canceled @0 compacted 4", "0 progress @4"]);
 });
+
+test("a defragmentation right after a compaction frees the space, although a watcher does not read", async () => {
+  const running = await startMember(machineOf(new SimDisk()));
+  const { member } = running;
+  const hung = new RecordingReceiver();
+  member.watches.open(hung, { requiresLeader: false }).create(creation());
+  hung.isReady = false;
+  for (let i = 0; i < 40; i++) await timePassesUntil(running, member.writes.put(putRequest("a", "v".repeat(50_000))));
+  await timePassesUntil(running, member.writes.compact({ revision: 41, physical: false }));
+  await timePassesUntil(running, member.maintenance.defragment());
+  assert.ok(member.maintenance.status().dbSize < 500_000);
+  await stopMember(running);
+});

@@ -669,10 +669,11 @@ test("nor does it cancel one whose receiver is full, but which has missed nothin
 });
 
 test("a full receiver gets its time after the server has taken long for a large revision", async (t) => {
-  const { s, watchers, deleteAll } = await large(t);
+  const scenario = await large(t);
+  const { s, watchers } = scenario;
   const seen = new Recorder();
   watch(watchers, one("other"), seen);
-  deleteAll();
+  scenario.deleteAll();
   for (const value of ["1", "2"]) s.put("other", value);
   const { finished } = s.store.compact(5);
   await s.clock.run(5_000);

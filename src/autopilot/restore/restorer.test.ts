@@ -44,3 +44,17 @@ test("a restore that has failed for its key pauses, and is repeated at once when
   assert.deepEqual([await round(), await round()], ["restore", "restore"]);
   assert.equal(backup.completeRestore.mock.callCount(), 1);
 });
+
+test("an empty member says why it waits while the store hangs", async () => {
+  const machine = machineOf(new SimDisk());
+  const journal = new Journal(machine);
+  const context = { platform: machine.platform, options: tinyOptions, journal } as PilotContext;
+  const run: Partial<Run> = { context, race: (work) => work };
+  const backup = { url: "s3://b/p", find: () => new Promise(() => {}) };
+  void new Restorer(run as Run, backup as unknown as BackupService).look(true);
+  await machine.clock.run(11_000);
+  assert.deepEqual(
+    journal.content().waits.map(({ name }) => name),
+    ["backup-unreachable"],
+  );
+});

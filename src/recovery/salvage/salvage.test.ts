@@ -228,6 +228,14 @@ for (const [what, matches] of Object.entries(NOTHING_LOST)) {
   });
 }
 
+test("a backup brings no deleted key back if nothing is lost without it", async () => {
+  const { disk, served } = await aged();
+  zeroPages(disk, NOTHING_LOST["the branch of the keys"]!);
+  const alone = await salvageDb(disk.copy(), { log: undefined });
+  assert.deepEqual(await salvageDb(disk, { log: undefined, sources: [BACKUP] }), { ...alone, loss: null });
+  assert.deepEqual(await serve(disk), served);
+});
+
 test("a key whose lease was revoked in a lost revision does not come back", async () => {
   const running = await startMember(machineOf((await aged()).disk), OPTIONS);
   const { leases, writes, maintenance } = running.member;

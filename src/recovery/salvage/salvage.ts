@@ -85,15 +85,21 @@ export async function withSalvage<Value>(
     const { state, previous } = found;
     const base = log && findBase(sources, log, state.index);
     const range = log && rangeAround(log, state.index);
-    const plan = await makePlan({
-      found,
-      donors: previous === undefined ? sources : [previous, ...sources],
-      log: range && new RequestReader(d, log.walFolder, range, pace),
-      isContinued: isContinued(log, state.index),
-      isAheadOfLog: indexMinOf(found, log) > (log?.history.lastIndex ?? 0),
-      cluster,
-      pace,
-    });
+    const planWith = (others: readonly State[]): Promise<Plan> =>
+      makePlan({
+        found,
+        donors: previous === undefined ? others : [previous, ...others],
+        log: range && new RequestReader(d, log.walFolder, range, pace),
+        isContinued: isContinued(log, state.index),
+        isAheadOfLog: indexMinOf(found, log) > (log?.history.lastIndex ?? 0),
+        cluster,
+        pace,
+      });
+    // An older source can bring a deleted key back, so sources are used only if something is lost without them.
+    const own = await planWith([]).then((plan) =>
+      plan.report.loss === null || sources.length === 0 ? plan : undefined,
+    );
+    const plan = own ?? (await planWith(sources));
     return await work(new PlannedSalvage(d, plan, found, plan.report.loss === null ? undefined : base, options, pace));
   } finally {
     for (const file of files) await file.close();

@@ -216,6 +216,11 @@ export function isOfAnotherCluster(facts: DirectoryFacts, db: StoredMembership):
   ];
   if (known.length > 0 && expected.length > 0 && !expected.some((id) => known.includes(id))) return true;
   if (history === undefined || history.metadata.length === 0) return false;
+  // A snapshot that was copied with a foreign `db` must not outvote those which show that this member had joined by then.
+  const self = memberIdText(decodeWalMetadata(history.metadata).nodeId);
+  const earlier = facts.snapshots.filter(({ index, members }) => index <= db.consistentIndex && members.length > 0);
+  const hadJoined = earlier.filter(({ members }) => members.includes(self)).length >= majorityOf(earlier.length);
+  if (hadJoined && known.length > 0 && !known.includes(self)) return true;
   const before = facts.start?.snapshots.find(({ index }) => index <= db.consistentIndex);
   return isDatabaseOfAnother(history, db, before);
 }
@@ -311,7 +316,22 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
     if (best !== undefined && reach <= best.reach) continue;
     best = { ...state, keepsLog: false, reach, healedAt };
   }
-  return best;
+  return best !== undefined && best.reach < end && leavesOwnerOut(facts, best) ? undefined : best;
+}
+
+/** Whether the only member would go back to a state from before it joined. It would then wait for a member that is gone. */
+function leavesOwnerOut(facts: DirectoryFacts, { from, reach }: Recovery): boolean {
+  const history = historyOf(facts);
+  if (history === undefined || (from !== "db" && from !== "previous") || ownerOf(facts) !== undefined) return false;
+  const added = memberIds(
+    undefined,
+    history.changes.filter(({ index }) => index <= reach),
+  );
+  return (
+    membersOf(facts).length === 1 &&
+    memberCountOf(history) === 1 &&
+    !added.some((id) => memberIdText(id) === identityOf(facts).member)
+  );
 }
 
 /** Whether the log alone would bring back earlier members. The founder of a cluster that has grown would then lead alone. */

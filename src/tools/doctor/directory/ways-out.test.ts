@@ -17,7 +17,7 @@ import {
 } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
-import { historyOf, isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
+import { historyOf, isEtcdStuck, isOfAnotherCluster, judge } from "../../../recovery/verdict/judge.js";
 import { hasWholeLog } from "../../../recovery/verdict/members/judge-cluster.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
@@ -304,6 +304,27 @@ test("a way from a backup ends at damage that has cost no entry, because a repla
   assert.deepEqual([later!.backupIndexMin, earlier!.backupIndexMin], [low + 3, low - 1]);
   assert.match(later!.template!.join(), new RegExp(`--to ${high} `));
   assert.match(earlier!.template!.join(), new RegExp(`restore it instead.*--to ${low + 2} `));
+});
+
+test("a db from before the only member joined is restored, because --fix would leave that member out", async () => {
+  const { disk, oldDb } = await used();
+  await purge(disk);
+  disk.writeAll(dbPath, oldDb);
+  const { facts } = await examine(disk);
+  assert.ok(facts.db.state === "ok");
+  Object.assign(facts.db.content.members[0]!, { id: 7n });
+  const ways = waysOf({ facts, verdict: judge(facts) });
+  assert.deepEqual(ways, ["recover-base: nothing", "restore-db: entries", "restore-backup: since-backup"]);
+});
+
+test("the db of another cluster is recognized, although one of its snapshots was copied with it", async () => {
+  const { disk } = await used();
+  await purge(disk);
+  const { facts } = await examine(disk);
+  const [oldest] = facts.snapshots;
+  const mixed = { ...facts, snapshots: [oldest!, oldest!, { ...oldest!, members: ["7"] }] };
+  const foreign = { members: ["7"], removedMembers: [], consistentIndex: oldest!.index };
+  assert.equal(isOfAnotherCluster(mixed, foreign), true);
 });
 
 test("the db of another cluster is not salvaged, although its damage hides from a start whose it is", async () => {

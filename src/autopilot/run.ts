@@ -1,7 +1,7 @@
 /** One start of the member: its ports, the questions that it asks through them, and its end. */
 import type { Timer } from "../base/platform/index.js";
 import type { AbortSignalLike, Member, MemberHooks, MemberOptions } from "../server/member/index.js";
-import { OVERDUE_MS, type Wait } from "./journal.js";
+import { waitFor, OVERDUE_MS, type Wait } from "./journal.js";
 import type { NextStart, RunEnd } from "./next-start.js";
 import type { OrderKind } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
@@ -10,6 +10,8 @@ import type { Question } from "./report.js";
 import { Responder } from "./responder.js";
 import type { Self } from "./members/waits.js";
 import { survey, type Answer, type PilotTransport, type MemberAddress } from "./survey.js";
+
+const STORE_SILENCE_MS = 10_000;
 
 /** The open ports of a member. They are opened again for each start, as by a new process. */
 export interface Ports {
@@ -121,10 +123,25 @@ export class Run implements AbortSignalLike {
 
   /** Pauses a waiting member that does not serve, until its next round. After `OVERDUE_MS`, the wait asks for a person. */
   pauseAfter(part: AutopilotPart, wait: Wait, busyMs = this.context.timing.busyRoundMs): Promise<void> {
-    const { platform, journal, timing } = this.context;
-    this.#waitsSince ??= platform.clock.now();
-    if (platform.clock.now() - this.#waitsSince >= OVERDUE_MS) journal.askPerson(part);
+    const { platform, timing } = this.context;
+    this.#askIfOverdue(part, platform.clock.now());
     return this.pause(wait.needsPerson ? timing.calmRoundMs : busyMs);
+  }
+
+  /** Settles like `request`. A store that hangs fails only after minutes, so a wait says meanwhile why nothing starts. */
+  awaitStore<Result>(part: AutopilotPart, subject: string, request: Promise<Result>): Promise<Result> {
+    const { platform, journal } = this.context;
+    const began = platform.clock.now();
+    const notices = platform.clock.every(STORE_SILENCE_MS, () => {
+      journal.onWait(part, waitFor("backup-unreachable", `${subject} is slow or does not answer`));
+      this.#askIfOverdue(part, began);
+    });
+    return request.finally(() => notices.cancel());
+  }
+
+  #askIfOverdue(part: AutopilotPart, since: number): void {
+    this.#waitsSince ??= since;
+    if (this.context.platform.clock.now() - this.#waitsSince >= OVERDUE_MS) this.context.journal.askPerson(part);
   }
 
   pause(ms: number): Promise<void> {

@@ -56,11 +56,16 @@ export async function replaceByBackup(
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   const files = { walDir, memberDir, clusterId: own.clusterId, last: own.last };
   for (let hasWaited = false; ; hasWaited = true) {
-    const found = await run.race(backup.find()).catch((error: unknown) => {
+    // In later rounds, a notice of silence would replace the choices.
+    const answerTo = <Result>(request: Promise<Result>): Promise<Result> =>
+      hasWaited
+        ? run.race(request)
+        : run.awaitStore("repair", `${finding}, and the backup at ${backup.url}`, run.race(request));
+    const found = await answerTo(backup.find()).catch((error: unknown) => {
       if (error instanceof BackupError) return error;
       throw error;
     });
-    const compared = isLogWhole ? await run.race(backup.compare(files).catch(ignoreFailure)) : undefined;
+    const compared = isLogWhole ? await answerTo(backup.compare(files).catch(ignoreFailure)) : undefined;
     const isProven = compared?.relation === "same" && compared.mayContinue === true;
     const decision = decideLastResort({ ...known, found, isProven, repeats: await repeats() });
     if (decision.kind === "wait") {

@@ -5,7 +5,7 @@ import { BackupError, OWNER_SILENT_MS, type BackupService } from "../../backup/s
 import { machineOf, timePassesUntil, tinyOptions } from "../../server/member/testing/fixture.js";
 import { Journal } from "../journal.js";
 import type { PilotContext } from "../part.js";
-import type { Run } from "../run.js";
+import { Run } from "../run.js";
 import { Restorer } from "./restorer.js";
 
 test("a restore that has failed for its key pauses, and is repeated at once when the key changes", async (t) => {
@@ -24,7 +24,12 @@ test("a restore that has failed for its key pauses, and is repeated at once when
     completeRestore: t.mock.fn(() => Promise.resolve(false)),
   };
   const context = { platform: machine.platform, options: tinyOptions, journal: new Journal(machine) } as PilotContext;
-  const run: Partial<Run> = { context, race: (work) => work, throwIfAborted: () => {} };
+  const run: Partial<Run> = {
+    context,
+    race: (work) => work,
+    awaitStore: (_part, _subject, work) => work,
+    throwIfAborted: () => {},
+  };
   const restorer = new Restorer(run as Run, backup as unknown as BackupService);
   /** One round of an empty member. Returns its decision, or the reason why it waits. */
   const round = async (): Promise<string | undefined> => {
@@ -45,16 +50,21 @@ test("a restore that has failed for its key pauses, and is repeated at once when
   assert.equal(backup.completeRestore.mock.callCount(), 1);
 });
 
-test("an empty member says why it waits while the store hangs", async () => {
+test("while the store hangs, an empty member says why it waits, and asks for a person after a minute", async () => {
   const machine = machineOf(new SimDisk());
   const journal = new Journal(machine);
   const context = { platform: machine.platform, options: tinyOptions, journal } as PilotContext;
-  const run: Partial<Run> = { context, race: (work) => work };
-  const backup = { url: "s3://b/p", find: () => new Promise(() => {}) };
-  void new Restorer(run as Run, backup as unknown as BackupService).look(true);
-  await machine.clock.run(11_000);
-  assert.deepEqual(
-    journal.content().waits.map(({ name }) => name),
-    ["backup-unreachable"],
-  );
+  let answer!: (found: unknown) => void;
+  const backup = { url: "s3://b/p", find: () => new Promise((resolve) => (answer = resolve)) };
+  const looked = new Restorer(new Run(context, {} as Run["ports"]), backup as unknown as BackupService).look(true);
+  const waitsAfter = async (ms: number): Promise<unknown> => {
+    await machine.clock.run(ms);
+    return journal.content().waits.flatMap(({ name, needsPerson }) => [name, needsPerson]);
+  };
+  assert.deepEqual(await waitsAfter(11_000), ["backup-unreachable", false]);
+  assert.deepEqual(await waitsAfter(60_000), ["backup-unreachable", true]);
+  answer({ kind: "empty" });
+  await looked;
+  journal.onWait("members", undefined);
+  assert.deepEqual(await waitsAfter(60_000), []);
 });

@@ -3,7 +3,7 @@ import { CodedError } from "../../base/errors.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
 import { OwnerQuestion } from "../history/owner-question.js";
-import { waitFor, type Wait } from "../journal.js";
+import type { Wait } from "../journal.js";
 import type { BackupReport } from "../report.js";
 import type { Run } from "../run.js";
 import type { MemberAddress } from "../survey.js";
@@ -23,7 +23,6 @@ import { beginRestored, discardRestored, keepRestored } from "./restored-files.j
 const LOOK = 1;
 const LOOK_SELDOM = 10;
 const FAILED = 300;
-const SILENCE_MS = 10_000;
 
 type Found = Extract<BackupFinding, { kind: "backup" }>;
 type FoundView = Extract<BackupView, { kind: "backup" }>;
@@ -68,7 +67,7 @@ export class Restorer {
 
   /** Checks the backup. Call it before the members are asked, so that their answers are newer. @param areAllEmpty by their last answers */
   async look(areAllEmpty: boolean): Promise<void> {
-    const { platform, options, journal } = this.#run.context;
+    const { platform, options } = this.#run.context;
     const { clock } = platform;
     if (!areAllEmpty) {
       [this.#view, this.#lookedAt] = [undefined, -Infinity];
@@ -86,11 +85,11 @@ export class Restorer {
     const isDue = clock.now() - this.#lookedAt >= (this.#needsPerson ? LOOK_SELDOM : LOOK) * options.electionMs;
     // A claim whose outcome is unknown is repeated with the view that allowed it.
     if (!isDue || (this.#prepared?.isClaimed === true && this.#mayRestore)) return;
-    // A store that hangs fails only after minutes, and until the first result no other wait says why nothing starts.
-    const silence = waitFor("backup-unreachable", `the backup at ${this.#backup.url} does not answer yet`);
-    const notice =
-      this.#view === undefined ? clock.after(SILENCE_MS, () => journal.onWait("members", silence)) : undefined;
-    this.#view = await this.#find().finally(() => notice?.cancel());
+    const finding = this.#find();
+    // After the first result, the wait that follows from it says more.
+    this.#view = await (this.#view
+      ? finding
+      : this.#run.awaitStore("members", `the backup at ${this.#backup.url}`, finding));
     this.#lookedAt = clock.now();
   }
 

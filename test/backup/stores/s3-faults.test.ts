@@ -295,6 +295,21 @@ test("a read waits for a slow store, and is sent again meanwhile in case it was 
   }
 });
 
+test("a store that comes back slow after a failure can be read again", async (t) => {
+  let isDown = true;
+  const { store } = await mockStore(
+    t,
+    (_request, _count, response) => void (isDown ? response.destroy() : sleep(250).then(() => response.end("found"))),
+    { stallMs: 200 },
+  );
+  await assert.rejects(textOf(store, "a/1"), { code: "BACKUP_UNREACHABLE" });
+  isDown = false;
+  let text: string | undefined;
+  for (let reads = 0; reads < 30 && text === undefined; reads++)
+    text = await textOf(store, "a/1").catch(() => undefined);
+  assert.equal(text, "found");
+});
+
 test("neither a slow response nor a slow reader is a hang", async (t) => {
   const { store } = await mockStore(
     t,

@@ -36,6 +36,7 @@ const UNSEEN_BYTES_PER_STALL = mebibytes(2);
 const UNSEEN_BYTES_MAX = mebibytes(4);
 /** Some stores are silent while they join the parts of an upload, or pass over delete markers for a listing. */
 const SLOW_STALLS = 12;
+const FAILURES_BEFORE_PATIENCE = 12;
 /** Less than the time after which stores close an idle connection. */
 const IDLE_MS = seconds(4);
 /** The time to connect to one of a host's addresses. Node's 250 ms are too few for another continent. */
@@ -69,8 +70,8 @@ export class Transport {
   readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
   readonly #pending: Aborts = new Set();
   #isClosed = false;
-  /** Whether the last request got a response. If a read stalls then, the store may only be slow, so it gets more time. */
-  #isResponding = true;
+  /** Failures in a row. Without any, a read that stalls gets more time. So does one after many, because the store may have come back slow. */
+  #failures = 0;
 
   constructor(stallMs: number) {
     this.#stallMs = stallMs;
@@ -90,11 +91,12 @@ export class Transport {
     const body = typeof request.body === "string" ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
     const isCompletion = request.method === "POST" && request.query?.["uploadId"] !== undefined;
     const stalls = isCompletion ? SLOW_STALLS : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
-    const mayBeSlow = request.method === "GET" && this.#isResponding;
+    const mayBeSlow = request.method === "GET" && (this.#failures === 0 || this.#failures > FAILURES_BEFORE_PATIENCE);
+    if (mayBeSlow) this.#failures = Math.min(this.#failures, 1);
     const exchange = mayBeSlow ? this.#readPatiently(request) : this.#exchange(request, body, stalls * this.#stallMs);
-    exchange.catch(() => (this.#isResponding = false));
+    exchange.catch(() => this.#failures++);
     const message = await exchange;
-    this.#isResponding = true;
+    this.#failures = 0;
     const { statusCode = 0, headers } = message;
     const isObject = request.query?.["x-id"] === "GetObject" && statusCode < 300;
     const parts = receive(message, (isCompletion ? stalls : 1) * this.#stallMs);

@@ -236,6 +236,17 @@ test("a backup brings no deleted key back if nothing is lost without it", async 
   assert.deepEqual(await serve(disk), served);
 });
 
+test("an intact source corrects a value in a page that the tree has lost", async () => {
+  const { disk, served } = await aged();
+  const bytes = Buffer.from(disk.readAll(DB));
+  disk.writeAll(BACKUP, new Uint8Array(bytes));
+  bytes.write("y", bytes.indexOf("new/050") + 100);
+  disk.writeAll(DB, new Uint8Array(bytes));
+  zeroPages(disk, NOTHING_LOST["the branch of the keys"]!);
+  assert.equal((await salvageDb(disk, { sources: [BACKUP] })).loss, null);
+  assert.deepEqual(await serve(disk), served);
+});
+
 test("a key whose lease was revoked in a lost revision does not come back", async () => {
   const running = await startMember(machineOf((await aged()).disk), OPTIONS);
   const { leases, writes, maintenance } = running.member;

@@ -95,11 +95,12 @@ export async function withSalvage<Value>(
         cluster,
         pace,
       });
-    // An older source can bring a deleted key back, so sources are used only if something is lost without them.
-    const own = await planWith([]).then((plan) =>
-      plan.report.loss === null || sources.length === 0 ? plan : undefined,
-    );
-    const plan = own ?? (await planWith(sources));
+    let plan = await planWith(sources);
+    // An older source can bring a deleted key back into a salvage that is exact without it. A value that it contradicts stays in doubt.
+    if (plan.report.loss?.counts.unverified === 0 && base === undefined && sources.length > 0) {
+      const own = await planWith([]);
+      if (own.report.loss === null) plan = own;
+    }
     return await work(new PlannedSalvage(d, plan, found, plan.report.loss === null ? undefined : base, options, pace));
   } finally {
     for (const file of files) await file.close();

@@ -159,13 +159,17 @@ export function parsePointOrEnd(text: string): Point | "end" {
 /** The usual difference between the clocks of two machines. */
 const CLOCK_TOLERANCE_MS = 5 * 60_000;
 
-/** The same for a restore, where a time in the wrong zone could bring the mistake back unnoticed. */
+/** Says why a point is probably in the wrong time zone; undefined if it is not in the future. */
+export function doubtAbout(point: Point | "end"): string | undefined {
+  if (point === "end" || point.kind !== "time" || point.first <= Date.now() + CLOCK_TOLERANCE_MS) return undefined;
+  return `is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone`;
+}
+
+/** The point of a restore, where a time in the wrong zone could bring the mistake back unnoticed. */
 export function parseRestorePoint(text: string): Point | "end" {
   const point = parsePointOrEnd(text);
-  if (point === "end" || point.kind !== "time" || point.first <= Date.now() + CLOCK_TOLERANCE_MS) return point;
-  return invalid(
-    `It is in the future: this machine's time is ${new Date().toISOString()}. Check the time zone, or give an index, or end for the newest state.`,
-  );
+  const doubt = doubtAbout(point);
+  return doubt === undefined ? point : invalid(`It ${doubt}, or give an index, or end for the newest state.`);
 }
 
 export const RECOVERY_POINT_HELP =

@@ -21,7 +21,7 @@ import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { print, restoreAdvice, note } from "../print/print.js";
 import { withBar } from "../print/progress.js";
 import { sourceAt, type BackupFlags } from "../sources/source.js";
-import type { Point } from "../command-line/flag-values.js";
+import { doubtAbout, type Point } from "../command-line/flag-values.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 
 interface RecoverFlags extends ReplayFlags {
@@ -46,6 +46,8 @@ export async function recoverPoint(
   const recovered = await recoverTo(platform, source, output, flags);
   if (flags.json) print(JSON.stringify({ output, ...recovered }));
   else print(...describeRecovered(flags.output, recovered));
+  const doubt = doubtAbout(flags.to ?? "end");
+  if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
 }
 
 async function recoverTo(

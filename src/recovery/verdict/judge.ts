@@ -254,18 +254,37 @@ function membersBeyondLog(facts: DirectoryFacts): Member[] {
 }
 
 function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
-  const inDb = ownContentOf(facts)?.members ?? membersBeyondLog(facts);
-  if (inDb.length > 0) return inDb;
-  const { snapshots = [], unrecorded = [] } = facts.start ?? {};
-  const newest = [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0];
   const history = historyOf(facts);
-  if (newest === undefined || newest.members.length === 0 || history === undefined) return newest?.members ?? [];
+  const known = newestMembersOf(facts);
+  if (history === undefined || known.members.length === 0) return known.members;
   // The cluster may have grown or shrunk since.
-  const members = new Map(newest.members.map((member) => [member.id, member]));
-  for (const { index, type, data } of history.changes) {
-    const isCommittedSince = index > newest.index && index <= history.hardState.commit;
-    if (isCommittedSince && type === EntryType.confChange) followConfChange(members, data);
-  }
+  return followChanges(known, history, history.hardState.commit);
+}
+
+/** The members after the entry `index`. */
+interface MembersAt {
+  readonly index: number;
+  readonly members: readonly Member[];
+}
+
+function newestMembersOf(facts: DirectoryFacts): MembersAt {
+  const { snapshots = [], unrecorded = [] } = facts.start ?? {};
+  const newestOf = (all: MembersAt[]): MembersAt =>
+    all.sort((a, b) => b.index - a.index)[0] ?? { index: 0, members: [] };
+  const content = ownContentOf(facts);
+  const members = content?.members ?? membersBeyondLog(facts);
+  if (members.length === 0) return newestOf([...snapshots, ...unrecorded]);
+  const { ranges = [], lastIndex = 0 } = historyOf(facts) ?? {};
+  const index = content?.facts.consistentIndex ?? Infinity;
+  // Only a `db` that the log does not continue, such as one from a backup, counts as outdated.
+  if (reachFrom(ranges, index) >= lastIndex) return { index: Infinity, members };
+  return newestOf([{ index, members }, ...snapshots.filter((each) => each.members.length > 0)]);
+}
+
+function followChanges(from: MembersAt, { changes }: LogHistory, upTo: number): Member[] {
+  const members = new Map(from.members.map((member) => [member.id, member]));
+  for (const { index, type, data } of changes)
+    if (index > from.index && index <= upTo && type === EntryType.confChange) followConfChange(members, data);
   return [...members.values()];
 }
 
@@ -316,22 +335,20 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
     if (best !== undefined && reach <= best.reach) continue;
     best = { ...state, keepsLog: false, reach, healedAt };
   }
-  return best !== undefined && best.reach < end && leavesOwnerOut(facts, best) ? undefined : best;
+  return best !== undefined && best.reach < end && bringsBackOtherMembers(facts, best) ? undefined : best;
 }
 
-/** Whether the only member would go back to a state from before it joined. It would then wait for a member that is gone. */
-function leavesOwnerOut(facts: DirectoryFacts, { from, reach }: Recovery): boolean {
+/** Whether an old `db` would make the only member wait for members that are gone, or the founder of a larger cluster lead alone. */
+function bringsBackOtherMembers(facts: DirectoryFacts, { from, index, reach }: Recovery): boolean {
   const history = historyOf(facts);
-  if (history === undefined || (from !== "db" && from !== "previous") || ownerOf(facts) !== undefined) return false;
-  const added = memberIds(
-    undefined,
-    history.changes.filter(({ index }) => index <= reach),
-  );
-  return (
-    membersOf(facts).length === 1 &&
-    memberCountOf(history) === 1 &&
-    !added.some((id) => memberIdText(id) === identityOf(facts).member)
-  );
+  if (history === undefined || (from !== "db" && from !== "previous")) return false;
+  const kept = followChanges({ index, members: contentOf(facts)!.members }, history, reach);
+  if (kept.length === 0) return false;
+  const hasOwner = kept.some(({ id }) => memberIdText(id) === identityOf(facts).member);
+  if (!hasOwner && memberCountOf(history) === 1) return true;
+  const hasOneVoter = (members: readonly Member[]): boolean =>
+    members.filter(({ isLearner }) => !isLearner).length === 1;
+  return reach < history.lastIndex && hasOneVoter(kept) !== hasOneVoter(membersOf(facts));
 }
 
 /** Whether the log alone would bring back earlier members. The founder of a cluster that has grown would then lead alone. */
@@ -390,8 +407,12 @@ function lastIndexInDatabase(facts: DirectoryFacts): number {
 
 /** The indexes of the snapshots that this member made: the log had these entries. */
 function ownSnapshots(facts: DirectoryFacts): number[] {
+  const foreign = ownContentOf(facts) === undefined ? (contentOf(facts)?.facts.members ?? []) : [];
+  const self = identityOf(facts).member;
+  const cameWithDb = (members: readonly string[]): boolean =>
+    self !== null && !members.includes(self) && members.some((id) => foreign.includes(id));
   return facts.snapshots
-    .filter(({ state, isReceived }) => state !== "damaged" && !isReceived)
+    .filter(({ state, isReceived, members }) => state !== "damaged" && !isReceived && !cameWithDb(members))
     .map(({ index }) => index);
 }
 
@@ -415,6 +436,9 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
     return lossAfter(facts, recovery.reach) ?? (keys && { entries: null, reason: lossSummary(keys) });
   }
   const end = lastKnownIndex(facts);
+  const restorable = facts.db.state === "ok" ? (ownContentOf(facts)?.facts.consistentIndex ?? 0) : 0;
+  const reach = Math.max(restorable, reachOfLogAlone(historyOf(facts)));
+  if (restorable > 0 && reach < end) return lossAfter(facts, reach);
   const low = historyOf(facts)?.ranges[0]?.low ?? 1;
   const log = low > 1 ? `the log begins at entry ${low}` : "the log does not have all keys";
   return { entries: end === 0 ? null : { low: 1, high: end }, reason: `no db is usable, and ${log}` };

@@ -17,7 +17,7 @@ import {
 } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
-import { historyOf, isEtcdStuck, isOfAnotherCluster, judge } from "../../../recovery/verdict/judge.js";
+import { historyOf, isEtcdStuck, isOfAnotherCluster, judge, lastKnownIndex } from "../../../recovery/verdict/judge.js";
 import { hasWholeLog } from "../../../recovery/verdict/members/judge-cluster.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
@@ -315,6 +315,49 @@ test("a db from before the only member joined is restored, because --fix would l
   Object.assign(facts.db.content.members[0]!, { id: 7n });
   const ways = waysOf({ facts, verdict: judge(facts) });
   assert.deepEqual(ways, ["recover-base: nothing", "restore-db: entries", "restore-backup: since-backup"]);
+});
+
+/** An old db that the log does not continue, and a second member either in it or in the newer snapshots. */
+async function withSecondMember(place: "db" | "snapshots"): Promise<Examined> {
+  const { disk, oldDb } = await used();
+  await purge(disk);
+  disk.writeAll(dbPath, oldDb);
+  const { facts } = await examine(disk);
+  assert.ok(facts.db.state === "ok");
+  for (const each of place === "db" ? [facts.db.content] : facts.start!.snapshots)
+    Object.assign(each, { members: [{ ...each.members[0]!, id: 7n, name: "second" }, ...each.members] });
+  return { facts, verdict: judge(facts) };
+}
+
+test("an old db does not make the only member rely on members that were removed since", async () => {
+  const shrunk = await withSecondMember("db");
+  assert.deepEqual(waysOf(shrunk), ["recover-base: nothing", "restore-db: entries", "restore-backup: since-backup"]);
+  assert.ok(shrunk.verdict.lost!.entries!.low > 1);
+  assert.doesNotMatch(JSON.stringify(waysOut(shrunk.facts, shrunk.verdict)), /second/);
+});
+
+test("an old db does not make the founder of a larger cluster lead alone", async () => {
+  const { verdict } = await withSecondMember("snapshots");
+  assert.deepEqual([verdict.memberCount, verdict.recovery], [2, undefined]);
+});
+
+test("much damage near the end of the log does not hide the long range before it", async () => {
+  const { disk } = await used();
+  await purge(disk);
+  await disk.removeFile(dbPath);
+  const { facts, verdict } = await examine(disk);
+  const { low, high } = historyOf(facts)!.ranges[0]!;
+  Object.assign(historyOf(facts)!, { damagedAfter: [high - 3, high - 2, high - 1] });
+  assert.equal(waysOut(facts, verdict)[2]!.backupIndexMin, low - 1);
+});
+
+test("a snapshot that came with the db of another cluster shows no lost entries", async () => {
+  const { facts } = await examine((await used()).disk);
+  const end = lastKnownIndex(facts);
+  assert.ok(facts.db.state === "ok");
+  Object.assign(facts.db.content.facts, { members: ["7"] });
+  const snapshots = [...facts.snapshots, { ...facts.snapshots[0]!, index: end + 50, members: ["7"] }];
+  assert.equal(lastKnownIndex({ ...facts, snapshots }), end);
 });
 
 test("the db of another cluster is recognized, although one of its snapshots was copied with it", async () => {

@@ -8,6 +8,7 @@ import {
   lastKnownIndex,
   lossAfter,
   membersOf,
+  ownerOf,
   type Verdict,
 } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
@@ -24,8 +25,8 @@ import {
 import { behindBackup, commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
 
 const BACKUP = "BACKUP";
-/** A log with much damage has more ranges than anybody would try. */
-const RANGES_OFFERED_MAX = 3;
+/** A log with much damage has more ranges than anybody would try. The longest ones are the most likely to continue a backup. */
+const OLDER_RANGES_MAX = 2;
 
 export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const fromDb = isDatabaseForeign(facts, verdict.refusal) ? [] : restoreDatabase(facts, verdict);
@@ -100,7 +101,7 @@ function recoverFromLog(facts: DirectoryFacts, reach: number): WayOut {
 /** What etcd's own tools can do, too. */
 function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
   const { db, layout } = facts;
-  if (db.state !== "ok" || db.content.members.length !== 1) return [];
+  if (db.state !== "ok" || db.content.members.length === 0 || membersOf(facts).length !== 1) return [];
   const source = { path: layout.dbPath, hasHash: false };
   return [
     {
@@ -116,7 +117,12 @@ function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[]
 function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
   const { damagedAfter = [], restoredAt = 0 } = historyOf(facts) ?? {};
   const ranges = replayableRanges(facts);
-  const offered = ranges.filter(({ high }) => high > reach).slice(-RANGES_OFFERED_MAX);
+  const useful = ranges.filter(({ high }) => high > reach);
+  const longest = useful
+    .slice(0, -1)
+    .sort((a, b) => a.high - a.low - (b.high - b.low))
+    .slice(-OLDER_RANGES_MAX);
+  const offered = useful.filter((range) => range === useful.at(-1) || longest.includes(range));
   return offered.toReversed().map(({ low, high }, age) => {
     const followsDamage = facts.log.state === "damaged" || damagedAfter.includes(low - 1);
     const backupIndexMin = Math.max(followsDamage ? low : low - 1, restoredAt + 1);
@@ -156,7 +162,7 @@ function restore(
   before: readonly string[],
   token?: string,
 ): Pick<WayOut, "commands" | "template"> {
-  const [self] = membersOf(facts);
+  const self = ownerOf(facts);
   const seat = self ?? UNKNOWN_SEAT;
   const { make, install } = restoreCommands(facts, source, seat, [seat], token);
   const unknown = self === undefined ? ["Replace NAME and URLS with the name and the peer URLs of this member."] : [];

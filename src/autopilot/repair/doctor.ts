@@ -9,7 +9,7 @@ export type Directory = Pick<MemberOptions, "dataDir" | "walDir" | "segmentBytes
 export interface Diagnosis {
   /** Why the member does not start, as a clause; undefined if it starts. */
   readonly refusal: string | undefined;
-  /** Whether the cause is not damage, but a lock, a full disk, the owner of a file, another version, or the location of the log. */
+  /** Whether no repair may be tried: for a lock, a full disk, the owner of a file, another version, the location of the log, or unknown members. */
   readonly isBlocked: boolean;
   /** Whether `db` and the log belong to different clusters. */
   readonly isMixed: boolean;

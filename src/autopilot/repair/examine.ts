@@ -6,6 +6,7 @@ import { layoutOf } from "../../storage/data-directory/index.js";
 import { parseMemberId } from "../../storage/membership/member.js";
 import { walExists } from "../../storage/wal/index.js";
 import {
+  areMembersInDoubt,
   contentOf,
   historyOf,
   identityOf,
@@ -112,10 +113,11 @@ function diagnosisOf(facts: DirectoryFacts, verdict: Verdict, isMisplaced: boole
   const { cluster, member } = identityOf(facts);
   const isObstructed = conditions.some(({ kind }) => kind === "disk-full" || kind === "owner");
   const isIntact = IS_INTACT.test(refusal?.code ?? "") || refusal?.code === "BOLT_VERSION";
+  const mayHaveGrown = isOnlyVoter(facts, verdict) && areMembersInDoubt(facts);
   const isLossless = refusal !== undefined && recovery !== undefined && lost === null;
   return {
     refusal: refusal?.detail,
-    isBlocked: isObstructed || isIntact || isMisplaced,
+    isBlocked: isObstructed || isIntact || isMisplaced || mayHaveGrown,
     isMixed: isDatabaseForeign(facts, refusal),
     log: facts.log.state === "missing" ? "missing" : hasWholeLog(facts) ? "whole" : "damaged",
     lastIndex: historyOf(facts)?.lastIndex ?? 0,

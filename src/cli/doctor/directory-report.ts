@@ -231,8 +231,9 @@ function describeLost(
     return `Nothing is lost${dependsOnOthers ? ", if a majority of the other members is healthy" : ""}.`;
   }
   if (lost.entries === null) return `Possibly lost: ${lost.reason}.`;
-  if (recovery === undefined && lost.entries.low === 1)
-    return `Lost, unless you have a backup: all keys, because ${lost.reason}.`;
+  if (recovery === undefined && lost.entries.low > 1)
+    return `Lost, unless other members or a backup have them: ${describeLoss(lost.entries)}. db is outdated, and the files disagree on whether the cluster has other voters.`;
+  if (recovery === undefined) return `Lost, unless you have a backup: all keys, because ${lost.reason}.`;
   return `Lost: ${describeLoss(lost.entries)}: ${lost.reason}.`;
 }
 

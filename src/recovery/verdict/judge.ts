@@ -19,6 +19,7 @@ import {
   isLogOfAnother,
   memberCountOf,
   planStart,
+  type SnapshotFacts,
   type StartFacts,
   type StartPlan,
 } from "../../server/member/start/start-plan.js";
@@ -132,6 +133,10 @@ function judgeFiles(facts: DirectoryFacts): Verdict {
   }
   if (IS_INTACT.test(refusal.code)) {
     return { ...common, kind: refusal.code === "DATA_DIR_LOCKED" ? "healthy" : "rebuildable", lost: null };
+  }
+  if (areMembersInDoubt(facts)) {
+    const reach = Math.max(contentOf(facts)!.facts.consistentIndex, reachOfLogAlone(historyOf(facts)));
+    return { ...common, kind: "lossy", lost: lossAfter(facts, reach) };
   }
   const recovery = orSalvage(facts, findRecovery(facts, refusal, memberCount), memberCount);
   const lost = findLoss(facts, recovery, memberCount);
@@ -254,37 +259,18 @@ function membersBeyondLog(facts: DirectoryFacts): Member[] {
 }
 
 function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
-  const history = historyOf(facts);
-  const known = newestMembersOf(facts);
-  if (history === undefined || known.members.length === 0) return known.members;
-  // The cluster may have grown or shrunk since.
-  return followChanges(known, history, history.hardState.commit);
-}
-
-/** The members after the entry `index`. */
-interface MembersAt {
-  readonly index: number;
-  readonly members: readonly Member[];
-}
-
-function newestMembersOf(facts: DirectoryFacts): MembersAt {
+  const inDb = ownContentOf(facts)?.members ?? membersBeyondLog(facts);
+  if (inDb.length > 0) return inDb;
   const { snapshots = [], unrecorded = [] } = facts.start ?? {};
-  const newestOf = (all: MembersAt[]): MembersAt =>
-    all.sort((a, b) => b.index - a.index)[0] ?? { index: 0, members: [] };
-  const content = ownContentOf(facts);
-  const members = content?.members ?? membersBeyondLog(facts);
-  if (members.length === 0) return newestOf([...snapshots, ...unrecorded]);
-  const { ranges = [], lastIndex = 0 } = historyOf(facts) ?? {};
-  const index = content?.facts.consistentIndex ?? Infinity;
-  // Only a `db` that the log does not continue, such as one from a backup, counts as outdated.
-  if (reachFrom(ranges, index) >= lastIndex) return { index: Infinity, members };
-  return newestOf([{ index, members }, ...snapshots.filter((each) => each.members.length > 0)]);
-}
-
-function followChanges(from: MembersAt, { changes }: LogHistory, upTo: number): Member[] {
-  const members = new Map(from.members.map((member) => [member.id, member]));
-  for (const { index, type, data } of changes)
-    if (index > from.index && index <= upTo && type === EntryType.confChange) followConfChange(members, data);
+  const newest = [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0];
+  const history = historyOf(facts);
+  if (newest === undefined || newest.members.length === 0 || history === undefined) return newest?.members ?? [];
+  // The cluster may have grown or shrunk since.
+  const members = new Map(newest.members.map((member) => [member.id, member]));
+  for (const { index, type, data } of history.changes) {
+    const isCommittedSince = index > newest.index && index <= history.hardState.commit;
+    if (isCommittedSince && type === EntryType.confChange) followConfChange(members, data);
+  }
   return [...members.values()];
 }
 
@@ -335,20 +321,33 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
     if (best !== undefined && reach <= best.reach) continue;
     best = { ...state, keepsLog: false, reach, healedAt };
   }
-  return best !== undefined && best.reach < end && bringsBackOtherMembers(facts, best) ? undefined : best;
+  return best;
 }
 
-/** Whether an old `db` would make the only member wait for members that are gone, or the founder of a larger cluster lead alone. */
-function bringsBackOtherMembers(facts: DirectoryFacts, { from, index, reach }: Recovery): boolean {
-  const history = historyOf(facts);
-  if (history === undefined || (from !== "db" && from !== "previous")) return false;
-  const kept = followChanges({ index, members: contentOf(facts)!.members }, history, reach);
-  if (kept.length === 0) return false;
-  const hasOwner = kept.some(({ id }) => memberIdText(id) === identityOf(facts).member);
-  if (!hasOwner && memberCountOf(history) === 1) return true;
-  const hasOneVoter = (members: readonly Member[]): boolean =>
-    members.filter(({ isLearner }) => !isLearner).length === 1;
-  return reach < history.lastIndex && hasOneVoter(kept) !== hasOneVoter(membersOf(facts));
+/**
+ * Whether `db` is outdated, and later files disagree with it on whether there is an only voter, and who that is. Neither side proves it: a
+ * logged change may have been rejected, and another one may be lost. A repair could then drop the only copy of writes, or make a second leader.
+ */
+export function areMembersInDoubt(facts: DirectoryFacts): boolean {
+  const [content, history] = [ownContentOf(facts), historyOf(facts)];
+  if (content === undefined || content.members.length === 0) return false;
+  const { snapshots = [], unrecorded = [], received } = facts.start ?? {};
+  const { consistentIndex } = content.facts;
+  if (reachFrom(history?.ranges ?? [], received?.consistentIndex ?? consistentIndex) >= lastKnownIndex(facts))
+    return false;
+  const members = new Map(content.members.map((member) => [member.id, member]));
+  const voters = (): bigint[] => [...members.values()].filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  const lists: (readonly bigint[])[] = [voters()];
+  for (const { index, type, data } of history?.changes ?? []) {
+    if (index <= consistentIndex || type !== EntryType.confChange) continue;
+    followConfChange(members, data);
+    lists.push(voters());
+  }
+  const isRelated = ({ confState }: SnapshotFacts): boolean =>
+    memberIds(confState, []).some((id) => memberIdText(id) === identityOf(facts).member || members.has(id));
+  for (const { index, confState } of [...snapshots, ...unrecorded.filter(isRelated), ...(history?.snapshots ?? [])])
+    if (index > consistentIndex && confState !== undefined) lists.push(confState.voters);
+  return new Set(lists.map((ids) => (ids.length === 1 ? ids[0] : "several"))).size > 1;
 }
 
 /** Whether the log alone would bring back earlier members. The founder of a cluster that has grown would then lead alone. */
@@ -436,9 +435,6 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
     return lossAfter(facts, recovery.reach) ?? (keys && { entries: null, reason: lossSummary(keys) });
   }
   const end = lastKnownIndex(facts);
-  const restorable = facts.db.state === "ok" ? (ownContentOf(facts)?.facts.consistentIndex ?? 0) : 0;
-  const reach = Math.max(restorable, reachOfLogAlone(historyOf(facts)));
-  if (restorable > 0 && reach < end) return lossAfter(facts, reach);
   const low = historyOf(facts)?.ranges[0]?.low ?? 1;
   const log = low > 1 ? `the log begins at entry ${low}` : "the log does not have all keys";
   return { entries: end === 0 ? null : { low: 1, high: end }, reason: `no db is usable, and ${log}` };

@@ -145,7 +145,7 @@ export class Examination {
   async #follow(report: DoctorReport, way: WayOut, evidence: Evidence): Promise<Loss | Result | undefined> {
     const subject = this.#subject;
     const commands = commandsOf(subject, way);
-    if (commands === undefined) return undefined;
+    if (commands === undefined || isForOtherSize(subject, report, way)) return undefined;
     if (way.action === "salvage-new-cluster") return this.#foundCluster(report, way, commands);
     const how = this.hasReplacedMember ? "omitted" : this.#chooseRun(report, way);
     this.ways.push(how === "omitted" ? how : "printed");
@@ -256,6 +256,12 @@ function commandsOf(subject: Case, { action, commands, template }: WayOut): read
     URLS: peerUrl(seat),
   };
   return template.map((line) => line.replaceAll(/\b[A-Z_]+\b/g, (word) => values[word] ?? word));
+}
+
+/** Where the files disagree on the members, doctor prints ways for both cases, and the user knows which of them is true. */
+function isForOtherSize({ origin }: Case, { waysOut }: DoctorReport, way: WayOut): boolean {
+  const isForOne = ({ title }: WayOut): boolean => title.startsWith("Only if no other member is left");
+  return waysOut.some(isForOne) && isForOne(way) !== (origin.seats.length === 1);
 }
 
 function isOfAnother(subject: Case, { member }: DoctorReport, evidence: Evidence): boolean {

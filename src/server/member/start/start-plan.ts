@@ -263,7 +263,7 @@ function checkSameHistory(layout: Layout, log: LogHistory, { consistentIndex, te
  * @throws MemberError `LOG_BEHIND_DB` in a single-member cluster, where no other member has the entries
  */
 function judgeEnd(
-  { layout, log, ownSnapshot, abandoned }: StartFacts,
+  { layout, log, ownSnapshot, unrecorded, abandoned }: StartFacts,
   startIndex: number,
   memberCount: number,
 ): Pick<StartPlan, "end" | "damagedEnd"> {
@@ -281,7 +281,11 @@ function judgeEnd(
   }
   const found = `the log in ${layout.walDir} ends at ${lastIndex}`;
   const where = known === consistentIndex ? layout.dbPath : `the newest snapshot in ${layout.snapDir}`;
-  if (end === "lost") throw lostLog(where, known, found);
+  // An outdated `db` may list members that have left since.
+  const wasAlone =
+    memberCountOf(log) === 1 ||
+    unrecorded.some(({ index, confState }) => index === known && confState.voters.length === 1);
+  if (end === "lost" || (known > consistentIndex && wasAlone)) throw lostLog(where, known, found);
   const healedAt = Math.max(known, tail?.highestIndexSeen ?? 0);
   return { end, damagedEnd: { healedAt, summary: `${where} has entries up to ${known}, but ${found}` } };
 }

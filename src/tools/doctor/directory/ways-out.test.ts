@@ -306,39 +306,41 @@ test("a way from a backup ends at damage that has cost no entry, because a repla
   assert.match(earlier!.template!.join(), new RegExp(`restore it instead.*--to ${low + 2} `));
 });
 
-test("a db from before the only member joined is restored, because --fix would leave that member out", async () => {
-  const { disk, oldDb } = await used();
-  await purge(disk);
-  disk.writeAll(dbPath, oldDb);
-  const { facts } = await examine(disk);
-  assert.ok(facts.db.state === "ok");
-  Object.assign(facts.db.content.members[0]!, { id: 7n });
-  const ways = waysOf({ facts, verdict: judge(facts) });
-  assert.deepEqual(ways, ["recover-base: nothing", "restore-db: entries", "restore-backup: since-backup"]);
-});
-
-/** An old db that the log does not continue, and a second member either in it or in the newer snapshots. */
-async function withSecondMember(place: "db" | "snapshots"): Promise<Examined> {
-  const { disk, oldDb } = await used();
-  await purge(disk);
-  disk.writeAll(dbPath, oldDb);
-  const { facts } = await examine(disk);
-  assert.ok(facts.db.state === "ok");
-  for (const each of place === "db" ? [facts.db.content] : facts.start!.snapshots)
-    Object.assign(each, { members: [{ ...each.members[0]!, id: 7n, name: "second" }, ...each.members] });
-  return { facts, verdict: judge(facts) };
+for (const [what, inDb, inSnapshots] of [
+  ["the only member joined", (self) => [self + 1n], (self) => [self]],
+  ["the cluster shrank to one member", (self) => [self + 1n, self], (self) => [self]],
+  ["the cluster grew", (self) => [self], (self) => [self, self + 1n]],
+] satisfies [string, (self: bigint) => bigint[], (self: bigint) => bigint[]][]) {
+  test(`with a db from before ${what}, there is no --fix, and the user decides whether other members are left`, async () => {
+    const { disk, oldDb } = await used();
+    await purge(disk);
+    disk.writeAll(dbPath, oldDb);
+    const { facts } = await examine(disk);
+    assert.ok(facts.db.state === "ok");
+    const self = facts.db.content.members[0]!;
+    const members = inDb(self.id).map((id) => (id === self.id ? self : { ...self, id, name: "second" }));
+    Object.assign(facts.db.content, { members });
+    for (const { confState } of facts.start!.snapshots) Object.assign(confState, { voters: inSnapshots(self.id) });
+    const verdict = judge(facts);
+    assert.ok(verdict.recovery === undefined && verdict.lost!.entries!.low > 1);
+    const [first, ...restores] = waysOut(facts, verdict);
+    assert.equal(first!.action, "replace-member");
+    assert.deepEqual(
+      restores.map(({ action }) => action),
+      ["recover-base", "restore-db", "restore-backup"],
+    );
+    for (const way of restores) assert.match(way.title, /^Only if no other member is left/);
+    assert.doesNotMatch(JSON.stringify(restores), /second/);
+  });
 }
 
-test("an old db does not make the only member rely on members that were removed since", async () => {
-  const shrunk = await withSecondMember("db");
-  assert.deepEqual(waysOf(shrunk), ["recover-base: nothing", "restore-db: entries", "restore-backup: since-backup"]);
-  assert.ok(shrunk.verdict.lost!.entries!.low > 1);
-  assert.doesNotMatch(JSON.stringify(waysOut(shrunk.facts, shrunk.verdict)), /second/);
-});
-
-test("an old db does not make the founder of a larger cluster lead alone", async () => {
-  const { verdict } = await withSecondMember("snapshots");
-  assert.deepEqual([verdict.memberCount, verdict.recovery], [2, undefined]);
+test("the only member does not start without the end of its log because an old db lists a second one", async () => {
+  const { disk, oldDb } = await used();
+  disk.writeAll(dbPath, oldDb);
+  for (const path of (await segmentsOf(disk)).slice(1)) await disk.removeFile(path);
+  const { facts } = await examine(disk);
+  Object.assign(facts.start!.db!, { members: [...facts.start!.db!.members, "7"] });
+  assert.equal(judge(facts).refusal?.code, "LOG_BEHIND_DB");
 });
 
 test("much damage near the end of the log does not hide the long range before it", async () => {

@@ -8,7 +8,7 @@ import { shellPath } from "../../../base/shell-word.js";
 import type { Member } from "../../../storage/membership/member.js";
 import { conditionOf } from "../../../recovery/verdict/conditions.js";
 import { adviceFor } from "../../../recovery/verdict/other-location.js";
-import type { Recovery, Verdict } from "../../../recovery/verdict/judge.js";
+import { areMembersInDoubt, type Recovery, type Verdict } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { fromFlags, laterWritesWays, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays, withBackupWays } from "./ways/alone.js";
@@ -60,16 +60,13 @@ function damageWays(
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
   const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
-  if (memberCount <= 1) {
-    const ways = [
-      ...repairs,
-      ...startWays(verdict),
-      ...laterWritesWays(facts, verdict),
-      ...restoreWays(facts, verdict),
-    ];
-    return backup === undefined ? ways : withBackupWays(facts, verdict, ways, backup);
-  }
-  return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
+  const replacements = hasQuorum ? [replaceWay(facts, inferred)] : [];
+  const isInDoubt = verdict.recovery === undefined && areMembersInDoubt(facts);
+  if (memberCount > 1 && !isInDoubt) return [...repairs, ...replacements, ...newClusterWays(facts, verdict)];
+  const own = [...repairs, ...startWays(verdict), ...laterWritesWays(facts, verdict), ...restoreWays(facts, verdict)];
+  const ways = backup === undefined ? own : withBackupWays(facts, verdict, own, backup);
+  if (!isInDoubt) return ways;
+  return [...replacements, ...ways.map((way) => ({ ...way, title: `Only if no other member is left: ${way.title}` }))];
 }
 
 /** Where a start succeeds although something may be lost, it keeps all that the files have. */

@@ -7,7 +7,6 @@ import {
   isDatabaseForeign,
   lastKnownIndex,
   lossAfter,
-  membersOf,
   ownerOf,
   type Verdict,
 } from "../../../../recovery/verdict/judge.js";
@@ -101,7 +100,7 @@ function recoverFromLog(facts: DirectoryFacts, reach: number): WayOut {
 /** What etcd's own tools can do, too. */
 function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
   const { db, layout } = facts;
-  if (db.state !== "ok" || db.content.members.length === 0 || membersOf(facts).length !== 1) return [];
+  if (db.state !== "ok" || db.content.members.length === 0) return [];
   const source = { path: layout.dbPath, hasHash: false };
   return [
     {

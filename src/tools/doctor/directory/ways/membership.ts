@@ -1,7 +1,7 @@
 /** The ways out that need the other members of a cluster. Pure. */
 import { shellArguments, shellWord } from "../../../../base/shell-word.js";
 import { memberIdText, type Member } from "../../../../storage/membership/member.js";
-import { identityOf, membersOf } from "../../../../recovery/verdict/judge.js";
+import { areMembersInDoubt, identityOf, membersOf } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
 import { moveAsideCommands, nameOf } from "./new-directory.js";
 import { LOSES_NOTHING, losing, type WayOut } from "./way-out.js";
@@ -41,6 +41,7 @@ export function changeLeaderWay(facts: DirectoryFacts, before: readonly string[]
 
 /** Whether the other voters are a majority. In a cluster of two they are not. */
 export function mayRunWithout(facts: DirectoryFacts, inferred?: Member): boolean {
+  if (areMembersInDoubt(facts)) return true;
   const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);
   return voters.length === 0 || voters.length > 2 || clusterOf(facts, inferred).self?.isLearner === true;
 }

@@ -22,6 +22,7 @@ const FOUND = [
   [1708, "the first choice counts the writes that a forced clone has replaced"],
   [289788114, "a timeline that has lost its record before a restore is still counted, and kept"],
   [289789234, "a snapshot is taken again if the store loses the newest frames during its upload"],
+  [673567418, "the first choice counts the writes after a restore that has only sealed the timeline"],
 ] as const;
 
 for (const [seed, title] of FOUND)

@@ -4,11 +4,13 @@ import { mebibytes } from "../../../../base/units.js";
 import { UNCOUNTED } from "../../../service/index.js";
 import type { BackupComparison, BackupError, StoredMember, WriteCounts } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
+import { Catalog } from "../../reading/catalog.js";
+import { undefinedIfUnreadable } from "../../reading/objects.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { audit } from "../maintenance/audit.js";
 import { listTimeline } from "../maintenance/listing.js";
-import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
+import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession, type Newest } from "./attach-facts.js";
 import { mayContinue, relationToBackup, stateOf, tenureOf } from "./finding.js";
 import { countWrites } from "./count-writes.js";
 
@@ -39,10 +41,18 @@ export async function countWritesOfMember(d: BackupDependencies, member: StoredM
   const newest = await maybeNewest(d);
   const { index: appliedIndex, term } = member.last;
   if (newest === undefined) return UNCOUNTED;
-  const counts = await countWrites(d, { ...member, appliedIndex, term }, newest);
+  const counts = await countWrites(d, { ...member, appliedIndex, term }, await orSuccessor(d, member, newest));
   const audited = audit(d, newest.timeline, await listTimeline(d.store, newest.timeline), newest.end.sequence);
   const fault = await audited.catch((error: BackupError) => error);
   return "code" in fault && fault.code === "BACKUP_DAMAGED" ? { ...counts, damage: fault.detail } : counts;
+}
+
+/** A restore can be interrupted after it has sealed the member's timeline. The backup's side is then the next one, which has no record. */
+async function orSuccessor(d: BackupDependencies, { clusterId }: StoredMember, newest: Newest): Promise<Newest> {
+  if (newest.head?.successor === undefined || newest.timeline.record.clusterId !== clusterId) return newest;
+  const { timeline, end } = (await Catalog.open(d)).newest;
+  if (timeline.record.cause !== "restore") return newest;
+  return { timeline, end, head: await timeline.head(end).catch(undefinedIfUnreadable) };
 }
 
 /** Records of 0.1.0 do not name the earlier clusters, so the timelines that are still there are read, too. */

@@ -51,7 +51,8 @@ export async function countWritesOfMember(d: BackupDependencies, member: StoredM
 async function orSuccessor(d: BackupDependencies, { clusterId }: StoredMember, newest: Newest): Promise<Newest> {
   if (newest.head?.successor === undefined || newest.timeline.record.clusterId !== clusterId) return newest;
   const { timeline, end } = (await Catalog.open(d)).newest;
-  if (timeline.record.cause !== "restore") return newest;
+  // After a restore by hand, the new cluster may serve writes that the store does not show.
+  if (timeline.record.restore === undefined) return newest;
   return { timeline, end, head: await timeline.head(end).catch(undefinedIfUnreadable) };
 }
 

@@ -417,7 +417,7 @@ function ownSnapshots(facts: DirectoryFacts): number[] {
 
 /** What a start loses without noticing it; null for nothing. */
 function findUnnoticedLoss(facts: DirectoryFacts, memberCount: number): Loss | null {
-  if (facts.start === undefined || memberCount > 1) return null;
+  if (facts.start === undefined || (memberCount > 1 && !isOnlyVoter(facts))) return null;
   const { lastIndex, damagedTail } = facts.start.log;
   if (!isCutOff(facts) || hasCompleteDatabase(facts)) return null;
   return { entries: null, reason: `${damagedTail!.segment} was cut off in the middle of the entry after ${lastIndex}` };

@@ -3,6 +3,7 @@ import { majorityOf } from "../../../base/majority.js";
 import { reachFrom } from "../../../storage/wal/history.js";
 import type { ClusterDirectories, Examined } from "../clusters.js";
 import {
+  areMembersInDoubt,
   contentOf,
   historyOf,
   identityOf,
@@ -191,6 +192,7 @@ function bestSource(members: readonly Examined[], agreement: Agreement | undefin
 /** Whether its own files give no right state, but its log says whose directory it is. */
 function needsDatabase(member: Examined, verdict: Verdict): boolean {
   if (identityOf(member.facts).cluster === null || member.facts.elsewhere !== undefined) return false;
+  if (areMembersInDoubt(member.facts)) return false; // it may have gone on without the others
   return verdict.kind === "diverged" || (!verdict.starts && !isRepairable({ ...member, verdict }));
 }
 

@@ -111,8 +111,19 @@ export function planStart(facts: StartFacts): StartPlan {
     db,
     database: received !== undefined ? "received" : db === undefined ? "create" : "keep",
     rebuilds: (record === undefined && snapshot !== newest) || (db === undefined && log.lastIndex > 0),
-    ...judgeEnd(facts, consistentIndex, db?.members.length || memberCountOf(log)),
+    ...judgeEnd(facts, consistentIndex, countHolders(log, db)),
   };
+}
+
+/** The members that could give this one its entries back, itself included. No learner sends entries to the only voter. */
+function countHolders(log: LogHistory, db: DatabaseFacts | undefined): number {
+  const voters = (db?.membership?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  return isOnlyOwner(log, voters) ? 1 : db?.members.length || memberCountOf(log);
+}
+
+/** Whether these IDs are just that of the log's member. */
+function isOnlyOwner({ metadata }: LogHistory, ids: readonly bigint[]): boolean {
+  return ids.length === 1 && ids[0] === decodeWalMetadata(metadata).nodeId;
 }
 
 /** Whether the `.snap` files show that the log was replaced by that of another member. */
@@ -260,7 +271,7 @@ function checkSameHistory(layout: Layout, log: LogHistory, { consistentIndex, te
  * With Walnut's own log, `db` is never ahead of the log, because only durable entries are applied. A follower in an etcd cluster applies entries
  * before its log is synced, so a crash may leave `db` ahead. In a cluster with several members, the leader sends those entries again.
  *
- * @throws MemberError `LOG_BEHIND_DB` in a single-member cluster, where no other member has the entries
+ * @throws MemberError `LOG_BEHIND_DB` for the only voter, to which no leader sends the entries
  */
 function judgeEnd(
   { layout, log, ownSnapshot, unrecorded, abandoned }: StartFacts,
@@ -283,8 +294,8 @@ function judgeEnd(
   const where = known === consistentIndex ? layout.dbPath : `the newest snapshot in ${layout.snapDir}`;
   // An outdated `db` may list members that have left since.
   const wasAlone =
-    memberCountOf(log) === 1 ||
-    unrecorded.some(({ index, confState }) => index === known && confState.voters.length === 1);
+    isOnlyOwner(log, loggedMemberIds(log)) ||
+    unrecorded.some(({ index, confState }) => index === known && isOnlyOwner(log, confState.voters));
   if (end === "lost" || (known > consistentIndex && wasAlone)) throw lostLog(where, known, found);
   const healedAt = Math.max(known, tail?.highestIndexSeen ?? 0);
   return { end, damagedEnd: { healedAt, summary: `${where} has entries up to ${known}, but ${found}` } };

@@ -343,6 +343,24 @@ test("the only member does not start without the end of its log because an old d
   assert.equal(judge(facts).refusal?.code, "LOG_BEHIND_DB");
 });
 
+test("the only voter does not start without the end of its log because it has a learner, but the learner does", async () => {
+  for (const isLearner of [false, true]) {
+    const { disk } = await used();
+    for (const path of (await segmentsOf(disk)).slice(1)) await disk.removeFile(path);
+    const { facts } = await examine(disk);
+    const db = facts.start!.db!;
+    const self = db.membership!.members[0]!;
+    Object.assign(db, { members: [...db.members, "7"] });
+    Object.assign(db.membership!, {
+      members: [
+        { ...self, isLearner },
+        { ...self, id: 7n, isLearner: !isLearner },
+      ],
+    });
+    assert.equal(judge(facts).refusal?.code, isLearner ? undefined : "LOG_BEHIND_DB");
+  }
+});
+
 test("much damage near the end of the log does not hide the long range before it", async () => {
   const { disk } = await used();
   await purge(disk);

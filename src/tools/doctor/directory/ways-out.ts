@@ -62,7 +62,10 @@ function damageWays(
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
   const replacements = hasQuorum ? [replaceWay(facts, inferred)] : [];
   const isInDoubt = verdict.recovery === undefined && areMembersInDoubt(facts);
-  if (memberCount > 1 && !isInDoubt) return [...repairs, ...replacements, ...newClusterWays(facts, verdict)];
+  if (memberCount > 1 && !isInDoubt) {
+    const start = kind === "lossy" ? startWays(verdict) : [];
+    return [...repairs, ...replacements, ...start, ...newClusterWays(facts, verdict)];
+  }
   const own = [...repairs, ...startWays(verdict), ...laterWritesWays(facts, verdict), ...restoreWays(facts, verdict)];
   const ways = backup === undefined ? own : withBackupWays(facts, verdict, own, backup);
   if (!isInDoubt) return ways;

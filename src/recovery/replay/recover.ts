@@ -78,6 +78,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
   const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
   if (reached.replayed !== undefined) {
     const { index, term: recorded, revision, compactRevision, end } = reached.replayed;
+    if (to === undefined && index === 0) throw notReached(to, ["the log has no committed entry"], databases);
     // Without an entry to apply, the term is that of the base, which may not have one.
     const term = recorded === 0 && index > 0 ? await maybeTermOf(d, walFolder!, index) : recorded;
     if (given !== undefined) await checkBaseKeys(d, walFolder!, given);

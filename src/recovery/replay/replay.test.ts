@@ -109,6 +109,15 @@ test("a replay stops at an older segment under the name of a later one, and name
   assert.match(logFault!, new RegExp(`^the log is damaged after entry ${later!.index - 1} .*${later!.name}`));
 });
 
+test("empty segments without a db are not recovered as an empty database", async () => {
+  const machine = await memberWithoutOldLog();
+  const { disk } = machine;
+  await disk.removeFile(`${SOURCES.snapFolder}/db`);
+  for (const { name } of await disk.list(SOURCES.walFolder))
+    disk.writeAll(`${SOURCES.walFolder}/${name}`, new Uint8Array(0));
+  await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), { code: "REPLAY_NOT_REACHED" });
+});
+
 test("a log without its beginning needs an older database, and the error says what can be reached", async () => {
   const machine = await memberWithoutOldLog();
   await assert.rejects(recoverTo(machine, { to: { index: 12 }, output: "/data/new.db" }), (error: unknown) => {

@@ -30,7 +30,7 @@ import { MemberError } from "../../server/member/errors.js";
 import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
 import { copyDatabaseFile, type Layout } from "../../storage/data-directory/index.js";
-import { historyOf, ownContentOf, type Recovery } from "./judge.js";
+import { historyOf, identityOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
 import type { DirectoryFacts } from "./read-directory.js";
 
@@ -94,9 +94,11 @@ export async function repairDirectory(
       await new SnapshotStore(platform, layout.snapDir).save(snapshot);
       done.push(`Wrote a snapshot of entry ${index}.`);
     }
-    // A snapshot from after the end of the new log would mean that entries are missing, and one of another cluster that the log is not this member's.
-    for (const { name, index, state } of facts.snapshots) {
-      const isForeign = state === "of another cluster" && index !== recovery.index; // that one was replaced above
+    // A snapshot from after the end of the new log would mean that entries are missing, and one without this member that the log is another's.
+    const { member } = identityOf(facts);
+    for (const { name, index, state, members } of facts.snapshots) {
+      const lacksMember = members.length > 0 && !members.includes(member!);
+      const isForeign = (state === "of another cluster" || lacksMember) && index !== recovery.index; // that one was replaced above
       if (index > recovery.reach || isForeign) done.push(await move(disk, joinPath(layout.snapDir, name)));
     }
     await markMissingEntries(disk, layout, recovery);

@@ -269,9 +269,11 @@ test("a new log does not leave a snapshot of another cluster beside it", async (
   await disk.removeTree(walDir);
   const { facts, verdict } = await examine(disk);
   const foreign = { ...facts.snapshots[0]!, state: "of another cluster" } as const;
-  const after = await fix(disk, { facts: { ...facts, snapshots: facts.snapshots.with(0, foreign) }, verdict });
+  const unnoticed = { ...facts.snapshots[1]!, members: ["7"] };
+  const snapshots = facts.snapshots.with(0, foreign).with(1, unnoticed);
+  const after = await fix(disk, { facts: { ...facts, snapshots }, verdict });
   assert.equal(after.verdict.kind, "healthy");
-  assert.ok(after.facts.snapshots.every(({ name }) => name !== foreign.name));
+  assert.ok(after.facts.snapshots.every(({ name }) => name !== foreign.name && name !== unnoticed.name));
 });
 
 test("damage in earlier segments, however much, does not hide the way from a backup", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { logKey, maybeSnapshotName } from "../../format/keys.js";
+import { logKey, maybeSnapshotName, mergedKey } from "../../format/keys.js";
 import { BackupFixture } from "../../testing/fixture.js";
 import { fakeCodec, type MemoryStore } from "../../testing/memory-store.js";
 
@@ -83,6 +83,23 @@ for (const [title, isConditional, frames] of [
     assert.deepEqual([f.backup.state.gaps > 0, f.problems()], [frames > 0, []]);
     await f.stop();
   });
+
+test("a late upload that overlaps the next frame is healed although it was merged at once", async () => {
+  const f = await BackupFixture.start({ prepareStore: (store) => void (store.isConditional = false) });
+  const { objects } = f.store;
+  await f.write(4);
+  const last = f.store.keys("log/").length - 1;
+  const next = objects.get(logKey(1, last + 1))!;
+  for (const sequence of [last, last + 1]) objects.delete(logKey(1, sequence));
+  await f.followAgain();
+  await f.pass(10); // one frame now has the entries of both
+  const index = f.backup.state.durableIndex;
+  objects.set(mergedKey(1, { first: last, last, index }), objects.get(logKey(1, last))!);
+  objects.set(logKey(1, last + 1), next);
+  await f.pass(70);
+  await f.assertComplete();
+  await f.stop();
+});
 
 test("no listing of an aged backup passes over the frames that were removed long ago", async () => {
   const f = await BackupFixture.start();

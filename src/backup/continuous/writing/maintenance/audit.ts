@@ -51,6 +51,9 @@ export async function readUnmerged(
 ): Promise<number> {
   const { last = 0, index = 0 } = merged.at(-1)?.name ?? {};
   const from = { sequence: Math.max(snapshot.sequence, last + 1), index: Math.max(snapshot.index, index) };
+  // The upload may have arrived just before the merge. `frames` would allow an overlap at its beginning, but a restore does not.
+  const next = index > snapshot.index && last < sequence ? await timeline.frame(last + 1) : undefined;
+  if (next !== undefined && next.header.first !== index + 1) throw timeline.gapBefore(next, index);
   let reached = from.index;
   for await (const { header } of timeline.frames(from, { timelineId: timeline.record.id, sequence }))
     reached = header.position.index;

@@ -23,6 +23,7 @@ const FOUND = [
   [289788114, "a timeline that has lost its record before a restore is still counted, and kept"],
   [289789234, "a snapshot is taken again if the store loses the newest frames during its upload"],
   [673567418, "the first choice counts the writes after a restore that has only sealed the timeline"],
+  [673568391, "empty members tell two copies of a store apart that have equally many frames"],
 ] as const;
 
 for (const [seed, title] of FOUND)

@@ -61,7 +61,8 @@ export class Restorer {
   get seen(): Pick<BackupReport, "end" | "at"> {
     const view = this.#view;
     if (this.#prepared?.isClaimed === true && this.#mayRestore) return {};
-    if (view?.kind === "backup") return { end: `${view.end.timelineId} ${view.end.sequence}`, at: view.at };
+    // Two copies of a store can each have gone on by the same number of frames.
+    if (view?.kind === "backup") return { end: `${view.end.timelineId} ${view.end.sequence} ${view.at}`, at: view.at };
     return { end: view?.kind === "empty" ? "none" : "unknown" };
   }
 

@@ -49,7 +49,7 @@ export async function readUnmerged(
   snapshot: Cursor,
   sequence: number,
 ): Promise<number> {
-  const { last = 0, index = 0 } = merged.at(-1)?.name ?? {};
+  const { last = 0, index = 0 } = merged.toSorted((a, b) => a.name.last - b.name.last).at(-1)?.name ?? {};
   const from = { sequence: Math.max(snapshot.sequence, last + 1), index: Math.max(snapshot.index, index) };
   // The upload may have arrived just before the merge. `frames` would allow an overlap at its beginning, but a restore does not.
   const next = index > snapshot.index && last < sequence ? await timeline.frame(last + 1) : undefined;

@@ -118,7 +118,8 @@ function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent 
     facts,
     members: table
       .keys(BUCKETS.members)
-      .flatMap((key) => orNothing(() => decodeMember(table.get(BUCKETS.members, key)!))),
+      .flatMap((key) => orNothing(() => decodeMember(table.get(BUCKETS.members, key)!)))
+      .map((member) => (facts.voters?.includes(member.id) ? { ...member, isLearner: false } : member)),
     confState: loadProgress(table).confState,
     clusterVersion: readClusterVersion(table),
     revision: 0,

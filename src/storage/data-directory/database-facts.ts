@@ -18,6 +18,8 @@ export interface DatabaseFacts extends AppliedIndex {
   readonly removedMembers: readonly string[];
   /** Undefined if a member is malformed. */
   readonly membership: MembershipState | undefined;
+  /** The voters in raft's configuration. Only they show a promotion by etcd before 3.5.20. */
+  readonly voters?: readonly bigint[] | undefined;
   readonly storageVersion: string | undefined;
   /** See `readWrittenVersion`. */
   readonly writtenVersion: string | undefined;
@@ -28,7 +30,7 @@ export interface DatabaseFacts extends AppliedIndex {
 
 /** Reads the facts of an open database. */
 export function databaseFacts(table: ReadableTable): DatabaseFacts {
-  const { consistentIndex, term } = loadProgress(table);
+  const { consistentIndex, term, confState } = loadProgress(table);
   let hasKeys = false;
   table.forEach(BUCKETS.key, undefined, undefined, () => {
     hasKeys = true;
@@ -40,6 +42,7 @@ export function databaseFacts(table: ReadableTable): DatabaseFacts {
     members: table.keys(BUCKETS.members).map((key) => latin1FromBytes(key)),
     removedMembers: table.keys(BUCKETS.membersRemoved).map((key) => latin1FromBytes(key)),
     membership: maybeMembership(table),
+    voters: confState?.voters,
     storageVersion: readStorageVersion(table),
     writtenVersion: readWrittenVersion(table),
     downgrade: readDowngrade(table),

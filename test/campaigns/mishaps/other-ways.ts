@@ -40,7 +40,10 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
   if (report.db.state === "damaged")
     ways.push({ name: "db salvage", commands: [salvage, ...restore(subject, recovered)] });
   // Without its last intact meta page, a scan guesses the root, which may be of an unfinished commit. A lucky guess is no better advice.
-  if (report.db.state === "ok" && subject.happened.some(({ description }) => / meta page /.test(description)))
+  if (
+    report.db.state === "ok" &&
+    subject.happened.some(({ description }) => description.startsWith("the newer meta page"))
+  )
     return ways;
   for (const page of [0, 1]) {
     const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${page}`, "count=1", "conv=notrunc");

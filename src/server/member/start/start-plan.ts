@@ -117,7 +117,9 @@ export function planStart(facts: StartFacts): StartPlan {
 
 /** The members that could give this one its entries back, itself included. No learner sends entries to the only voter. */
 function countHolders(log: LogHistory, db: DatabaseFacts | undefined): number {
-  const voters = (db?.membership?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  const voters = (db?.membership?.members ?? [])
+    .filter(({ id, isLearner }) => !isLearner || db!.voters?.includes(id))
+    .map(({ id }) => id);
   return isOnlyOwner(log, voters) ? 1 : db?.members.length || memberCountOf(log);
 }
 

@@ -360,6 +360,8 @@ test("the only voter does not start without the end of its log because it has a 
       ],
     });
     assert.equal(judge(facts).refusal?.code, isLearner ? undefined : "LOG_BEHIND_DB");
+    Object.assign(db, { voters: [self.id, 7n] });
+    assert.equal(judge(facts).refusal, undefined, "a promotion that only raft's configuration shows");
   }
 });
 

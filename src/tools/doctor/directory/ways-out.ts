@@ -8,7 +8,13 @@ import { shellPath } from "../../../base/shell-word.js";
 import type { Member } from "../../../storage/membership/member.js";
 import { conditionOf } from "../../../recovery/verdict/conditions.js";
 import { adviceFor } from "../../../recovery/verdict/other-location.js";
-import { areMembersInDoubt, type Recovery, type Verdict } from "../../../recovery/verdict/judge.js";
+import {
+  areMembersInDoubt,
+  isOnlyVoter,
+  membersOf,
+  type Recovery,
+  type Verdict,
+} from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { fromFlags, laterWritesWays, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays, withBackupWays } from "./ways/alone.js";
@@ -18,6 +24,9 @@ import type { KnownBackup } from "./ways/new-directory.js";
 import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
 
 export { describeLoss, type WayOut } from "./ways/way-out.js";
+
+const FOR_LEARNERS =
+  ". Do that only if walnut doctor shows no later entries on a learner, and replace the learners afterwards";
 
 /**
  * The way that loses least comes first. Empty when a start succeeds and needs no help.
@@ -92,7 +101,7 @@ function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, ma
   const commands = [`${check}${isSalvage ? fromFlags(facts) : ""} --fix${lost === null ? "" : " --accept-loss"}`];
   const way = {
     action: "fix",
-    title: titleOf(recovery),
+    title: titleOf(recovery) + (lost !== null && isOnlyVoter(facts) && membersOf(facts).length > 1 ? FOR_LEARNERS : ""),
     ...(keys === null ? stateLoss(lost) : salvageLoss(facts, keys, recovery.reach)),
     commands,
   } as const;

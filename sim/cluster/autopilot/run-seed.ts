@@ -101,6 +101,8 @@ class PilotRun {
     await this.#until("the cluster is as its list says", () => this.#isAsWanted());
     writers.stop();
     await space?.finish();
+    // A larger quota needs restarts, after which the leadership returns to the highest priority.
+    if (space) await this.#until("the cluster is as its list says again", () => this.#isAsWanted());
     await this.#checkLeftAlone();
     for (const { name, member } of fleet.listed) await this.#ends(`${name} reads`, writers.check(member!));
     await this.#compareHashes();

@@ -71,7 +71,9 @@ export function shortenFiles(folder: string): void {
   for (const name of readdirSync(folder).filter((each) => /^db$|\.wal$|\.tmp$/.test(each))) {
     const path = join(folder, name);
     const size = Math.ceil((usedBytes(path) + SPARE_BYTES_MIN) / SPARE_STEP_BYTES) * SPARE_STEP_BYTES;
-    if (size < lstatSync(path).size) truncateSync(path, size);
+    // The small segments of these members can be full at a stop. For a reader that expects 64 MB, such a one was cut off.
+    const isFull = name === segmentsIn(folder).at(-1) && lstatSync(path).size - usedBytes(path) < 8;
+    if (isFull || size < lstatSync(path).size) truncateSync(path, size);
   }
 }
 

@@ -11,7 +11,7 @@ export interface LogEndFacts {
   readonly torn: boolean;
   /** Last entry whose effects are in `db`; 0 for an empty one. */
   readonly consistentIndex: number;
-  /** Number of members in `db`, this one included. */
+  /** Number of members in `db`, this one included; 1 for the only voter. */
   readonly memberCount: number;
 }
 
@@ -19,7 +19,7 @@ export interface LogEndFacts {
  * - `whole` the log is complete
  * - `torn` the start truncates the end; nothing indicates that an acknowledged entry is missing
  * - `fetch` `db` holds entries that are missing in the log; the start continues, and the leader sends them again
- * - `lost` the same in a cluster of one, where no other member has them: the start fails with `LOG_BEHIND_DB`
+ * - `lost` the same for the only voter, to which no leader sends them: the start fails with `LOG_BEHIND_DB`
  */
 export type EndVerdict = "whole" | "torn" | "fetch" | "lost";
 

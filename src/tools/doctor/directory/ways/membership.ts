@@ -39,7 +39,7 @@ export function changeLeaderWay(facts: DirectoryFacts, before: readonly string[]
   };
 }
 
-/** Whether the other voters are a majority. In a cluster of two they are not. */
+/** Whether the other voters may be a majority. In a cluster that is known to have two, they are not. */
 export function mayRunWithout(facts: DirectoryFacts, inferred?: Member): boolean {
   if (areMembersInDoubt(facts)) return true;
   const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);

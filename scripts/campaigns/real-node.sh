@@ -140,7 +140,9 @@ start kube-apiserver --advertise-address $node --service-cluster-ip-range 10.96.
   --service-account-key-file $pki/sa.pub --service-account-signing-key-file $pki/sa.key
 await kubectl get --raw /readyz
 start kube-controller-manager --kubeconfig $KUBECONFIG --leader-elect=false --secure-port 0 --flex-volume-plugin-dir /var/lib/kubelet/volume-plugins
-start kube-scheduler --kubeconfig $KUBECONFIG --leader-elect=false --secure-port 0
+# The scheduler can miss that a pod's claim was bound, and by default looks at that pod again only after five minutes.
+start kube-scheduler --kubeconfig $KUBECONFIG --leader-elect=false --secure-port 0 \
+  --pod-max-in-unschedulable-pods-duration 10s
 start kube-proxy --kubeconfig $KUBECONFIG --proxy-mode nftables --oom-score-adj 0 \
   --conntrack-max-per-core 0 --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
 cat >/etc/Corefile <<END

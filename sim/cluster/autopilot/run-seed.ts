@@ -3,6 +3,7 @@
  * with every acknowledged write, and then be left alone.
  */
 import { describeError } from "../../../src/base/errors.js";
+import { majorityOf } from "../../../src/base/majority.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { SeedReport } from "../run-seed.js";
 import { GIVEN_UP } from "../counts.js";
@@ -89,8 +90,7 @@ class PilotRun {
       fleet.startLater(host, plan.origin === "flags" ? 0 : this.#random.below(this.#random.pick([1, 300, 3_000])));
     }
     writers.begin();
-    if (!plan.disturbsFounding)
-      await this.#until("the new cluster serves", () => fleet.listed.every(({ isServing }) => isServing));
+    if (!plan.disturbsFounding) await this.#awaitFounding();
     if (plan.origin === "flags") await this.#turnOn();
     nemesis.begin();
     space?.begin();
@@ -117,6 +117,24 @@ class PilotRun {
         () => divergeWithAlarm(fleet, this.#time),
       ])();
     }
+  }
+
+  /**
+   * A member that has missed the founding needs a leader with autopilot. One lost message ends a transfer of the leadership,
+   * so in a mixed cluster only a majority must serve while messages are lost, and all members once none are.
+   */
+  async #awaitFounding(): Promise<void> {
+    const { listed, network, plan, scheduler } = this.#fleet;
+    const serving = (): number => listed.filter(({ isServing }) => isServing).length;
+    const allServe = (): boolean => serving() === listed.length;
+    if (plan.origin === "mixed" && plan.links.lossOneIn > 0) {
+      const calmAt = scheduler.now + HEAL_MS / 2;
+      const hasWaited = (): boolean => scheduler.now > calmAt && serving() >= majorityOf(listed.length);
+      await this.#until("a majority of the new cluster serves", () => allServe() || hasWaited());
+      network.habits = { ...plan.links, lossOneIn: 0 };
+    }
+    await this.#until("the new cluster serves", allServe);
+    network.habits = plan.links;
   }
 
   /** Restarts one member after the other with autopilot. */

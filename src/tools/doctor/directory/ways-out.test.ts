@@ -18,7 +18,7 @@ import {
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
 import { historyOf, isEtcdStuck, isOfAnotherCluster, judge, lastKnownIndex } from "../../../recovery/verdict/judge.js";
-import { hasWholeLog } from "../../../recovery/verdict/members/judge-cluster.js";
+import { hasWholeLog, judgeCluster } from "../../../recovery/verdict/members/judge-cluster.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
@@ -335,6 +335,23 @@ for (const [what, inDb, inSnapshots] of [
     assert.doesNotMatch(JSON.stringify(restores), /second/);
   });
 }
+
+test("a member that may have gone on alone is not repaired with the db of a former peer", async () => {
+  const { disk, oldDb } = await used();
+  await purge(disk);
+  disk.writeAll(dbPath, oldDb);
+  const { facts } = await examine(disk);
+  const peer = (await used()).disk;
+  await peer.removeTree(walDir); // its log would show that it is a copy
+  const directories = [facts, (await examine(peer)).facts].map((each) => {
+    assert.ok(each.db.state === "ok");
+    const self = each.db.content.members[0]!;
+    Object.assign(each.db.content, { members: [self, { ...self, id: self.id + 1n, name: "second" }] });
+    return { facts: each, verdict: judge(each) };
+  });
+  const { members } = judgeCluster({ id: null, directories }, undefined, { unknown: [], gone: 0, hasMisplaced: false });
+  assert.deepEqual([members[0]!.verdict.kind, members[0]!.verdict.recovery], ["lossy", undefined]);
+});
 
 test("the only member does not start without the end of its log because an old db lists a second one", async () => {
   const { disk, oldDb } = await used();

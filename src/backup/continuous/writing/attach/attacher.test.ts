@@ -6,7 +6,7 @@ import { layoutOf } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
 import type { WriteCounts } from "../../../service/index.js";
 import type { Codec } from "../../codec.js";
-import { ANSWER_KEY, QUESTION_KEY } from "../../format/keys.js";
+import { ANSWER_KEY, QUESTION_KEY, timelineKey } from "../../format/keys.js";
 import { REFUSAL_FILE } from "../../format/records.js";
 import { handOver } from "../../hand-over.js";
 import { Catalog } from "../../reading/catalog.js";
@@ -112,6 +112,18 @@ for (const [title, copyOf] of [
     await Promise.all([owner.stop(), copy.stop()]);
   });
 }
+
+test("a cluster that was restored by hand, and cannot begin its timeline, is not said to have no writes", async () => {
+  const owner = await production();
+  const restored = await drillOf(owner);
+  restored.store.fault = (operation, key) => (operation === "create" && key === timelineKey(2) ? "fail" : undefined);
+  await restored.pass(14);
+  await restored.write(5);
+  await owner.put(2);
+  assert.equal((await Catalog.open(owner.d)).newest.timeline.number, 2);
+  assert.equal((await countsOf(owner)).backup, undefined);
+  await Promise.all([owner.stop(), restored.stop()]);
+});
 
 test("the writes of both sides are counted although the entries before the fork have a key that was replaced", async () => {
   const [former, codec] = [1, 2].map((key) => fakeCodec({ recipient: key, identity: key })) as [Codec, Codec];

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logKey, maybeSnapshotName, mergedKey } from "../../format/keys.js";
+import { mustHaveTimeline } from "../../reading/timeline.js";
 import { BackupFixture } from "../../testing/fixture.js";
 import { fakeCodec, type MemoryStore } from "../../testing/memory-store.js";
 
@@ -98,6 +99,25 @@ test("a late upload that overlaps the next frame is healed although it was merge
   objects.set(logKey(1, last + 1), next);
   await f.pass(70);
   await f.assertComplete();
+  await f.stop();
+});
+
+test("merges of two writers, one within the other, are no gap", async () => {
+  const f = await BackupFixture.start({ prepareStore: (store) => void (store.isConditional = false) });
+  const { objects } = f.store;
+  await f.write(12);
+  const timeline = await mustHaveTimeline(f.d);
+  const frames = f.store.keys("log/").map((key) => objects.get(key)!);
+  for (const { first, last } of [
+    { first: 1, last: 10 },
+    { first: 4, last: 8 },
+  ]) {
+    const { index } = (await timeline.frame(last))!.header.position;
+    objects.set(mergedKey(1, { first, last, index }), Buffer.concat(frames.slice(first - 1, last)));
+  }
+  await f.pass(1800);
+  await f.assertComplete();
+  assert.deepEqual([f.backup.state.gaps, f.problems()], [0, []]);
   await f.stop();
 });
 

@@ -60,6 +60,8 @@ export class Backup implements BackupService {
   #waitingClusterId: string | undefined;
   #writer: Writer | undefined;
   #prepared: { readonly previous: Newest | undefined; readonly record: TimelineRecord } | undefined;
+  /** The timeline that this process has begun with a restore, until the restored member runs. */
+  #restoredId: string | undefined;
 
   /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
   constructor(d: BackupDependencies, options: BackupOptions) {
@@ -128,9 +130,11 @@ export class Backup implements BackupService {
       ...parts,
       source,
       probe: this.#probe,
+      restoredId: this.#restoredId,
       onCluster: (clusterId) => this.#guard.onCluster(clusterId),
       isConditional: () => this.#store.isConditional === true,
     });
+    this.#restoredId = undefined;
   }
 
   async unfollow(): Promise<void> {
@@ -210,9 +214,12 @@ export class Backup implements BackupService {
     return { index, revision };
   }
 
-  completeRestore(): Promise<boolean> {
+  async completeRestore(): Promise<boolean> {
     invariant(this.#prepared !== undefined, "a restore is prepared before it is completed");
-    return commitTimeline(this.#d, this.#prepared.previous, this.#prepared.record);
+    const { previous, record } = this.#prepared;
+    const isCommitted = await commitTimeline(this.#d, previous, record);
+    if (isCommitted) this.#restoredId = record.id;
+    return isCommitted;
   }
 
   async close(): Promise<void> {

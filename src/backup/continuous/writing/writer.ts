@@ -48,6 +48,8 @@ export interface WriterDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
   readonly probe: OwnerProbe;
+  /** The ID of the timeline with which this process has restored the member. */
+  readonly restoredId: string | undefined;
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly totals: Totals;

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../../sim/index.js";
-import { DATA_DIR, machineOf, timePassesUntil } from "../../../../server/member/testing/fixture.js";
+import { DATA_DIR, machineOf, startMember, timePassesUntil } from "../../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
-import type { WriteCounts } from "../../../service/index.js";
+import { sourceOfMember, type WriteCounts } from "../../../service/index.js";
+import { Backup } from "../../backup.js";
 import type { Codec } from "../../codec.js";
 import { ANSWER_KEY, QUESTION_KEY, timelineKey } from "../../format/keys.js";
 import { REFUSAL_FILE } from "../../format/records.js";
@@ -13,6 +14,7 @@ import { Catalog } from "../../reading/catalog.js";
 import { restoreBackup } from "../../restore.js";
 import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
 import { fakeCodec, MemoryStore } from "../../testing/memory-store.js";
+import { DEFAULT_TIMING } from "../options.js";
 
 const ELSEWHERE = { initialAdvertisePeerUrls: ["http://10.0.0.9:2380"] };
 const REJECTED = ["BACKUP_OTHER_CLUSTER"];
@@ -141,6 +143,35 @@ test("the writes of both sides are counted although the entries before the fork 
   await owner.put(2);
   assert.deepEqual(await countsOf(owner), { own: 2, backup: 1, holder: "elsewhere" });
   await Promise.all([owner.stop(), copy.stop()]);
+});
+
+test("the process that has restored a cluster uploads at once, and a copy of its files does not", async () => {
+  const lost = await production();
+  await lost.stop();
+  const { objects } = lost.store;
+  const machine = machineOf(new SimDisk(), 2);
+  const backup = new Backup(dependenciesOf(machine, new MemoryStore(objects)), {
+    ...DEFAULT_TIMING,
+    scratch: "/scratch",
+  });
+  const found = await timePassesUntil(machine, backup.find());
+  assert.ok(found.kind === "backup");
+  const place = { dataDir: DATA_DIR, walDir: undefined };
+  const member = { name: "default", peerUrls: found.voters[0]!, segmentBytes: 4096, emulate: undefined };
+  await timePassesUntil(machine, backup.prepareRestore({ ...member, ...place, end: found.end }));
+  assert.ok(await timePassesUntil(machine, backup.completeRestore()));
+  const image = machineOf(machine.disk.copy(), 3);
+  image.clock.jumpWall(60_000); // request IDs come from the time of the start
+  const copy = await BackupFixture.start({ machine: image, objects });
+  await copy.write(1);
+  const running = await startMember(machine);
+  backup.follow(sourceOfMember(running.member, place));
+  await machine.clock.run(2000);
+  assert.equal(backup.state.durableIndex, running.member.observe().appliedIndex);
+  await copy.pass(12);
+  assert.deepEqual(copy.problems(), REJECTED);
+  await timePassesUntil(machine, running.member.stop());
+  await Promise.all([timePassesUntil(machine, backup.close()), copy.stop()]);
 });
 
 test("a restart continues the timeline once no other leader has answered", async () => {

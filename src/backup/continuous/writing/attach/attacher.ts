@@ -26,7 +26,10 @@ import { FirstSnapshot, type FirstSnapshotDependencies } from "./first-snapshot.
 /** Intervals between uploads after which a leader has applied all that others could upload. */
 const BEHIND_INTERVALS_MAX = 5;
 
-export type AttacherDependencies = FirstSnapshotDependencies & { readonly probe: OwnerProbe };
+export type AttacherDependencies = FirstSnapshotDependencies & {
+  readonly probe: OwnerProbe;
+  readonly restoredId: string | undefined;
+};
 
 export interface Attached {
   readonly chain: Chain;
@@ -104,6 +107,9 @@ export class Attacher {
     const d = this.#d;
     const { newest } = facts;
     const view = await this.#withCounts(viewOf(facts), facts);
+    // The process that has begun the timeline is no copy, and has asked before its restore.
+    if (view.finding === "proven" && newest!.end.timelineId === d.restoredId && this.#ownership.held === undefined)
+      this.#step({ kind: "attached", tenure: view.tenure });
     const effects = [...this.#step({ kind: "look", ...view })];
     const { question } = this.#ownership;
     let reply: OwnerReply | undefined;

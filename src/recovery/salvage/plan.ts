@@ -63,7 +63,7 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   await settleDoubts(input, ledger, tables, mayBeRejected);
   if (tables.isWhole(BUCKETS.lease)) dropExpired(ledger, tables);
   tables.mend(facts, ledger.leases.values(), input.cluster);
-  if (found.age === "unproven" && !input.isContinued) {
+  if (found.dropsLast || (found.age === "unproven" && !input.isContinued)) {
     const text = "The last transaction may be lost, with its changes of keys, leases, users and roles.";
     tables.losses.push({ bucket: BUCKETS.meta, text });
   }

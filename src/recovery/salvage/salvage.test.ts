@@ -119,6 +119,37 @@ test("a transaction that has lost two leaves is better than the previous one wit
   assert.deepEqual([loss!.revisions.length, loss!.keys], [2, []]);
 });
 
+/** The last transaction has written `last/000` and lost its branch, and the log ends before it. */
+async function aheadOfLog(): Promise<SimDisk> {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  await fill(running, "previous", 1);
+  await running.clock.run(200);
+  const disk = running.disk.copy();
+  const before = Buffer.from(disk.readAll(DB));
+  await fill(running, "last", 1);
+  await running.clock.run(200);
+  disk.writeAll(DB, running.disk.readAll(DB));
+  await stopMember(running);
+  zeroPages(
+    disk,
+    (page, id) => page[8] === PageKind.branch && !page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)),
+  );
+  return disk;
+}
+
+test("a damaged last transaction that the log lacks is kept", async () => {
+  const disk = await aheadOfLog();
+  const { keyCount } = await salvageDb(disk);
+  assert.equal(keyCount, (await aged()).served.keys.size + 2);
+  assert.ok(Buffer.from(disk.readAll(DB)).includes("last/000"));
+});
+
+test("a last transaction that the log lacks is reported if it is given up for the log's older entries", async () => {
+  const disk = await aheadOfLog();
+  zeroPages(disk, having("new/050"));
+  assert.notEqual((await salvageDb(disk)).loss, null);
+});
+
 test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {
   const { disk, served } = await aged();
   zeroPages(disk, having("new/050"));

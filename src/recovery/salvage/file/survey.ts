@@ -37,6 +37,8 @@ export type Age = "newest" | "unproven" | "earlier" | "outdated" | "none";
 export interface Survey {
   readonly state: State;
   readonly age: Age;
+  /** Whether the last transaction was passed over, although it has applied entries that the log lacks. */
+  readonly dropsLast: boolean;
   /** The state of the other meta page; read only if `state` is damaged. */
   readonly previous: State | undefined;
   readonly orphans: readonly Orphan[];
@@ -75,8 +77,12 @@ export async function survey(
       ? await readState(file, second, pace, "walk")
       : undefined;
   // Damage that only the last transaction has does not matter if the log repeats that transaction.
+  let dropsLast = false;
   if (previous !== undefined && isLessDamaged(previous, state) && isContinued(previous.index)) {
-    [state, previous, age] = [previous, undefined, "earlier"];
+    const isRepeated = isContinued(state.index);
+    // Otherwise a whole state fills the gaps of the last one. Gaps in both need the log, which meets only the earlier state.
+    dropsLast = !isRepeated && previous.damage.length > 0;
+    if (isRepeated || dropsLast) [state, previous, age] = [previous, undefined, "earlier"];
   }
   const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
   let scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
@@ -102,7 +108,7 @@ export async function survey(
     }
   }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
-  return { ...scanned, state, age, previous, damage, areOrphansCurrent: free !== undefined };
+  return { ...scanned, state, age, dropsLast, previous, damage, areOrphansCurrent: free !== undefined };
 }
 
 /** Fewer damaged pages are not enough: one branch may hide all leaves. */

@@ -44,7 +44,7 @@ try {
     seed,
     numbers,
     folder,
-    keepsFailures: values.folder !== undefined,
+    keepsFailures: true,
     ways: "all",
     workers: 3,
     onPhase: progress,
@@ -62,7 +62,9 @@ try {
   });
 } finally {
   progress("");
-  if (values.folder === undefined) rmSync(folder, { recursive: true, force: true });
+  // A seed does not fix the pages of a recorded directory, so a failure may need these files.
+  if (failed > 0) console.log(`To repeat a case with the same files, add --folder ${folder}`);
+  else if (values.folder === undefined) rmSync(folder, { recursive: true, force: true });
 }
 const seconds = Math.round((performance.now() - began) / 1_000);
 console.log(

@@ -158,9 +158,9 @@ export class Examination {
     if (needsElection && !this.hasReplacedMember) await this.#companions?.forget();
     const { error } = await this.#shell.run(commands, subject.folder, how === "shipped");
     const isBackupTooOld = evidence.backup < (way.backupIndexMin ?? 0);
+    // The title of a way that ends at a gap in the log also names the newest backup that fits.
+    const isBackupTooNew = evidence.backup > Number(/ends between the entries \d+ and (\d+)/.exec(way.title)?.[1]);
     if (error !== undefined) {
-      // The title of a way that ends at a gap in the log also names the newest backup that fits.
-      const isBackupTooNew = evidence.backup > Number(/ends between the entries \d+ and (\d+)/.exec(way.title)?.[1]);
       const isExpected =
         (isBackupTooOld || isBackupTooNew) && way.action === "recover-base" && /\bREPLAY_\w+/.test(error);
       if (!isExpected) this.faults.push(`${who} fails: ${error}`);
@@ -188,7 +188,8 @@ export class Examination {
         this.faults.push(`after ${who} the start fails: ${outcome.code}: ${outcome.detail}`);
       }
     } else if (outcome.kind === "serves") {
-      this.faults.push(...errorsOfLoss(who, subject, way.loss, evidence, outcome));
+      const loss = isBackupTooNew ? { ...way.loss, kind: "since-backup" as const, entries: null } : way.loss;
+      this.faults.push(...errorsOfLoss(who, subject, loss, evidence, outcome));
     }
     return isBackupTooOld ? undefined : this.#lossOf(outcome);
   }

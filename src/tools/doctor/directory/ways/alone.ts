@@ -125,13 +125,14 @@ function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
   return offered.toReversed().map(({ low, high }, age) => {
     const followsDamage = facts.log.state === "damaged" || damagedAfter.includes(low - 1);
     const backupIndexMin = Math.max(followsDamage ? low : low - 1, restoredAt + 1);
-    const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.${age === 0 ? "" : ` If it ends after entry ${high}, restore it instead.`}`;
+    // The stated loss does not hold for a backup from after the range.
+    const isLast = age === 0 && high >= lastKnownIndex(facts);
+    const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.${isLast ? "" : ` If it ends after entry ${high}, restore it instead.`}`;
     // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
     const { command, source } = recoverCommand(facts, BACKUP, ranges.length > 1 ? high : "end");
-    const fits =
-      age === 0
-        ? `has the entries up to ${backupIndexMin} or later ones`
-        : `ends between the entries ${backupIndexMin} and ${high}`;
+    const fits = isLast
+      ? `has the entries up to ${backupIndexMin} or later ones`
+      : `ends between the entries ${backupIndexMin} and ${high}`;
     return {
       action: "recover-base",
       title: `If a backup${restoredAt === 0 ? "" : " from after the restore of this directory"} ${fits}, apply the log to it`,

@@ -84,7 +84,9 @@ export class Advice {
       this.isFollowed = this.mayHandOver = true;
       this.#witnesses = undefined;
     }
-    if (name === "backup-rejected" && this.mayHandOver && this.#site.isWhole) return this.#handOver(host);
+    // Files that have served without an answer from the store never take the backup back by themselves.
+    const mayHandOver = this.mayHandOver || (this.isFollowed && this.#oracle.hasStartedBlind);
+    if (name === "backup-rejected" && mayHandOver && this.#site.isWhole) return this.#handOver(host);
     if (name === "other-cluster" && this.isFollowed && this.mayHandOver) return this.#restoreByHand(host);
     if (!this.isFollowed || choices.length === 0) return;
     if (this.prefersOldSide && !host.isServing && ["replaced", "forked", "behind-backup"].includes(name)) {

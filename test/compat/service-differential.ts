@@ -13,7 +13,7 @@ import type { ServerBinary } from "../support/binaries.js";
 import { AUTH_CALLS, authPath, CHEAP_PASSWORDS, describeAuthAnswer, type AuthCall } from "../support/auth.js";
 import { METHODS, revisionOf, type Answer, type EtcdClient } from "../support/client.js";
 import { describeRefusals, runComparison } from "../support/comparison-command.js";
-import { JSON_PATHS, toJson } from "../support/json.js";
+import { isOversizedJson, JSON_PATHS, toJson } from "../support/json.js";
 import { decode, describeMessage, encode, type Message, type MessageName } from "../support/messages.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { TestServers, type Server } from "../support/servers.js";
@@ -402,7 +402,8 @@ class ComparisonRun {
       for (const side of denied) answers[side] = await send(side);
     }
     const [expected, found] = [describe(answers[0]), describe(answers[1])];
-    if (expected !== found) throw new Error(`${request}\nreference:  ${expected}\nunder test: ${found}`);
+    if (expected !== found && !isOversizedJson(expected, found))
+      throw new Error(`${request}\nreference:  ${expected}\nunder test: ${found}`);
     if (!isOk(answers[0])) this.errors.set(expected, (this.errors.get(expected) ?? 0) + 1);
     return answers;
   }

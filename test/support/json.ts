@@ -62,3 +62,9 @@ export function toJson(name: MessageName, message: Message): string {
   });
   return `{${fields.join(",")}}`;
 }
+
+/** A difference that `versions.md` names: the gateway stops reading JSON of over 4 MiB, which is a message of over 3 MiB, and etcd reads it all. */
+export function isOversizedJson(reference: string, tested: string): boolean {
+  const bytes = Number(/larger than max \((\d+) vs. 2097152/.exec(reference)?.[1]);
+  return bytes > 3 * 2 ** 20 && /JSON is larger than|close frame 1009|connection has ended/.test(tested);
+}

@@ -1,4 +1,5 @@
 /** Decides whether a case of the sweep fails, from its answers and its costs. */
+import { isOversizedJson } from "../../support/json.js";
 import { describeMessage, type Message, type Value } from "../../support/messages.js";
 import type { Setting } from "./plan.js";
 
@@ -62,14 +63,6 @@ const sorted = (list: Value): string[] =>
     .map((item) => (Buffer.isBuffer(item) ? item.toString("latin1") : describeMessage(item)))
     .sort();
 
-/** A difference that `versions.md` names: the gateway stops reading JSON of over 4 MiB, which is a message of over 3 MiB, and etcd reads it all. */
-function isOversizedJson(reference: Value, tested: Value): boolean {
-  const bytes = Number(/larger than max \((\d+) vs. 2097152/.exec(describeMessage(reference))?.[1]);
-  return (
-    bytes > 3 * 2 ** 20 && /JSON is larger than|close frame 1009|connection has ended/.test(describeMessage(tested))
-  );
-}
-
 /** The first place at which two answers differ, with both values. */
 export function difference(reference: unknown, tested: unknown): string | undefined {
   if (reference === tested) return undefined;
@@ -78,7 +71,8 @@ export function difference(reference: unknown, tested: unknown): string | undefi
   if (Buffer.isBuffer(reference)) return Buffer.isBuffer(tested) && reference.equals(tested) ? undefined : both();
   if (typeof reference !== "object" || typeof tested !== "object") return both();
   const [left, right] = [reference as Message, tested as Message];
-  if (left["error"] !== right["error"]) return isOversizedJson(left["error"], right["error"]) ? undefined : both();
+  if (left["error"] !== right["error"])
+    return isOversizedJson(describeMessage(left["error"]), describeMessage(right["error"])) ? undefined : both();
   for (const name of Object.keys({ ...left, ...right })) {
     const isRemainingTime = name === "TTL" && "grantedTTL" in left;
     if (IGNORED.has(name) || (isRemainingTime && Math.abs(Number(left[name]) - Number(right[name])) < 60)) continue;

@@ -119,36 +119,41 @@ test("a transaction that has lost two leaves is better than the previous one wit
   assert.deepEqual([loss!.revisions.length, loss!.keys], [2, []]);
 });
 
-/** The last transaction has written `last/000` and lost its branch, and the log ends before it. */
-async function aheadOfLog(): Promise<SimDisk> {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+/** The last transaction has written `logged` keys and then `last/000`, which the log lacks. It has lost those of its pages that `matches`. */
+async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): Promise<SimDisk> {
+  const running = await startMember(machineOf((await aged()).disk), {
+    ...OPTIONS,
+    batchIntervalMs: 5000,
+    snapshotCount: 10_000,
+  });
   await fill(running, "previous", 1);
-  await running.clock.run(200);
+  await running.clock.run(6000);
+  const before = Buffer.from(running.disk.readAll(DB));
+  await fill(running, "logged", logged);
   const disk = running.disk.copy();
-  const before = Buffer.from(disk.readAll(DB));
   await fill(running, "last", 1);
-  await running.clock.run(200);
+  await running.clock.run(6000);
   disk.writeAll(DB, running.disk.readAll(DB));
   await stopMember(running);
-  zeroPages(
-    disk,
-    (page, id) => page[8] === PageKind.branch && !page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)),
-  );
+  zeroPages(disk, (page, id) => matches(page) && !page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)));
   return disk;
 }
 
-test("a damaged last transaction that the log lacks is kept", async () => {
-  const disk = await aheadOfLog();
-  const { keyCount } = await salvageDb(disk);
-  assert.equal(keyCount, (await aged()).served.keys.size + 2);
-  assert.ok(Buffer.from(disk.readAll(DB)).includes("last/000"));
+test("a last transaction that the log lacks is kept if it has lost only a branch", async () => {
+  const disk = await aheadOfLog(0, (page) => page[8] === PageKind.branch);
+  const { keyCount, loss } = await salvageDb(disk);
+  assert.deepEqual([keyCount, loss], [(await aged()).served.keys.size + 2, null]);
 });
 
-test("a last transaction that the log lacks is reported if it is given up for the log's older entries", async () => {
-  const disk = await aheadOfLog();
-  zeroPages(disk, having("new/050"));
-  assert.notEqual((await salvageDb(disk)).loss, null);
-});
+for (const [lost, logged, text] of [
+  ["leaf", 3, "last/000"],
+  ["root", 0, "members_removed"],
+] as const)
+  test(`a last transaction without its ${lost} loses only what the log lacks, and that is reported`, async () => {
+    const disk = await aheadOfLog(logged, having(text));
+    assert.match((await salvageDb(disk)).loss!.tables[0]!.text, /^The last transaction may be lost/);
+    assert.equal((await serve(disk)).keys.size, (await aged()).served.keys.size + 1 + logged);
+  });
 
 test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {
   const { disk, served } = await aged();

@@ -78,10 +78,13 @@ export async function withSalvage<Value>(
   try {
     const { path, log, cluster } = options;
     const pace = new Pace(d.clock, options.onProgress);
-    const found = await surveyFile(d, await open(path), options, pace);
+    const damaged = await open(path);
+    const found = await surveyFile(d, damaged, options, pace);
     const sources: State[] = [];
     for (const source of options.sources ?? [])
       sources.push(await readSource(await open(source), found.state, cluster, pace));
+    const exact = found.dropsLast ? await maybeExactWithoutLog(d, damaged, options, pace) : undefined;
+    if (exact !== undefined) return await work(exact);
     const { state, previous } = found;
     const base = log && findBase(sources, log, state.index);
     const range = log && rangeAround(log, state.index);
@@ -105,6 +108,20 @@ export async function withSalvage<Value>(
   } finally {
     for (const file of files) await file.close();
   }
+}
+
+/** A last transaction that is ahead of the log cannot be mended from it. So it is used only if the file's own pages make it whole. */
+async function maybeExactWithoutLog(
+  d: SalvageDependencies,
+  file: DiskFile,
+  options: SalvageOptions,
+  pace: Pace,
+): Promise<Salvage | undefined> {
+  const found = await surveyFile(d, file, { ...options, log: undefined }, pace);
+  const donors = found.previous === undefined ? [] : [found.previous];
+  const withoutLog = { log: undefined, isContinued: false, isAheadOfLog: false };
+  const plan = await makePlan({ ...withoutLog, found, donors, cluster: options.cluster, pace });
+  return plan.report.loss === null ? new PlannedSalvage(d, plan, found, undefined, options, pace) : undefined;
 }
 
 function isContinued(log: SalvageLog | undefined, index: number): boolean {

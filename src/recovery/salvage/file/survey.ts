@@ -79,10 +79,8 @@ export async function survey(
   // Damage that only the last transaction has does not matter if the log repeats that transaction.
   let dropsLast = false;
   if (previous !== undefined && isLessDamaged(previous, state) && isContinued(previous.index)) {
-    const isRepeated = isContinued(state.index);
-    // Otherwise a whole state fills the gaps of the last one. Gaps in both need the log, which meets only the earlier state.
-    dropsLast = !isRepeated && previous.damage.length > 0;
-    if (isRepeated || dropsLast) [state, previous, age] = [previous, undefined, "earlier"];
+    dropsLast = !isContinued(state.index);
+    [state, previous, age] = [previous, undefined, "earlier"];
   }
   const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
   let scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
@@ -92,8 +90,8 @@ export async function survey(
   }
   const last = lastRowOf(state);
   const end = last === undefined ? FIRST : after(last);
-  if (age === "unproven" && scanned.orphans.some(({ to }) => isBefore(end, to) && to.main > state.revision))
-    age = "earlier";
+  const hasLaterRows = scanned.orphans.some(({ to }) => isBefore(end, to) && to.main > state.revision);
+  if (age === "unproven" && hasLaterRows) age = "earlier";
   if (first === undefined && root !== undefined) {
     // The pages below an old root may have been used again for a later tree, which passes every check of a page.
     // Those of the previous root are intact. A scan usually finds that root after an orderly stop, when both meta pages name the newest one.
@@ -108,6 +106,8 @@ export async function survey(
     }
   }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
+  // Without its root, only its rows show that the last transaction went beyond the log.
+  dropsLast ||= age === "earlier" && hasLaterRows && state.gaps.at(-1)?.to !== END && !isContinued(state.index + 1);
   return { ...scanned, state, age, dropsLast, previous, damage, areOrphansCurrent: free !== undefined };
 }
 

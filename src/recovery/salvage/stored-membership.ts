@@ -1,7 +1,9 @@
 /** Whose a damaged `db` is, and how far it had applied the log. */
 import type { Disk } from "../../base/platform/index.js";
+import { latin1FromBytes } from "../../base/text.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
-import type { DatabaseFacts } from "../../storage/data-directory/index.js";
+import { META_KEYS, type DatabaseFacts } from "../../storage/data-directory/index.js";
+import { decodeConfStateJson } from "../../storage/membership/conf-state-json.js";
 import { BUCKETS } from "../../storage/mvcc/index.js";
 import { readRoot, type Root } from "./file/state.js";
 
@@ -9,13 +11,19 @@ import { readRoot, type Root } from "./file/state.js";
 export type StoredMembership = Pick<DatabaseFacts, "members" | "removedMembers" | "consistentIndex">;
 
 /** `records` has the stored form of each member; none if a part of them is lost. */
-export type Remains = StoredMembership & { readonly records: readonly Uint8Array[] };
+export type Remains = StoredMembership & Pick<DatabaseFacts, "voters"> & { readonly records: readonly Uint8Array[] };
 
 /** Undefined if a part of it is lost. */
 export function membershipOf({ tables, index }: Pick<Root, "tables" | "index">): StoredMembership | undefined {
   const [members, removed] = [tables.get(BUCKETS.members), tables.get(BUCKETS.membersRemoved)];
   if (members?.isWhole !== true || removed?.isWhole !== true) return undefined;
   return { members: [...members.rows.keys()], removedMembers: [...removed.rows.keys()], consistentIndex: index };
+}
+
+/** The voters in raft's configuration; undefined if that is not stored. */
+export function votersOf({ tables }: Pick<Root, "tables">): DatabaseFacts["voters"] {
+  const stored = tables.get(BUCKETS.meta)?.rows.get(latin1FromBytes(META_KEYS.confState));
+  return stored && decodeConfStateJson(stored).voters;
 }
 
 /** Reads the newest transaction whose root is readable. No page with keys is read. @throws DiskError */
@@ -29,7 +37,7 @@ export async function readRemains(disk: Disk, path: string): Promise<Remains | u
       const membership = membershipOf(root);
       if (membership === undefined)
         return { members: [], removedMembers: [], consistentIndex: root.index, records: [] };
-      return { ...membership, records: [...root.tables.get(BUCKETS.members)!.rows.values()] };
+      return { ...membership, voters: votersOf(root), records: [...root.tables.get(BUCKETS.members)!.rows.values()] };
     }
     return undefined;
   } finally {

@@ -6,13 +6,14 @@ import { META_KEYS } from "../../storage/data-directory/index.js";
 import { encodeConfStateJson } from "../../storage/membership/conf-state-json.js";
 import { decodeMember, encodeMember, memberIdText, type Member } from "../../storage/membership/member.js";
 import { alignStorageVersion } from "../../storage/membership/storage-version.js";
-import { confStateOfMembers } from "../../storage/membership/stored-members.js";
+import { confStateOfMembers, withPromotions } from "../../storage/membership/stored-members.js";
 import { BUCKETS } from "../../storage/mvcc/index.js";
 import type { State } from "./file/state.js";
 import type { Survey } from "./file/survey.js";
 import { AUTH_KEYS, leaseKeyOf } from "./file/table.js";
 import type { LogFacts } from "./log/log-facts.js";
 import type { TableLoss } from "./report.js";
+import { votersOf } from "./stored-membership.js";
 
 /** The cluster according to the other files of a directory. */
 export interface KnownCluster {
@@ -174,7 +175,8 @@ export class NewTables {
 
   #mendMeta(): void {
     const { index, term } = this.#survey.state;
-    const members = [...this.#rows(BUCKETS.members).values()].map((row) => decodeMember(row));
+    const stored = [...this.#rows(BUCKETS.members).values()].map((row) => decodeMember(row));
+    const members = withPromotions(stored, votersOf(this.#survey.state));
     if (index > 0) this.setMeta(META_KEYS.consistentIndex, uint64(index));
     if (term > 0) this.setMeta(META_KEYS.term, uint64(term));
     if (members.length > 0) this.setMeta(META_KEYS.confState, encodeConfStateJson(confStateOfMembers(members)));

@@ -8,6 +8,7 @@
 import { majorityOf } from "../../base/majority.js";
 import { followConfChange } from "../../storage/membership/logged-members.js";
 import { decodeMember, memberIdText, type Member } from "../../storage/membership/member.js";
+import { withPromotions } from "../../storage/membership/stored-members.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { reachFrom, reachOfLogAlone, type LogHistory } from "../../storage/wal/history.js";
@@ -253,9 +254,10 @@ export function membersOf(facts: DirectoryFacts): readonly Member[] {
 
 /** The members in the remains of `db`, if they may have changed in entries that the log has lost. */
 function membersBeyondLog(facts: DirectoryFacts): Member[] {
-  const { records = [], consistentIndex = 0 } = ownRemainsOf(facts) ?? {};
+  const { records = [], voters, consistentIndex = 0 } = ownRemainsOf(facts) ?? {};
   if (consistentIndex <= (historyOf(facts)?.ranges[0]?.high ?? 0)) return [];
-  return records.flatMap((record) => orNothing(() => decodeMember(record)));
+  const members = records.flatMap((record) => orNothing(() => decodeMember(record)));
+  return withPromotions(members, voters);
 }
 
 function storedMembersOf(facts: DirectoryFacts): readonly Member[] {

@@ -13,6 +13,7 @@ import {
 } from "../../storage/data-directory/index.js";
 import { decodeMember, type Member } from "../../storage/membership/member.js";
 import { readClusterVersion } from "../../storage/membership/storage-version.js";
+import { withPromotions } from "../../storage/membership/stored-members.js";
 import { BUCKETS, mainOf, readMarks, readStoredRevision, revisionBytes } from "../../storage/mvcc/index.js";
 import { DiskError, type Platform } from "../../base/platform/index.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
@@ -116,10 +117,10 @@ function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent 
   const facts = databaseFacts(table); // as in a start: only these can make it fail before it reads the log
   return {
     facts,
-    members: table
-      .keys(BUCKETS.members)
-      .flatMap((key) => orNothing(() => decodeMember(table.get(BUCKETS.members, key)!)))
-      .map((member) => (facts.voters?.includes(member.id) ? { ...member, isLearner: false } : member)),
+    members: withPromotions(
+      table.keys(BUCKETS.members).flatMap((key) => orNothing(() => decodeMember(table.get(BUCKETS.members, key)!))),
+      facts.voters,
+    ),
     confState: loadProgress(table).confState,
     clusterVersion: readClusterVersion(table),
     revision: 0,

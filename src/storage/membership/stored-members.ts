@@ -23,3 +23,8 @@ export function confStateOfMembers(members: readonly Member[]): ConfState {
       .sort(compareIds);
   return { ...EMPTY_CONF_STATE, voters: idsOf(false), learners: idsOf(true) };
 }
+
+/** Takes the voters from raft's configuration in `db`: etcd before 3.5.20 stored a promotion only there. */
+export function withPromotions(members: readonly Member[], voters: readonly bigint[] = []): Member[] {
+  return members.map((member) => (voters.includes(member.id) ? { ...member, isLearner: false } : member));
+}

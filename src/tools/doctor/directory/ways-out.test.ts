@@ -148,8 +148,11 @@ test("a member is not repaired in place if only its db shows that the cluster ha
   assert.equal(verdict.recovery?.from, "salvage");
   for (const isLearner of [false, true]) {
     const added = Buffer.from(JSON.stringify({ id: 10, peerURLs: ["http://other:2380"], isLearner }));
-    const grown = judge({ ...facts, remains: { ...facts.remains!, records: [...facts.remains!.records, added] } });
+    const remains = { ...facts.remains!, records: [...facts.remains!.records, added] };
+    const grown = judge({ ...facts, remains });
     assert.deepEqual([grown.recovery, grown.kind], [undefined, isLearner ? "lossy" : "rebuildable"]);
+    const promoted = judge({ ...facts, remains: { ...remains, voters: [...remains.voters!, 10n] } });
+    assert.equal(promoted.kind, "rebuildable", "a promotion that only raft's configuration shows");
   }
 });
 

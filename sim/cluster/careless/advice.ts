@@ -85,7 +85,7 @@ export class Advice {
       this.#witnesses = undefined;
     }
     // Files that have served without an answer from the store never take the backup back by themselves.
-    const mayHandOver = this.mayHandOver || (this.isFollowed && this.#oracle.hasStartedBlind);
+    const mayHandOver = this.mayHandOver || (this.isFollowed && this.#oracle.startedBlind.has(host));
     if (name === "backup-rejected" && mayHandOver && this.#site.isWhole) return this.#handOver(host);
     if (name === "other-cluster" && this.isFollowed && this.mayHandOver) return this.#restoreByHand(host);
     if (!this.isFollowed || choices.length === 0) return;

@@ -40,9 +40,9 @@ export class Oracle {
   readonly #voters = new Map<Host, bigint>();
   /** The hosts whose present files a person has given up, or has destroyed. */
   readonly #abandoned = new Set<Host>();
-  /** The hosts with files from an earlier time, and whether one of them has started while the store did not answer. */
+  /** The hosts with files from an earlier time, and those of them that have started while the store did not answer. */
   readonly #outdated = new Set<Host>();
-  hasStartedBlind = false;
+  readonly startedBlind = new Set<Host>();
   /** The acknowledged writes that count in a choice: those of copies too, but none that was given up after an earlier mistake. */
   #weighty = new Set<string>();
   /** For each first choice that a person has followed: the writes that existed, and how many each place had. */
@@ -71,7 +71,7 @@ export class Oracle {
     for (const host of this.#site.hosts) this.#voters.set(host, host.member!.memberId);
     this.#abandoned.clear();
     this.#outdated.clear();
-    this.hasStartedBlind = false;
+    this.startedBlind.clear();
   }
 
   /** A person does something that lets two histories serve. */
@@ -196,7 +196,7 @@ export class Oracle {
   #onHarm(rule: string, detail: string): void {
     const { world, note } = this.#stage;
     note(detail);
-    if (this.hasStartedBlind) world.end ??= new MustBeReported("a start with old files while the store was down");
+    if (this.startedBlind.size > 0) world.end ??= new MustBeReported("a start with old files while the store was down");
     else world.violated(rule, detail);
   }
 
@@ -209,7 +209,7 @@ export class Oracle {
   // ---- what the machines do ----------------------------------------------------------------------------------------
 
   onConnected(host: Host): void {
-    if (this.#outdated.has(host) && this.#stage.store.hasFailed(host)) this.hasStartedBlind = true;
+    if (this.#outdated.has(host) && this.#stage.store.hasFailed(host)) this.startedBlind.add(host);
   }
 
   /** Without a person's command, files are moved aside only if all their acknowledged writes are still in another place. */

@@ -1,13 +1,15 @@
 /** Upgrades a release of the released chart and image to those of this checkout. */
 import assert from "node:assert/strict";
 import { VERSION } from "../../../../packaging/release.js";
+import { until } from "../../../../src/base/testing/until.js";
 import { writeParent } from "../parent-chart.js";
 import { RELEASED } from "../released.js";
 import { ROOT, writeSecuredValues } from "../secured-values.js";
 import { DELETE_ALL_VOLUMES, IMAGES, REPOSITORY, ROLLOUT, type Site } from "../site.js";
-import { withNewId, Workload, type Ids } from "../workload.js";
+import { PATIENCE, withNewId, Workload, type Ids } from "../workload.js";
 
 const VOLUMES = "kubectl get pvc -o jsonpath={.items[*].spec.volumeName}";
+const LOGS = "kubectl logs statefulset/walnut --all-pods --tail=-1";
 const INSTALL = `helm install walnut ${RELEASED.chart} --values values.json`;
 const UPGRADE = "helm upgrade walnut packaging/chart/walnut";
 
@@ -25,6 +27,9 @@ export async function upgradeWithTls(site: Site): Promise<void> {
   const { client } = await writeSecuredValues(site);
   const load = new Workload(site, "walnut", { tls: { ca: client.authority }, user: ROOT });
   const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --values values.json`);
+  // The changelog asks for this wait after an upgrade from a release before 0.4.0.
+  const hasNewTimeline = async (): Promise<boolean> => /began a (new )?timeline/.test(await site.shell(LOGS));
+  await until(hasNewTimeline, "the backup has a new timeline", { ...PATIENCE, everyMs: 2000 });
   const restored = await load.step("delete all volumes", 3, () => site.shell(DELETE_ALL_VOLUMES, ROLLOUT));
   assert.deepEqual(withNewId(founders, restored), ["walnut-0", "walnut-1", "walnut-2"]);
 }

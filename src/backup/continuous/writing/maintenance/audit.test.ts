@@ -112,7 +112,7 @@ test("merges of two writers, one within the other, are no gap", async () => {
     { first: 1, last: 10 },
     { first: 4, last: 8 },
   ]) {
-    const { index } = (await timeline.frame(last))!.header.position;
+    const { index } = (await timeline.frame(last)).header.position;
     objects.set(mergedKey(1, { first, last, index }), Buffer.concat(frames.slice(first - 1, last)));
   }
   await f.pass(1800);

@@ -15,7 +15,15 @@ import { LogFacts } from "./log/log-facts.js";
 import type { RequestReader } from "./log/requests.js";
 import { findSpans } from "./log/spans.js";
 import type { Pace } from "./pace.js";
-import { FATES, LISTED_KEYS_MAX, type Fate, type KeyLoss, type SalvageLoss, type SalvageReport } from "./report.js";
+import {
+  FATES,
+  LISTED_KEYS_MAX,
+  type Fate,
+  type KeyLoss,
+  type SalvageLoss,
+  type SalvageReport,
+  type TableLoss,
+} from "./report.js";
 import { END, rowsOf } from "./row.js";
 import { reachableRows } from "./sources.js";
 import { NewTables, type KnownCluster } from "./tables.js";
@@ -42,6 +50,26 @@ export interface Plan {
   buckets(isForReading: boolean): Map<string, SortedPairs>;
 }
 
+const LAST_TRANSACTION: TableLoss = {
+  bucket: BUCKETS.meta,
+  text: "The last transaction may be lost, with its changes of keys, leases, users and roles.",
+};
+
+const noCounts = (): Record<Fate, number> => Object.fromEntries(FATES.map((fate) => [fate, 0])) as Record<Fate, number>;
+
+/** Adds the loss of a last transaction that was passed over. It casts no doubt on the state before it. */
+export function withLastLost(report: SalvageReport): SalvageReport {
+  const loss = report.loss ?? {
+    revisions: [],
+    counts: noCounts(),
+    keys: [],
+    tables: [],
+    opensAccess: false,
+    compactedAt: null,
+  };
+  return { ...report, loss: { ...loss, tables: [...loss.tables, LAST_TRANSACTION] } };
+}
+
 export async function makePlan(input: PlanInput): Promise<Plan> {
   const { found, donors, log, pace } = input;
   const { state } = found;
@@ -63,10 +91,7 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   await settleDoubts(input, ledger, tables, mayBeRejected);
   if (tables.isWhole(BUCKETS.lease)) dropExpired(ledger, tables);
   tables.mend(facts, ledger.leases.values(), input.cluster);
-  if (found.dropsLast || (found.age === "unproven" && !input.isContinued)) {
-    const text = "The last transaction may be lost, with its changes of keys, leases, users and roles.";
-    tables.losses.push({ bucket: BUCKETS.meta, text });
-  }
+  if (found.age === "unproven" && !input.isContinued) tables.losses.push(LAST_TRANSACTION);
   const isExact = ledger.inexactUntil === 0 && tables.losses.length === 0 && ledger.losses().next().done === true;
   if (!isExact && log !== undefined) {
     const pending = new PendingEntries(ledger, tables.losses.length === 0);
@@ -146,7 +171,7 @@ function compactionOf({ scheduled }: State, { inexactUntil, revision }: Ledger):
 }
 
 function lossOf(ledger: Ledger, { losses, opensAccess }: NewTables, compactedAt: number | null): SalvageLoss {
-  const counts = Object.fromEntries(FATES.map((fate) => [fate, 0])) as Record<Fate, number>;
+  const counts = noCounts();
   const listed = new Map<Fate, KeyLoss[]>(FATES.map((fate) => [fate, []]));
   for (const loss of ledger.losses()) if (++counts[loss.fate] <= LISTED_KEYS_MAX) listed.get(loss.fate)!.push(loss);
   const keys = [...listed.values()].flat().slice(0, LISTED_KEYS_MAX);

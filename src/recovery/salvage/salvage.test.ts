@@ -139,20 +139,19 @@ async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): P
   return disk;
 }
 
-test("a last transaction that the log lacks is kept if it has lost only a branch", async () => {
-  const disk = await aheadOfLog(0, (page) => page[8] === PageKind.branch);
-  const { keyCount, loss } = await salvageDb(disk);
-  assert.deepEqual([keyCount, loss], [(await aged()).served.keys.size + 2, null]);
-});
-
-for (const [lost, logged, text] of [
-  ["leaf", 3, "last/000"],
-  ["root", 0, "members_removed"],
-] as const)
+for (const [lost, matches] of Object.entries({
+  leaf: having("last/000"),
+  branch: (page: Buffer) => page[8] === PageKind.branch,
+  root: having("members_removed"),
+}))
   test(`a last transaction without its ${lost} loses only what the log lacks, and that is reported`, async () => {
-    const disk = await aheadOfLog(logged, having(text));
-    assert.match((await salvageDb(disk)).loss!.tables[0]!.text, /^The last transaction may be lost/);
-    assert.equal((await serve(disk)).keys.size, (await aged()).served.keys.size + 1 + logged);
+    const damaged = await aheadOfLog(3, matches);
+    for (const sources of [[], [BACKUP]]) {
+      const disk = damaged.copy();
+      const { loss } = await salvageDb(disk, { sources });
+      assert.match(loss!.tables[0]!.text, /^The last transaction may be lost/);
+      assert.deepEqual([(await serve(disk)).keys.size, loss!.keys], [(await aged()).served.keys.size + 4, []]);
+    }
   });
 
 test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {

@@ -12,7 +12,7 @@ import { hasTree, type State } from "./file/state.js";
 import { survey, type Survey } from "./file/survey.js";
 import { rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
 import { Pace, type OnSalvageProgress } from "./pace.js";
-import { makePlan, type Plan } from "./plan.js";
+import { makePlan, withLastLost, type Plan } from "./plan.js";
 import type { SalvageReport } from "./report.js";
 import { keyLossJson } from "./report-text.js";
 import type { Row } from "./row.js";
@@ -78,13 +78,10 @@ export async function withSalvage<Value>(
   try {
     const { path, log, cluster } = options;
     const pace = new Pace(d.clock, options.onProgress);
-    const damaged = await open(path);
-    const found = await surveyFile(d, damaged, options, pace);
+    const found = await surveyFile(d, await open(path), options, pace);
     const sources: State[] = [];
     for (const source of options.sources ?? [])
       sources.push(await readSource(await open(source), found.state, cluster, pace));
-    const exact = found.dropsLast ? await maybeExactWithoutLog(d, damaged, options, pace) : undefined;
-    if (exact !== undefined) return await work(exact);
     const { state, previous } = found;
     const base = log && findBase(sources, log, state.index);
     const range = log && rangeAround(log, state.index);
@@ -108,20 +105,6 @@ export async function withSalvage<Value>(
   } finally {
     for (const file of files) await file.close();
   }
-}
-
-/** A last transaction that is ahead of the log cannot be mended from it. So it is used only if the file's own pages make it whole. */
-async function maybeExactWithoutLog(
-  d: SalvageDependencies,
-  file: DiskFile,
-  options: SalvageOptions,
-  pace: Pace,
-): Promise<Salvage | undefined> {
-  const found = await surveyFile(d, file, { ...options, log: undefined }, pace);
-  const donors = found.previous === undefined ? [] : [found.previous];
-  const withoutLog = { log: undefined, isContinued: false, isAheadOfLog: false };
-  const plan = await makePlan({ ...withoutLog, found, donors, cluster: options.cluster, pace });
-  return plan.report.loss === null ? new PlannedSalvage(d, plan, found, undefined, options, pace) : undefined;
 }
 
 function isContinued(log: SalvageLog | undefined, index: number): boolean {
@@ -194,7 +177,8 @@ class PlannedSalvage implements Salvage {
     const reach = log === undefined || from < log.history.restoredAt ? 0 : (rangeAround(log, from)?.high ?? 0);
     const index = Math.max(state.index, from, Math.min(wanted, reach));
     const replayed = base && { keyCount: null, found: { inPages: 0, inLog: 0 }, base: base.file.path, loss: null };
-    this.report = { ...plan.report, index, ...replayed };
+    const report = { ...plan.report, index, ...replayed };
+    this.report = found.dropsLast ? withLastLost(report) : report;
   }
 
   get membership(): StoredMembership | undefined {

@@ -45,6 +45,12 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
     subject.happened.some(({ description }) => description.startsWith("the newer meta page"))
   )
     return ways;
+  // The same holds for a scan below a lost branch, beside a whole previous transaction: one stale leaf would drop writes that the log has.
+  if (
+    report.waysOut[0]?.title.startsWith("Set db back") === true &&
+    subject.happened.some(({ description }) => description.startsWith("branch page"))
+  )
+    return ways;
   for (const page of [0, 1]) {
     const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${page}`, "count=1", "conv=notrunc");
     ways.push({ name: `--fix without meta page ${page}`, commands: [erase, fix] });

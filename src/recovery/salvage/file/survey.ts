@@ -77,6 +77,7 @@ export async function survey(
       ? await readState(file, second, pace, "walk")
       : undefined;
   // Damage that only the last transaction has does not matter if the log repeats that transaction.
+  // If it does not, the previous state is still safer: below a lost branch, no scan can tell a stale leaf from the current one.
   let dropsLast = false;
   if (previous !== undefined && isLessDamaged(previous, state) && isContinued(previous.index)) {
     dropsLast = !isContinued(state.index);
@@ -106,8 +107,11 @@ export async function survey(
     }
   }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
-  // Without its root, only its rows show that the last transaction went beyond the log.
-  dropsLast ||= age === "earlier" && hasLaterRows && state.gaps.at(-1)?.to !== END && !isContinued(state.index + 1);
+  if (age === "earlier" && hasLaterRows && state.gaps.at(-1)?.to !== END) {
+    // Without its root, only its rows show that the last transaction went beyond the log: an entry makes at most one revision.
+    const revision = scanned.orphans.reduce((highest, { to }) => Math.max(highest, to.main), 0);
+    dropsLast ||= !isContinued(state.index + revision - state.revision);
+  }
   return { ...scanned, state, age, dropsLast, previous, damage, areOrphansCurrent: free !== undefined };
 }
 

@@ -86,11 +86,17 @@ export const BACKUP_CANARIES: readonly Canary[] = [
       "member.writes.put = (request) => this.#d.backup.find().catch(() => undefined).then(() => put(request));",
   ]),
   // ---- law 2 ----
-  canary("unreachable-is-empty", "a bucket that cannot be reached counts as empty", beginsWith("dark-loss"), [
-    `${RESTORE}/decide-restore`,
-    'if (view.kind === "failed")',
-    'if (view.kind === "failed") return { kind: "no-backup" }; if (false)',
-  ]),
+  canary(
+    "unreachable-is-empty",
+    "a bucket that cannot be reached counts as empty",
+    beginsWith("dark-loss"),
+    [
+      `${RESTORE}/decide-restore`,
+      'if (view.kind === "failed")',
+      'if (view.kind === "failed") return { kind: "no-backup" }; if (false)',
+    ],
+    ["autopilot/members/decide-arrival", "storesWait(self.name, answers)", "undefined"],
+  ),
   canary("bucket-before-peers", "a restore is completed without asking the members again", beginsWith("comeback"), [
     `${RESTORE}/restorer`,
     "return await this.#prepare(view);",

@@ -88,11 +88,13 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "if (other?.clusterId !== own.clusterId)",
     "if (true)",
   ]),
-  canary("stale-url-restores", "one member restores its former backup URL", "stale-folder", [
-    `${MEMBERS}/decide-arrival`,
-    "backupsWait(answers)",
-    "undefined",
-  ]),
+  canary(
+    "stale-url-restores",
+    "one member restores its former backup URL",
+    "stale-folder",
+    [`${MEMBERS}/decide-arrival`, "backupsWait(answers)", "undefined"],
+    [`${MEMBERS}/decide-arrival`, "storesWait(self.name, answers)", "undefined"],
+  ),
   canary("local-store-restores", "one member restores a backup that only it sees", "unshared-store", [
     `${MEMBERS}/decide-arrival`,
     "storesWait(self.name, answers)",

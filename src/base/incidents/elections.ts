@@ -52,9 +52,21 @@ export function reasonOfElection(records: Records, election: Election): Reason {
   return (
     maybeTransfer(records, election) ??
     maybeCutOff(records, election) ??
-    maybeStall(records, election, election.former, EXPLAINED_SHARE, silenceOf(records, election)) ??
-    maybeEnd(records, election) ??
+    maybeFellSilent(records, election) ??
     unknown(records, election)
+  );
+}
+
+/** The former leader stalled or ended when the witness ceased to hear it. */
+function maybeFellSilent(records: Records, election: Election): Reason | undefined {
+  const { witness, former, lostAt } = election;
+  // After a stall, a follower reads old heartbeats. Their sender may have stepped down long before.
+  const hasJustResumed = eventsOf(records.of(witness), "stall").some(
+    ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, around(records, lostAt)),
+  );
+  if (witness !== former && hasJustResumed) return undefined;
+  return (
+    maybeStall(records, election, former, EXPLAINED_SHARE, silenceOf(records, election)) ?? maybeEnd(records, election)
   );
 }
 
@@ -137,6 +149,8 @@ function maybeStall(
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);
+  // The counters do not show whether the pause or the wait for a processor came first.
+  if (longest?.cause === "pause" && longest.lackedCpu) return undefined;
   return longest && { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
 }
 

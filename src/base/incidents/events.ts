@@ -36,8 +36,8 @@ interface Details {
   stall: {
     ms: number;
     cause: StallCause;
-
     client?: string | undefined;
+    /** Set if the thread waited for a processor, but `cause` does not say so: a container hides why, or a pause was longer. */
     lackedCpu?: true | undefined;
   };
   /** This member ran, but heard nothing from its leader or follower. The failure `refused` is set only if the silence began with it. */

@@ -75,6 +75,13 @@ for (const [what, cause, ticks] of CASES) {
   });
 }
 
+test("a pause says whether it includes a wait for a processor that could cause an election", () => {
+  const after = (waitedMs: number) =>
+    stallsOf({ gapMs: 11_000, waitedMs, throttledMs: waitedMs }, { continues: 1 }).map((s) => [s.cause, s.lackedCpu]);
+  assert.deepEqual(after(2_500), [["pause", true]]);
+  assert.deepEqual(after(600), [["pause", undefined]]);
+});
+
 test("short delays are no stalls, however often the disk causes them", () => {
   assert.deepEqual(
     stallsOf({ gapMs: 400 }, ...calm(4), { gapMs: 400 }, ...waiting(2), ...waiting(3), ...waiting(4)),

@@ -14,7 +14,7 @@ export interface Delay {
   readonly ms: number;
   /** `client` only says that the thread was working. */
   readonly cause: StallCause;
-  /** Set if the thread waited for a processor, and a hidden CPU limit may be the cause as well as other programs. */
+  /** See the event `stall`. */
   readonly lackedCpu?: true;
   readonly isOver: boolean;
 }
@@ -115,6 +115,8 @@ export class Delays {
     const totalMs = STALL_CAUSES.reduce((sum, cause) => sum + all[cause], 0);
     const cause = STALL_CAUSES.find((each) => all[each] >= CAUSE_SHARE * totalMs) ?? "unknown";
     const delay = { since, ms: until - since, cause, isOver };
+    if (cause === "pause" && all["cpu-limit"] + all["cpu-busy"] >= 2 * this.#stallMs)
+      return { ...delay, lackedCpu: true };
     return cause === "cpu-busy" && this.#counters.hidesLimits ? { ...delay, cause: "unknown", lackedCpu: true } : delay;
   }
 

@@ -170,7 +170,7 @@ export class Recorder {
     const client = measured === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
     const cause = measured === "client" && client === undefined ? "unknown" : measured;
     const last = this.#stall;
-    const isSame = cause === last?.cause && lackedCpu === last.lackedCpu;
+    const isSame = cause === last?.cause && (cause !== "unknown" || lackedCpu === last.lackedCpu);
     if (last === undefined) this.#toldMs = 0;
     else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && !isSame) {
       // When the cause changes during a delay, a new stall begins.

@@ -56,7 +56,10 @@ function grade(site: Site): Omit<Graded, "story"> {
       return deeds.some(({ from, until }) => from <= time + ONSET_MS && until >= time - ONSET_MS);
     // The cause must have begun while the former leader still had its majority.
     const { formerTerm } = elections.find(({ at }) => at === time)!;
-    const lostAt = Math.min(time, (site.ledUntil.get(formerTerm) ?? time) + LOOK_MS);
+    const ledUntil = site.ledUntil.get(formerTerm) ?? time;
+    // A follower forgets its leader at once if a cut link refuses connections. That alone does not end the leadership yet.
+    const isRefused = site.deeds.some((deed) => deed.cause === "network" && Math.abs(deed.from - ledUntil) <= LOOK_MS);
+    const lostAt = Math.min(time, ledUntil + (isRefused ? ONSET_MS : LOOK_MS));
     return deeds.some(({ from, until }) => from <= lostAt && until >= lostAt - EFFECT_MS_MAX);
   };
   const named = incidentsOf(records, 0).filter(({ cause }) => cause !== null && cause !== "unknown");

@@ -115,7 +115,7 @@ export class Site {
   readonly ledUntil = new Map<number, number>();
 
   constructor(random: SeededRandom) {
-    const taps = { onSend: ignore, onSnapshotStream: ignore, onOpen: ignore };
+    const taps = { onSend: () => this.#noteMajority(), onSnapshotStream: ignore, onOpen: ignore };
     this.random = random;
     this.network = new SimPeerNetwork(this.scheduler, random.stream("network"), this.trace, this.counts, taps);
     this.hosts = Array.from({ length: random.oneIn(6) ? 5 : 3 }, (_, at) => new Host(this, `m${at + 1}`));
@@ -146,11 +146,16 @@ export class Site {
     );
   }
 
-  #look(count: number): void {
+  /** Also called for each message, because a leader may regain its majority for only a few milliseconds. */
+  #noteMajority(): void {
     const terms = this.hosts.flatMap(({ member }) => (member?.leadership.hasLeader ? member.observe().term : []));
     for (const term of terms)
       if (terms.filter((each) => each === term).length >= majorityOf(this.hosts.length))
         this.ledUntil.set(term, this.scheduler.now);
+  }
+
+  #look(count: number): void {
+    this.#noteMajority();
     if (count % 3 === 0) this.put(this.random.pick(this.hosts), 100);
     this.scheduler.after(LOOK_MS, undefined, () => this.#look(count + 1));
   }

@@ -623,6 +623,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "stall-goes-unnoticed",
     what: "a leader whose disk hangs keeps leading, and leases expire while their renewals wait for it",
+    holdsLeases: true,
     changes: [
       change("src/server/member/cluster/ticks.js", "this.#watchDisk();", ""),
       change("src/server/member/leases/lease-expirer.js", "this.#held.keys()", "[]"),

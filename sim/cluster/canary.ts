@@ -15,6 +15,8 @@ export interface Canary {
   readonly members?: number;
   /** Set if only few of the runs with authentication meet it: then all runs have authentication. */
   readonly hasAuth?: true;
+  /** The same for the runs in which clients hold leases through stalls. */
+  readonly holdsLeases?: true;
   /** Set for a bug of the backup, which has its own runs: whether the plan of this seed can meet it. */
   readonly backup?: (seed: number) => boolean;
   /** The same for a bug that only a careless operator meets. */

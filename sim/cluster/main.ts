@@ -149,10 +149,11 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const { members, hasAuth, autopilot, backup, careless } = canary;
+  const { members, hasAuth, holdsLeases, autopilot, backup, careless } = canary;
   const swarm = {
     ...(members === undefined ? {} : { members }),
     ...(hasAuth && { hasAuth }),
+    ...(holdsLeases && { holdsLeases }),
     ...(autopilot && { autopilot }),
     ...(backup && { backup: true as const }),
     ...(careless && { careless: true as const }),

@@ -67,6 +67,8 @@ export interface SwarmOptions {
   readonly members?: number;
   /** Enables authentication in every run that can have it; otherwise a third do. */
   readonly hasAuth?: true;
+  /** Lets clients hold leases through stalls in every run; otherwise a tenth do. */
+  readonly holdsLeases?: true;
   /** Calls of all clients; random when omitted. */
   readonly operations?: number;
   /** Runs the clusters of `autopilot/` instead. */
@@ -79,7 +81,7 @@ export interface SwarmOptions {
 
 export function drawPlan(random: SeededRandom, options: SwarmOptions = {}): SeedPlan {
   const plan = drawAnyFaults(random, options);
-  return random.oneIn(10) ? withStallsOnly(plan, random) : plan;
+  return random.oneIn(10) || options.holdsLeases === true ? withStallsOnly(plan, random) : plan;
 }
 
 const STALLS: readonly FaultKind[] = ["slow-disk", "slow-disks", "move-leader"];

@@ -2,10 +2,11 @@
 import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { probeDisk } from "./disk-probe.js";
 import { type Cause, FAULTS, writeListedKeys } from "./faults.js";
 import { type Host, ignoreRejection, Site } from "./site.js";
 import { askDoctor, commandsIn, contradictionsIn, isDoctor, runAll } from "./report.js";
-import { type Applied, judge } from "./verdict.js";
+import { type Applied, judge, type SlowSync } from "./verdict.js";
 
 /** The time without a fault before each trial, and again before `doctor` runs. */
 const QUIET_MS = 2_000;
@@ -18,6 +19,7 @@ const SECOND_FAULTS = ["disk", "cpu-limit", "pause", "network"] as const;
 
 const [seed, trials, only] = process.argv.slice(2) as [string, string, string];
 const site = new Site();
+const slowSyncs: SlowSync[] = [];
 
 /** Waits for an election or a stall, and says whether there was one. */
 async function hasEffect(victim: Host, term: number): Promise<boolean> {
@@ -84,8 +86,8 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
   const [early = [], incidents = []] = [during, after].map((report) =>
     report.incidents?.filter(({ time }) => time >= since),
   );
-  const isWrong = flaws.length > 0 || judge(early, applied) === "wrong";
-  const verdict = isWrong ? "wrong" : isEffective ? judge(incidents, applied) : "without effect";
+  const isWrong = flaws.length > 0 || judge(early, applied, slowSyncs) === "wrong";
+  const verdict = isWrong ? "wrong" : isEffective ? judge(incidents, applied, slowSyncs) : "without effect";
   const story = `${cause} at the ${victim === leader ? "leader" : "follower"} ${victim.name}, then ${sequel}${second ? ` (${second.cause}) at ${target.name}` : ""}`;
   const told = [...(isWrong ? early : []), ...incidents]
     .filter((each) => each.cause)
@@ -98,6 +100,7 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
 
 console.log(`To repeat: npm run campaign -- incidents --seed ${seed} --trials ${trials} --only ${only}`);
 await site.start();
+void probeDisk("probe", slowSyncs);
 await writeListedKeys((await site.healthy()).leader);
 const counts = { right: 0, unknown: 0, wrong: 0, "without effect": 0 };
 // The causes are drawn without replacement, so that a short run has each of them too.

@@ -30,6 +30,14 @@ test("a stall may be blamed on a second fault only if that was present for most 
   assert.equal(judge([{ ...stall, ms: 5_000 }], applied), "wrong");
 });
 
+test("a disk without a fault may be blamed only while the machine's disk was slow", () => {
+  const applied = [{ cause: "pause", members: ["m1"], at: 0 }];
+  const stall = { time: 5_000, kind: "stall", cause: "disk", member: "m2", sentence: "", ms: 600 };
+  assert.equal(judge([stall], applied, [{ at: 5_100, ms: 400 }]), "unknown");
+  assert.equal(judge([stall], applied, [{ at: 3_000, ms: 400 }]), "wrong");
+  assert.equal(judge([stall], applied, [{ at: 5_100, ms: 150 }]), "wrong");
+});
+
 test("an explanation without a cause is unknown", () => {
   assert.equal(verdictOf(), "unknown");
   assert.equal(verdictOf("election unknown m1", "start"), "unknown");

@@ -25,6 +25,16 @@ export interface Applied {
   readonly at: number;
 }
 
+/** A slow sync of the machine's own disk. */
+export interface SlowSync {
+  readonly at: number;
+  readonly ms: number;
+}
+
+/** How much of a period the slow syncs cover. */
+const coveredMs = (syncs: readonly SlowSync[], from: number, until: number): number =>
+  syncs.reduce((sum, { at, ms }) => sum + Math.max(0, Math.min(at + ms, until) - Math.max(at, from)), 0);
+
 /** A stall is dated from the last sign of life before it. */
 const ONSET_MS = 500;
 /** One stall may span two faults. Its cause must explain 60 % of it, so that cause may have begun within the rest. */
@@ -33,12 +43,17 @@ const UNEXPLAINED_SHARE = 0.4;
 const CLOCK_MS = 200;
 
 /** Right if the first fault is named. One incident that blames anything else than an earlier fault makes the whole explanation wrong. */
-export function judge(incidents: readonly Incident[], applied: readonly Applied[]): Verdict {
+export function judge(
+  incidents: readonly Incident[],
+  applied: readonly Applied[],
+  syncs: readonly SlowSync[] = [],
+): Verdict {
   const told = incidents.flatMap((each) =>
     each.cause ? [each] : each.kind === "stop" ? [{ ...each, cause: "stop" }] : [],
   );
   const isTrue = ({ kind, cause, member, time, ms = 0 }: Incident): boolean =>
     (cause === "unknown" && !member) ||
+    (kind === "stall" && cause === "disk" && coveredMs(syncs, time - CLOCK_MS, time + ms + CLOCK_MS) > ms / 2) ||
     applied.some(
       (fault) =>
         [fault.cause, "unknown"].includes(cause!) &&

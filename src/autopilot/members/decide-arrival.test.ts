@@ -103,6 +103,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["an election", [running(1, { leader: 0n }), running(2, { leader: 0n }), empty(3)], "wait election"],
   ["two of three are empty", [running(1, { leader: 0n }), empty(2), empty(3)], "wait no-quorum!"],
   ["an interrupted founding", [founder, empty(2), empty(3)], "join"],
+  ["the same, and its own URL is silent", [founder, empty(2), silent(3)], "wait no-answer"],
   ["the same, and one is silent", [founder, silent(2), empty(3)], "wait admission"],
   [
     "an election after the founding",
@@ -110,6 +111,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "wait admission",
   ],
   ["etcd lists it under a new ID", [plain(1, neverServed), plain(2, neverServed), empty(3)], "join"],
+  ["the same, without a route to its own URL", [plain(1, neverServed), plain(2, neverServed), silent(3)], "join"],
   ["one etcd knows that the ID has served", [plain(1, neverServed), plain(2), empty(3)], "wait no-autopilot!"],
   ["root is needed", [running(1, { needsRoot: true }), running(2), empty(3)], "wait no-credentials!"],
   [

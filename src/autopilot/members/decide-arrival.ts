@@ -97,7 +97,7 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
       reason: "the leader has added this member as a learner",
     };
   }
-  return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
+  return listsWait(list, others) ?? joinAsListed(facts, others) ?? admissionWait(facts, others);
 }
 
 /** Returns a wait if two histories of the cluster serve: this member could otherwise join the one that a person gives up. */
@@ -194,7 +194,7 @@ function found(self: Self, cluster: RemoteCluster): Arrival {
  * the first election, or no member has autopilot. The ID has promised nothing if there was no election; a member without autopilot only
  * tells whether the ID has ever served, and etcd relies on that, too.
  */
-function joinAsListed(self: Self, others: readonly Answer[]): Arrival | undefined {
+function joinAsListed({ self, answers }: ArrivalFacts, others: readonly Answer[]): Arrival | undefined {
   if (!others.every(hasAnswered)) return undefined;
   if (others.some((answer) => managesMembers(answer) && (runningOf(answer)?.term ?? 0) > 1)) return undefined;
   const isOwn = (member: Member): boolean => isSameMember(member, self);
@@ -202,6 +202,12 @@ function joinAsListed(self: Self, others: readonly Answer[]): Arrival | undefine
   const own = listing.flatMap(({ members }) => members.filter(isOwn));
   if (own.length === 0 || own.some(({ id, clientUrls }) => id !== own[0]!.id || clientUrls.length > 0))
     return undefined;
+  // As in the founding itself, only its own answer shows that no other process has this ID. A cluster with etcd need not offer that route.
+  if (others.every(managesMembers) && !answers.every(hasAnswered))
+    return noAnswerWait(
+      answers.filter((answer) => !hasAnswered(answer)),
+      ". This member must reach its own peer URL before it takes the listed ID",
+    );
   return {
     kind: "join",
     cluster: listing[0]!,

@@ -17,6 +17,7 @@ for (const [seed, fault] of [
   [289788444, "a stall after the former leader's restart"],
   [289788882, "a pause right after the hand-over"],
   [289789248, "a disk that hung after a wait for a processor in a container"],
+  [212733924, "an exit just after it"],
 ] as const) {
   test(`an election is not blamed on ${fault}`, async () => {
     const { wrong, elections } = await runIncidentSeed(seed);

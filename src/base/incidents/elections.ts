@@ -169,8 +169,11 @@ function maybeEnd(
   const [member, onset] = [records.nameOf(id), around(records, silentAt)];
   const later = records.of(id)?.events.filter(({ at }) => at >= onset.at) ?? [];
   const next = later.find((event) => isStartOrEnd(event) || !isWithin(event.at, onset));
-  if (next?.kind === "stop" || next?.kind === "exit")
-    return isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
+  if (next?.kind === "stop" || next?.kind === "exit") {
+    // An election can take less time than the clocks disagree by. Then only a closed port shows that the end came first.
+    const isEarlier = next.at <= election.at || records.hasRefused(id, onset);
+    return isEarlier && isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
+  }
   // With a later term, the member has run again meanwhile, and its record of that is lost.
   if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) return undefined;
   if (records.hasRefused(id, onset)) return reasonOfEnd(member, records.endBefore(id, next));

@@ -202,11 +202,11 @@ function joinAsListed({ self, answers }: ArrivalFacts, others: readonly Answer[]
   const own = listing.flatMap(({ members }) => members.filter(isOwn));
   if (own.length === 0 || own.some(({ id, clientUrls }) => id !== own[0]!.id || clientUrls.length > 0))
     return undefined;
-  // As in the founding itself, only its own answer shows that no other process has this ID. A cluster with etcd need not offer that route.
-  if (others.every(managesMembers) && !answers.every(hasAnswered))
-    return noAnswerWait(
-      answers.filter((answer) => !hasAnswered(answer)),
-      ". This member must reach its own peer URL before it takes the listed ID",
+  // As in the founding itself, its URL must not lead to another process. A cluster with etcd need not offer that route.
+  const silent = answers.filter((answer) => !hasAnswered(answer));
+  if (silent.length > 0 && others.every(managesMembers))
+    return (
+      tlsWait(silent) ?? noAnswerWait(silent, ". This member must reach its own peer URL before it takes the listed ID")
     );
   return {
     kind: "join",

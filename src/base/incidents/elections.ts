@@ -59,12 +59,15 @@ export function reasonOfElection(records: Records, election: Election): Reason {
 
 /** The former leader stalled or ended when the witness ceased to hear it. */
 function maybeFellSilent(records: Records, election: Election): Reason | undefined {
-  const { witness, former, lostAt } = election;
-  // After a stall, a follower reads old heartbeats. Their sender may have stepped down long before.
+  const { witness, former, lostAt, span } = election;
+  // After a stall, a follower reads old heartbeats. If their sender had lost another follower, it may have stepped down long before.
   const hasJustResumed = eventsOf(records.of(witness), "stall").some(
     ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, around(records, lostAt)),
   );
-  if (witness !== former && hasJustResumed) return undefined;
+  const hasLostOther = records
+    .silencesOf(former, span)
+    .some(({ peer, at }) => peer !== witness && at < lostAt - records.electionMs);
+  if (witness !== former && hasJustResumed && hasLostOther) return undefined;
   return (
     maybeStall(records, election, former, EXPLAINED_SHARE, silenceOf(records, election)) ?? maybeEnd(records, election)
   );
@@ -145,12 +148,11 @@ function maybeStall(
     ({ term, at }) => id === former && term >= formerTerm && at >= span.at,
   );
   const [longest] = eventsOf(records.of(id), "stall")
+    .filter(({ isMixed }) => isMixed !== true)
     .filter((stall) => restart === undefined || stall.at < restart.at)
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);
-  // The counters do not show whether the pause or the wait for a processor came first.
-  if (longest?.cause === "pause" && longest.lackedCpu) return undefined;
   return longest && { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
 }
 

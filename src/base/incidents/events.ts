@@ -37,8 +37,9 @@ interface Details {
     ms: number;
     cause: StallCause;
     client?: string | undefined;
-    /** Set if the thread waited for a processor, but `cause` does not say so: a container hides why, or a pause was longer. */
     lackedCpu?: true | undefined;
+    /** Set if the stall may have begun with another cause, which alone lasted long enough for an election. */
+    isMixed?: true | undefined;
   };
   /** This member ran, but heard nothing from its leader or follower. The failure `refused` is set only if the silence began with it. */
   silence: { readonly peer: string; readonly wasLeader: boolean; ms: number; failure?: DialFailure | undefined };

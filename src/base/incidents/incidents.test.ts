@@ -48,16 +48,18 @@ test("the cause is unknown without the former leader's own evidence", () => {
     assert.ok(told(...followers(), record(3, stall("disk", other))).includes(unknown), JSON.stringify(other));
 });
 
-test("an election is not blamed on a pause that a wait for a processor may have preceded", () => {
-  const former = record(3, stall("pause", { ms: 11_000, lackedCpu: true }));
+test("an election is not blamed on a stall that may have begun with another cause", () => {
+  const former = record(3, stall("pause", { ms: 11_000, isMixed: true }));
   assert.deepEqual(told(...followers(), former), ["stall pause m3", "election unknown null"]);
 });
 
 test("a follower that has just resumed does not know when its leader fell silent", () => {
-  const former = record(3, { kind: "stop", at: 50_000 });
+  const stop = { kind: "stop", at: 50_000 };
+  const former = record(3, silence(1, { at: 47_000 }), stop);
   const resumed = (at: number) => record(2, stall("pause", { at: at - 5_000, ms: 5_000 }), ELECTED);
   assert.equal(told(former, resumed(49_900)).at(-1), "election unknown null");
   assert.equal(told(former, resumed(49_000)).at(-1), "election stop m3");
+  assert.equal(told(record(3, stop), resumed(49_900)).at(-1), "election stop m3", "it had kept its quorum");
 });
 
 test("the network is blamed only if both sides ran and heard nothing", () => {

@@ -53,7 +53,7 @@ export function judge(
   );
   const isTrue = ({ kind, cause, member, time, ms = 0 }: Incident): boolean =>
     (cause === "unknown" && !member) ||
-    (kind === "stall" && cause === "disk" && coveredMs(syncs, time - CLOCK_MS, time + ms + CLOCK_MS) > ms / 2) ||
+    (kind === "stall" && cause === "disk" && coveredMs(syncs, time, time + ms) > ms / 2) ||
     applied.some(
       (fault) =>
         [fault.cause, "unknown"].includes(cause!) &&

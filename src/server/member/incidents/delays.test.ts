@@ -75,11 +75,14 @@ for (const [what, cause, ticks] of CASES) {
   });
 }
 
-test("a pause says whether it includes a wait for a processor that could cause an election", () => {
-  const after = (waitedMs: number) =>
-    stallsOf({ gapMs: 11_000, waitedMs, throttledMs: waitedMs }, { continues: 1 }).map((s) => [s.cause, s.lackedCpu]);
-  assert.deepEqual(after(2_500), [["pause", true]]);
-  assert.deepEqual(after(600), [["pause", undefined]]);
+test("a stall is mixed if another cause may have filled its first election timeout", () => {
+  const throttled = (ms: number, gapMs = ms) => ({ gapMs, waitedMs: ms, throttledMs: ms });
+  const paused = (gapMs: number) => ({ gapMs, idleMs: gapMs });
+  const told = (...ticks: Tick[]) => stallsOf(...ticks).map(({ cause, isMixed }) => [cause, isMixed]);
+  assert.deepEqual(told(throttled(2_500, 11_000), { continues: 1 }), [["pause", true]]);
+  assert.deepEqual(told(throttled(600, 11_000), { continues: 1 }), [["pause", undefined]]);
+  assert.deepEqual(told(paused(2_500), throttled(6_000)), [["cpu-limit", true]]);
+  assert.deepEqual(told(paused(8_000), throttled(2_000)), [["pause", undefined]]);
 });
 
 test("short delays are no stalls, however often the disk causes them", () => {

@@ -14,8 +14,9 @@ export interface Delay {
   readonly ms: number;
   /** `client` only says that the thread was working. */
   readonly cause: StallCause;
-  /** See the event `stall`. */
+  /** Set if the thread waited for a processor, and a hidden CPU limit may be the cause as well as other programs. */
   readonly lackedCpu?: true;
+  readonly isMixed?: true;
   readonly isOver: boolean;
 }
 
@@ -31,6 +32,8 @@ const DELAY_MS_MAX = 60_000;
 const CAUSE_SHARE = 0.6;
 /** The longest time for which one page is taken to have been waited for. */
 const FAULT_MS_MAX = 10;
+/** The causes whose counters are exact. The shares of the others are estimates, and overlap. */
+const EXACT_CAUSES = ["cpu-limit", "cpu-busy", "pause"] as const;
 
 type Shares = Record<StallCause, number>;
 type Sample = ThreadTimes & HostPressure & { readonly at: number };
@@ -40,6 +43,8 @@ interface Open {
   readonly shares: Shares;
   /** For the counters that are updated a turn late. */
   readonly before: Sample;
+  /** The shares at the tick at which the delay had become long enough for an election. */
+  onset?: Shares;
   until: number;
   lateMs: number;
   diskWaitMsMax: number;
@@ -49,7 +54,7 @@ interface Open {
 export class Delays {
   readonly #counters: ThreadCounters;
   readonly #tickMs: number;
-  readonly #stallMs: number;
+  readonly #electionMs: number;
   readonly #ownsProcess: boolean;
   #tickedAt: number;
   #sample: Sample;
@@ -68,7 +73,7 @@ export class Delays {
   ) {
     this.#counters = counters;
     this.#tickMs = heartbeatMs;
-    this.#stallMs = electionMs / 2;
+    this.#electionMs = electionMs;
     this.#ownsProcess = ownsProcess;
     this.#tickedAt = now;
     this.#sample = { ...counters.times(), ...counters.pressure(), at: now };
@@ -92,6 +97,7 @@ export class Delays {
       const lostMs = lateMs > 0 ? lateMs : gapMs;
       const open = (this.#open ??= openedAt(now - lostMs, before));
       addShares(open.shares, lostMs, { isLate: lateMs > 0, ownsProcess: this.#ownsProcess }, before, this.#sample);
+      if (now - open.since >= this.#electionMs) open.onset ??= { ...open.shares };
       open.until = now;
       open.calmTicks = 0;
       open.lateMs += lateMs;
@@ -100,10 +106,10 @@ export class Delays {
     return this.#open && this.#maybeDelay(this.#open);
   }
 
-  #maybeDelay({ since, until, shares, before, lateMs, diskWaitMsMax, calmTicks }: Open): Delay | undefined {
+  #maybeDelay({ since, until, shares, onset, before, lateMs, diskWaitMsMax, calmTicks }: Open): Delay | undefined {
     const isOver = calmTicks >= CALM_TICKS || until - since >= DELAY_MS_MAX;
     if (isOver) this.#open = undefined;
-    if (Math.max(lateMs, diskWaitMsMax) < this.#stallMs) return undefined;
+    if (Math.max(lateMs, diskWaitMsMax) < this.#electionMs / 2) return undefined;
     const all = { ...shares };
     const move = (from: StallCause, to: StallCause, ms: number): void => {
       all[to] += Math.min(shares[from], ms);
@@ -114,9 +120,9 @@ export class Delays {
       for (const blocked of ["unknown", "swap", "disk"] as const) move(blocked, "pause", lateMs);
     const totalMs = STALL_CAUSES.reduce((sum, cause) => sum + all[cause], 0);
     const cause = STALL_CAUSES.find((each) => all[each] >= CAUSE_SHARE * totalMs) ?? "unknown";
-    const delay = { since, ms: until - since, cause, isOver };
-    if (cause === "pause" && all["cpu-limit"] + all["cpu-busy"] >= 2 * this.#stallMs)
-      return { ...delay, lackedCpu: true };
+    const isMixed =
+      cause !== "unknown" && EXACT_CAUSES.some((each) => each !== cause && (onset?.[each] ?? 0) >= this.#electionMs);
+    const delay = { since, ms: until - since, cause, isOver, ...(isMixed && { isMixed }) };
     return cause === "cpu-busy" && this.#counters.hidesLimits ? { ...delay, cause: "unknown", lackedCpu: true } : delay;
   }
 

@@ -38,5 +38,6 @@ test("a stall keeps its beginning if the member is throttled while it measures i
     cause: "cpu-limit",
     client: undefined,
     lackedCpu: undefined,
+    isMixed: undefined,
   });
 });

@@ -165,12 +165,12 @@ export class Recorder {
     };
   }
 
-  #onDelay({ since, ms, cause: measured, lackedCpu, isOver }: Delay, now: number): void {
+  #onDelay({ since, ms, cause: measured, lackedCpu, isMixed, isOver }: Delay, now: number): void {
     const { clock } = this.#d;
     const client = measured === "client" ? this.#recording.maybeBusiestClient(now - since) : undefined;
     const cause = measured === "client" && client === undefined ? "unknown" : measured;
     const last = this.#stall;
-    const isSame = cause === last?.cause && (cause !== "unknown" || lackedCpu === last.lackedCpu);
+    const isSame = cause === last?.cause && lackedCpu === last.lackedCpu;
     if (last === undefined) this.#toldMs = 0;
     else if (this.#isSettled && Math.round(ms) > this.#toldMs + last.ms && !isSame) {
       // When the cause changes during a delay, a new stall begins.
@@ -181,7 +181,13 @@ export class Recorder {
     // A throttled member may have lost seconds since the tick began.
     const at = Math.round(clock.wallNow() - (clock.now() - since) + this.#toldMs);
     const stall = (this.#stall ??= { kind: "stall", at, term: this.#calmTerm, ms, cause });
-    Object.assign(stall, { ms: Math.round(ms) - this.#toldMs, cause, lackedCpu, client: client && limited(client) });
+    Object.assign(stall, {
+      ms: Math.round(ms) - this.#toldMs,
+      cause,
+      lackedCpu,
+      isMixed,
+      client: client && limited(client),
+    });
     if (stall !== last) this.#recording.events.add(stall);
     if (!isOver) return;
     this.#stall = undefined;

@@ -56,9 +56,7 @@ function slownessOf({ state: { disk } }: Answering): string[] {
 /** Whether a lasting lack of CPU time explains the slow syncs: Walnut sees the end of a sync only when its thread runs again. */
 function lacksCpu(cluster: ClusterView, member: Answering): boolean {
   const stalls = recentStalls(cluster, member);
-  const ofCpu = stalls.filter(({ cause, lackedCpu }) =>
-    cause === "unknown" ? lackedCpu : cause === "cpu-limit" || cause === "cpu-busy",
-  );
+  const ofCpu = stalls.filter(({ cause, lackedCpu }) => lackedCpu ?? (cause === "cpu-limit" || cause === "cpu-busy"));
   const diskMs = totalMs(stalls.filter(({ cause }) => cause === "disk"));
   const { load } = member.state;
   const isLasting = ofCpu.length > 2 || (isKnown(load) && (load.recent?.laggingMinutes ?? 0) > 1);

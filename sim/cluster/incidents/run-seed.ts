@@ -11,6 +11,8 @@ import { LOOK_MS, Site } from "./site.js";
 const EFFECT_MS_MAX = 4000;
 /** A recorded stall may begin this long before its fault: it includes an earlier delay of up to half an election timeout and two ticks. */
 const ONSET_MS = 700;
+/** One stall may span two faults. Its cause must explain 60 % of it, so that cause may have begun within the rest. */
+const UNEXPLAINED_SHARE = 0.4;
 
 export interface Graded {
   readonly elections: number;
@@ -49,11 +51,16 @@ export async function runIncidentSeed(seed: number): Promise<Graded> {
 function grade(site: Site): Omit<Graded, "story"> {
   const records = site.records().map((record) => byClock(record, site.scheduler.now));
   const elections = electionsOf(new Records(records));
-  const isTrue = ({ kind, cause, member, time }: Incident): boolean => {
+  const isTrue = ({ kind, cause, member, time, ms = 0 }: Incident): boolean => {
     const deeds = site.deeds.filter((deed) => deed.cause === cause && deed.members.includes(member!));
     if (kind === "start") return deeds.some(({ from }) => from < time); // a hung disk can delay the start, or lose its record
-    if (kind !== "election")
-      return deeds.some(({ from, until }) => from <= time + ONSET_MS && until >= time - ONSET_MS);
+    if (kind !== "election") {
+      const followsOther = site.deeds.some(
+        ({ members, from }) => members[0] === member && Math.abs(from - time) <= ONSET_MS,
+      );
+      const latest = time + ONSET_MS + (followsOther ? UNEXPLAINED_SHARE * ms : 0);
+      return deeds.some(({ from, until }) => from <= latest && until >= time - ONSET_MS);
+    }
     // The cause must have begun while the former leader still had its majority.
     const { formerTerm } = elections.find(({ at }) => at === time)!;
     const ledUntil = site.ledUntil.get(formerTerm) ?? time;

@@ -40,3 +40,24 @@ test("a promotion that no leader answers ends with the request timeout", async (
     await rejected;
   }
 });
+
+test("a leader that stops asks for no transfer once raft has deposed it", async () => {
+  for (const [role, expected] of [
+    ["leader", 2n],
+    ["follower", 1n],
+  ] as const) {
+    const leadership = { leader: 1n };
+    const dependencies = {
+      clock: new SimClock(),
+      log: { info: () => undefined },
+      leadership,
+      node: { basicStatus: () => ({ role }), transferLeader: (to: bigint) => (leadership.leader = to) },
+      loop: { schedule: () => undefined },
+      membership: { members: () => [{ id: 1n }, { id: 2n }] },
+      links: { view: () => ({ localId: 1n, members: [{ id: 1n }, { id: 2n }], activeSince: () => 0 }) },
+      handover: { hasStalled: () => false },
+    };
+    await new ClusterRequests(dependencies as unknown as ClusterRequestsDependencies).resign();
+    assert.equal(leadership.leader, expected, role);
+  }
+});

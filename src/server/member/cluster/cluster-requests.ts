@@ -247,6 +247,8 @@ export class ClusterRequests {
     try {
       // The others may be stopping, too: whoever has disconnected will not take over.
       for (let attempts = this.#d.membership.members().length; attempts > 0; attempts--) {
+        // Raft knows of a new leader before `leadership` does, and would forward the request to it.
+        if (this.#d.node.basicStatus().role !== "leader") return;
         const view = this.#d.links.view();
         const sound = view.members.filter(({ id }) => !this.#d.handover.hasStalled(id));
         const target = longestConnected({ ...view, members: sound }) ?? longestConnected(view);

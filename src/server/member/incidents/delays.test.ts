@@ -81,6 +81,8 @@ test("a stall is mixed if another cause may have filled its first election timeo
   const told = (...ticks: Tick[]) => stallsOf(...ticks).map(({ cause, isMixed }) => [cause, isMixed]);
   assert.deepEqual(told(throttled(2_500, 11_000), { continues: 1 }), [["pause", true]]);
   assert.deepEqual(told(throttled(600, 11_000), { continues: 1 }), [["pause", undefined]]);
+  assert.deepEqual(told({ gapMs: 11_000, majorFaults: 300 }, { continues: 1 }), [["pause", true]]);
+  assert.deepEqual(told({ gapMs: 11_000, ranMs: 2_000 }, { continues: 1 }), [["pause", true]]);
   assert.deepEqual(told(paused(2_500), throttled(6_000)), [["cpu-limit", true]]);
   assert.deepEqual(told(paused(8_000), throttled(2_000)), [["pause", undefined]]);
 });

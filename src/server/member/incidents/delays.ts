@@ -34,6 +34,8 @@ const CAUSE_SHARE = 0.6;
 const FAULT_MS_MAX = 10;
 /** The causes whose counters are exact. The shares of the others are estimates, and overlap. */
 const EXACT_CAUSES = ["cpu-limit", "cpu-busy", "pause"] as const;
+/** A paused process neither works nor loads pages, so these did not happen during a pause either. */
+const BESIDE_PAUSE = [...EXACT_CAUSES, "swap", "client"] as const;
 
 type Shares = Record<StallCause, number>;
 type Sample = ThreadTimes & HostPressure & { readonly at: number };
@@ -120,8 +122,9 @@ export class Delays {
       for (const blocked of ["unknown", "swap", "disk"] as const) move(blocked, "pause", lateMs);
     const totalMs = STALL_CAUSES.reduce((sum, cause) => sum + all[cause], 0);
     const cause = STALL_CAUSES.find((each) => all[each] >= CAUSE_SHARE * totalMs) ?? "unknown";
+    const rivals = cause === "pause" ? BESIDE_PAUSE : EXACT_CAUSES;
     const isMixed =
-      cause !== "unknown" && EXACT_CAUSES.some((each) => each !== cause && (onset?.[each] ?? 0) >= this.#electionMs);
+      cause !== "unknown" && rivals.some((each) => each !== cause && (onset?.[each] ?? 0) >= this.#electionMs);
     const delay = { since, ms: until - since, cause, isOver, ...(isMixed && { isMixed }) };
     return cause === "cpu-busy" && this.#counters.hidesLimits ? { ...delay, cause: "unknown", lackedCpu: true } : delay;
   }

@@ -26,8 +26,6 @@ export interface Row extends Revision {
   readonly trust: Trust;
   /** Index of the log entry that made it, where that is known. */
   readonly entry?: number;
-  /** Whether another leaf of the damaged file shows that a compaction has removed it, although not which one. */
-  readonly isRemoved?: boolean;
 }
 
 /** The revisions `[from, to)`. */

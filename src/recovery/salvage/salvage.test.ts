@@ -119,27 +119,6 @@ test("a transaction that has lost two leaves is better than the previous one wit
   assert.deepEqual([loss!.revisions.length, loss!.keys], [2, []]);
 });
 
-test("without the newest root page, a deleted key stays away if a leaf shows that its row was compacted", async () => {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  const { writes } = running.member;
-  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/074")));
-  const puts = Array.from({ length: 30 }, (_, i) => writes.put(putRequest(name("old", 2 * i), "again")));
-  const { revision } = (await timePassesUntil(running, Promise.all(puts))).at(-1)!.header!;
-  await timePassesUntil(running, writes.compact({ revision, physical: true }));
-  const before = Buffer.from(running.disk.readAll(DB));
-  await fill(running, "last", 1);
-  await running.clock.run(200);
-  const disk = running.disk.copy();
-  await stopMember(running);
-  zeroPages(disk, (page, id) => id > 1 && !page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)));
-  zeroPages(disk, (page) => page[8] === PageKind.branch);
-  zeroPages(disk, (page) => page.includes("old/074") && page.includes("again")); // the deletion
-  const report = await salvageDb(disk, { log: undefined });
-  const { keys } = await serve(disk);
-  assert.deepEqual([keys.has("old/073"), keys.has("old/074"), keys.has("old/075")], [true, false, true]);
-  assert.deepEqual(keysWith(report, "lost"), ["old/074"]);
-});
-
 /** The last transaction has written `logged` keys and then `last/000`, which the log lacks. It has lost those of its pages that `matches`. */
 async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): Promise<SimDisk> {
   const running = await startMember(machineOf((await aged()).disk), {

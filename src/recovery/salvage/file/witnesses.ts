@@ -134,20 +134,17 @@ export function* mergeWitnesses(gap: Stretch, witnesses: readonly Witness[], com
     }
     if (head === END) break;
     const copies: Row[] = [];
-    const lacking: Witness[] = [];
+    let isDenied = false;
     for (const { witness: each, rows } of active) {
       if (rows.length > 0 && !isBefore(head, rows.at(-1)!)) copies.push(rows.pop()!);
-      else if (contains(each, head)) lacking.push(each);
+      else isDenied ||= each.covers && contains(each, head);
     }
-    const isDenied = lacking.some(({ covers }) => covers);
     if (isDenied && head.main <= compacted) continue;
     if (isBefore(covered, head)) yield { isHole: true, from: covered, to: { main: head.main, sub: head.sub } };
     covered = laterOf(covered, after(head));
     const [best] = copies.sort((a, b) => TRUST_ORDER.indexOf(a.trust) - TRUST_ORDER.indexOf(b.trust)) as [Row];
     const isDisputed = isDenied || copies.some(({ stored }) => !equalBytes(stored, best.stored));
-    // A donor may be far ahead, and may have removed a row that the entries after this state still need.
-    const isRemoved = lacking.some(({ trust }) => trust !== "vouched");
-    yield { ...best, trust: isDisputed ? "remnant" : best.main > compacted ? "certain" : best.trust, isRemoved };
+    yield { ...best, trust: isDisputed ? "remnant" : best.main > compacted ? "certain" : best.trust };
   }
   if (isBefore(covered, gap.to)) yield { isHole: true, from: covered, to: gap.to };
 }

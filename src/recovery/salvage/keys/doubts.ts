@@ -121,14 +121,10 @@ export class Doubts {
     ledger.doubts.clear();
   }
 
-  #carryOut(decision: Decision, slot: number, { main, isRemoved }: Doubt): void {
+  #carryOut(decision: Decision, slot: number, { main }: Doubt): void {
     const ledger = this.#ledger;
     const key = latin1FromBytes(ledger.index.keyOf(slot));
-    if (decision === "revived" && isRemoved) {
-      // A compaction never removes the last value of a key.
-      ledger.drop(slot);
-      ledger.name(key, "lost");
-    } else if (decision === "drop" || decision === "lose") ledger.drop(slot);
+    if (decision === "drop" || decision === "lose") ledger.drop(slot);
     else if (decision !== "keep") ledger.name(key, decision);
     if (decision === "lose" && ledger.hasLostSince(main)) ledger.name(key, "lost");
   }

@@ -20,7 +20,6 @@ import type { Row, Trust } from "../row.js";
 export interface Doubt extends Revision {
   readonly trust: Exclude<Trust, "stored" | "certain">;
   readonly entry: number | undefined;
-  readonly isRemoved: boolean;
   /** CRC-32C of the value. */
   readonly checksum: number;
 }
@@ -77,7 +76,6 @@ export class Ledger {
       sub,
       trust: row.trust,
       entry: row.entry,
-      isRemoved: row.isRemoved === true,
       checksum: crc32c(0, decodeKeyValue(stored).value),
     });
   }

@@ -143,7 +143,9 @@ export class HoleFiller {
       const row = newest.get(key);
       const isKnown = row !== undefined && makerOf(row)(put);
       const isReplaced = sure.last.get(key) === "put" && row?.isDeletion !== true;
-      const isCertain = slot !== NO_ROW && !ledger.doubts.has(slot) && !isReplaced;
+      // A deletion from before the compaction is from an old copy or the log: the hole may have created the key again.
+      const hasRow = high > this.#state.finished ? slot !== NO_ROW : ledger.exists(slot);
+      const isCertain = hasRow && !ledger.doubts.has(slot) && !isReplaced;
       if (isCertain || isKnown || !isLast) {
         if (mayHide && slot !== NO_ROW) ledger.suspect(key, high);
       } else if (free === undefined || put.ignoreValue) ledger.suspect(key, high);

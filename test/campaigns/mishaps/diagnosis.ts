@@ -17,7 +17,11 @@ export interface DoctorReport {
   readonly code: string | null;
   readonly verdict: string;
   readonly lost: { readonly entries: Range | null; readonly reason: string } | null;
-  readonly salvage: { readonly index: number; readonly loss: SalvageLoss | null } | null;
+  readonly salvage: {
+    readonly index: number;
+    readonly damage: readonly { readonly page: number }[];
+    readonly loss: SalvageLoss | null;
+  } | null;
   readonly waysOut: readonly WayOut[];
 }
 

@@ -9,7 +9,7 @@ import { diagnose, type Diagnosis, type DoctorReport, type WayOut } from "./diag
 import { evidenceIn, type Evidence } from "./evidence.js";
 import { copyTree, listing } from "./files.js";
 import { errorsAboutOthers, errorsOfLoss, errorsOfVerdict, faultsOf, revisionsAt } from "./judge.js";
-import { describeLoss, isLess, lossOf, type Loss } from "./loss.js";
+import { describeLoss, isLess, lossOf, withoutRevived, type Loss } from "./loss.js";
 import { otherWays } from "./other-ways.js";
 import { errorsOfSalvage } from "./salvage.js";
 import type { CommandShell } from "./shell.js";
@@ -221,23 +221,24 @@ export class Examination {
     const subject = this.#subject;
     if (first?.exactAt === subject.origin.history.revisions.at(-1)!.revision) return; // nothing is less
     if (subject.isUnchecked && report.db.state === "ok") return;
-    const compare = (name: string, outcome: Outcome): void => {
+    const compare = (name: string, outcome: Outcome, mayReviveFewer = false): void => {
       if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
       const loss = this.#lossOf(outcome);
       if (loss === undefined || !isLess(loss, first)) return;
+      if (mayReviveFewer && !isLess(withoutRevived(loss), first && withoutRevived(first))) return;
       if (this.#unranked.some((printed) => isDeepStrictEqual(printed, loss))) return;
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };
     compare("a start", plainStart);
     this.#restore();
-    for (const { name, commands } of otherWays(subject, report)) {
+    for (const { name, commands, mayReviveFewer } of otherWays(subject, report)) {
       this.#restore();
       this.ways.push("not printed");
       const { error } = await this.#shell.run(commands, subject.folder);
       if (error !== undefined) continue;
       if (subject.isOwned) chownTree(subject.folder);
-      compare(name, await this.#start());
+      compare(name, await this.#start(), mayReviveFewer);
     }
   }
 }

@@ -54,6 +54,11 @@ export function isLess(a: Loss, b: Loss | undefined): boolean {
   return a.exactAt !== undefined && b.exactAt !== undefined ? a.exactAt > b.exactAt : a.wrong.length < b.wrong.length;
 }
 
+/** The same loss without the keys that are back from their deletion. */
+export function withoutRevived(loss: Loss): Loss {
+  return { ...loss, wrong: loss.wrong.filter(({ how }) => how !== "back from deletion") };
+}
+
 /** For example `3 keys: key/1 missing (revision 7), …`. */
 export function describeKeys(wrong: readonly WrongKey[]): string {
   const first = wrong.slice(0, 3).map(({ key, how, revision }) => `${key} ${how} (revision ${revision})`);

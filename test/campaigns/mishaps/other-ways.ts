@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { shellWord } from "../../../src/base/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
 import type { Case } from "./case.js";
-import { PAGE_BYTES } from "./damage/pages.js";
+import { lastRootIn, PAGE_BYTES } from "./damage/pages.js";
 import { databaseAt } from "./damage/scene.js";
 import type { DoctorReport } from "./diagnosis.js";
 
@@ -12,6 +12,8 @@ import type { DoctorReport } from "./diagnosis.js";
 export interface OtherWay {
   readonly name: string;
   readonly commands: readonly string[];
+  /** Whether it may bring back fewer deleted keys than the first way, which must list them in any case. */
+  readonly mayReviveFewer?: boolean;
 }
 
 const line = (...words: readonly string[]): string => words.map(shellWord).join(" ");
@@ -32,7 +34,7 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
         ...restore(subject, recovered),
       ],
     }));
-  const ways = [{ name: "--fix --accept-loss", commands: [fix] }, ...recover("recover")];
+  const ways: OtherWay[] = [{ name: "--fix --accept-loss", commands: [fix] }, ...recover("recover")];
   if (backup !== undefined) ways.push(...recover("recover --base", "--base", backup));
   if (!existsSync(db)) return ways;
   ways.push({ name: "restore of db", commands: restore(subject, db) });
@@ -51,9 +53,13 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
     subject.happened.some(({ description }) => description.startsWith("branch page"))
   )
     return ways;
+  // Without the last root, a leaf that lacks a row may be from a later compaction, and to drop the key would lose the writes that depend on it.
+  // An erased meta page only hides that risk from the salvage.
+  const root = report.salvage && lastRootIn(db);
+  const mayReviveFewer = report.salvage?.damage.some(({ page }) => page === root) ?? false;
   for (const page of [0, 1]) {
     const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${page}`, "count=1", "conv=notrunc");
-    ways.push({ name: `--fix without meta page ${page}`, commands: [erase, fix] });
+    ways.push({ name: `--fix without meta page ${page}`, commands: [erase, fix], mayReviveFewer });
   }
   return ways;
 }

@@ -40,6 +40,13 @@ export function transactionsOf(path: string): { readonly last: Transaction; read
   return { last: transactionAt(file, newer), before: transactionAt(file, newer === 0 ? 1 : 0) };
 }
 
+/** The page with the list of buckets of the last transaction. The file may be damaged. */
+export function lastRootIn(path: string): number | undefined {
+  const file = readFileSync(path);
+  const newer = newerMetaPage(file);
+  return newer === undefined ? undefined : Number(file.readBigUInt64LE(newer * PAGE_BYTES + META.root));
+}
+
 /** The revision of the last row in the bucket `key`. */
 export function lastRevisionIn(path: string): number {
   const file = readFileSync(path);

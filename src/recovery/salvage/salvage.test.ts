@@ -17,7 +17,6 @@ import {
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
 import { decodeMeta, PageKind } from "../../storage/bolt/format.js";
-import { tombstoneBytes } from "../../storage/mvcc/index.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
 import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
 import { DB, OPTIONS, randomOrigin, serve, type Served } from "./testing/origin.js";
@@ -239,7 +238,7 @@ test("writes that cannot have failed are kept when their revisions cannot be wor
   assert.ok(keysWith(report, "unverified").includes("old/090"));
 });
 
-test("a key that was deleted and created again before the compaction is found in the log", async () => {
+test("a key that was deleted and created again before the compaction is listed if its leaf is lost", async () => {
   const running = await startMember(machineOf((await aged()).disk), OPTIONS);
   const { writes, maintenance } = running.member;
   await fill(running, "first", 30);
@@ -255,38 +254,7 @@ test("a key that was deleted and created again before the compaction is found in
   const { disk } = running;
   await purgeLog(disk, 0.01);
   for (const text of ["first/029", "second/000", "again"]) zeroPages(disk, having(text));
-  const report = await salvageDb(disk);
-  assert.equal((await serve(disk)).keys.get("old/050")?.value, "again");
-  assert.ok(keysWith(report, "unverified").includes("old/050"));
-});
-
-test("a wrong revision of a deletion in a free page hides no keys", async () => {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  const { writes } = running.member;
-  const deleted = (await timePassesUntil(running, writes.deleteRange(deleteRequest("old/050")))).header!.revision;
-  await running.clock.run(200);
-  const old = Buffer.from(running.disk.readAll(DB));
-  await fill(running, "later", 60);
-  await timePassesUntil(running, writes.compact({ revision: deleted + 60, physical: true }));
-  await running.clock.run(200);
-  const disk = running.disk.copy();
-  await stopMember(running);
-  const served = await serve(disk);
-  const at = old.indexOf(tombstoneBytes(deleted, 0));
-  old.set(tombstoneBytes(deleted + 32, 0), at);
-  // It has no checksum, like the pages of etcd.
-  const leaf = old
-    .subarray(at - (at % PAGE))
-    .subarray(0, PAGE)
-    .fill(0, PAGE - 8);
-  const bytes = Buffer.from(disk.readAll(DB));
-  const free = Math.floor(bytes.indexOf("old/050") / PAGE);
-  leaf.writeBigUInt64LE(BigInt(free));
-  bytes.set(leaf, free * PAGE);
-  disk.writeAll(DB, new Uint8Array(bytes));
-  zeroPages(disk, (page) => page[8] === PageKind.branch);
-  await salvageDb(disk, { log: undefined });
-  assert.deepEqual((await serve(disk)).keys, served.keys);
+  assert.deepEqual(keysWith(await salvageDb(disk), "lost"), ["old/050"]);
 });
 
 test("the revision does not go back when the last leaf is lost", async () => {

@@ -4,7 +4,7 @@ import { ELEMENT_BYTES } from "../../../storage/bolt/format.js";
 import { PageSet } from "../../../storage/bolt/free-list.js";
 import type { Page } from "../../../storage/bolt/page.js";
 import type { DamagedFile } from "../../../storage/bolt/salvage/damaged-file.js";
-import { BUCKETS, isTombstoneKey, mainOf, type Revision } from "../../../storage/mvcc/index.js";
+import { BUCKETS, type Revision } from "../../../storage/mvcc/index.js";
 import { SalvageError } from "../errors.js";
 import type { Pace } from "../pace.js";
 import { after, END, FIRST, hasOnlyRows, isBefore, revisionOf, rowsOf, type Row, type Stretch } from "../row.js";
@@ -21,8 +21,6 @@ export interface Orphan extends Stretch {
   readonly isCurrent?: boolean;
   /** Whether a free list has it: then it is an old copy, and not a leaf below a damaged branch. */
   readonly isFree?: boolean;
-  /** Whether one of its ends may be wrong. */
-  readonly hasLooseEnd: boolean;
 }
 
 /**
@@ -237,20 +235,7 @@ async function scan(
 function orphanOf(page: Page): Orphan {
   let bytes = 0;
   for (let i = 0; i < page.count; i++) bytes += ELEMENT_BYTES + page.keyAt(i).length + page.valueAt(i).length;
-  const last = page.count - 1;
-  const hasLooseEnd = last > 0 && (isLoose(page, 0, 1) || isLoose(page, last, last - 1));
-  return {
-    page: page.id,
-    from: revisionOf(page.keyAt(0)),
-    to: after(revisionOf(page.keyAt(last))),
-    bytes,
-    hasLooseEnd,
-  };
-}
-
-/** A put repeats its revision in its value. That of a deletion is only confirmed by an adjacent one, since etcd's pages have no checksum. */
-function isLoose(page: Page, at: number, neighbour: number): boolean {
-  return isTombstoneKey(page.keyAt(at)) && Math.abs(mainOf(page.keyAt(at)) - mainOf(page.keyAt(neighbour))) > 1;
+  return { page: page.id, from: revisionOf(page.keyAt(0)), to: after(revisionOf(page.keyAt(page.count - 1))), bytes };
 }
 
 function isOfTable(page: Page): boolean {

@@ -44,13 +44,13 @@ export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): 
   const needsCopies = !areOrphansCurrent || !hasAllLeaves(gap, found);
   const own = orphans
     .filter((orphan) => overlaps(orphan, gap) && (needsCopies || orphan.isFree !== true))
-    .map(({ page, from, to, hasLooseEnd, isFree = false, isCurrent = areOrphansCurrent && !isFree }): Witness => ({
+    .map(({ page, from, to, isFree = false, isCurrent = areOrphansCurrent && !isFree }): Witness => ({
       file: state.file,
       page,
       from,
       to,
       trust: isCurrent ? "certain" : "copy",
-      covers: !hasLooseEnd && (!hasTree(state) || (age !== "earlier" && age !== "outdated")),
+      covers: !hasTree(state) || (age !== "earlier" && age !== "outdated"),
     }));
   return [...own, ...donors.flatMap((donor) => donorWitnesses(gap, state, donor))]
     .map((witness) => ({ ...witness, from: laterOf(witness.from, gap.from), to: earlierOf(witness.to, gap.to) }))
@@ -111,11 +111,6 @@ export function hasAllLeaves(
 
 const TRUST_ORDER: readonly Trust[] = ["certain", "vouched", "copy"];
 
-/** Of copies that differ, a put is more likely right than a deletion, because its value confirms its revision. */
-function bestFirst(a: Row, b: Row): number {
-  return TRUST_ORDER.indexOf(a.trust) - TRUST_ORDER.indexOf(b.trust) || Number(a.isDeletion) - Number(b.isDeletion);
-}
-
 /**
  * The rows and holes of a gap, in order. Only the leaves that overlap the current revision are in memory.
  *
@@ -147,7 +142,7 @@ export function* mergeWitnesses(gap: Stretch, witnesses: readonly Witness[], com
     if (isDenied && head.main <= compacted) continue;
     if (isBefore(covered, head)) yield { isHole: true, from: covered, to: { main: head.main, sub: head.sub } };
     covered = laterOf(covered, after(head));
-    const [best] = copies.sort(bestFirst) as [Row];
+    const [best] = copies.sort((a, b) => TRUST_ORDER.indexOf(a.trust) - TRUST_ORDER.indexOf(b.trust)) as [Row];
     const isDisputed = isDenied || copies.some(({ stored }) => !equalBytes(stored, best.stored));
     yield { ...best, trust: isDisputed ? "remnant" : best.main > compacted ? "certain" : best.trust };
   }

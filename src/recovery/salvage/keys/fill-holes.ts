@@ -143,11 +143,11 @@ export class HoleFiller {
       const row = newest.get(key);
       const isKnown = row !== undefined && makerOf(row)(put);
       const isReplaced = sure.last.get(key) === "put" && row?.isDeletion !== true;
-      // A deletion from before the compaction is from an old copy or the log: the hole may have created the key again.
-      const hasRow = high > this.#state.finished ? slot !== NO_ROW : ledger.exists(slot);
-      const isCertain = hasRow && !ledger.doubts.has(slot) && !isReplaced;
+      const isCertain = slot !== NO_ROW && !ledger.doubts.has(slot) && !isReplaced;
       if (isCertain || isKnown || !isLast) {
-        if (mayHide && slot !== NO_ROW) ledger.suspect(key, high);
+        // A compaction may have removed a deletion that is known, and left the put that created the key again.
+        const mayBeCreated = span.afterRevision !== undefined && !ledger.exists(slot);
+        if ((mayHide || mayBeCreated) && slot !== NO_ROW) ledger.suspect(key, high);
       } else if (free === undefined || put.ignoreValue) ledger.suspect(key, high);
       else {
         const { main } = free;

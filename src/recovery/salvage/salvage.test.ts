@@ -17,6 +17,8 @@ import {
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
 import { decodeMeta, PageKind } from "../../storage/bolt/format.js";
+import { META_KEYS } from "../../storage/data-directory/index.js";
+import { revisionBytes } from "../../storage/mvcc/index.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
 import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
 import { DB, OPTIONS, randomOrigin, serve, type Served } from "./testing/origin.js";
@@ -255,6 +257,38 @@ test("a key that was deleted and created again before the compaction is listed i
   await purgeLog(disk, 0.01);
   for (const text of ["first/029", "second/000", "again"]) zeroPages(disk, having(text));
   assert.deepEqual(keysWith(await salvageDb(disk), "lost"), ["old/050"]);
+});
+
+test("after a crash during a compaction, no deleted key comes back unlisted", async () => {
+  for (const rangeEnd of ["", "old/051"]) {
+    const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+    await fill(running, "first", 30);
+    const deletion = deleteRequest("old/050", { rangeEnd: bytesOf(rangeEnd) });
+    await timePassesUntil(running, running.member.writes.deleteRange(deletion));
+    await fill(running, "second", 30);
+    await timePassesUntil(running, running.member.maintenance.defragment());
+    await stopMember(running);
+    const served = await serve(running.disk);
+    await onDb(running.disk, (table) =>
+      table.put("meta", META_KEYS.scheduledCompaction, revisionBytes(served.revision, 0)),
+    );
+    const other = await startMember(machineOf(running.disk.copy()), OPTIONS);
+    await other.clock.run(1000); // it finishes the compaction
+    await stopMember(other);
+    running.disk.writeAll("/other.db", other.disk.readAll(DB));
+    await purgeLog(running.disk, 0.01);
+    zeroPages(
+      running.disk,
+      (page) => page.includes("old/050") && !page.includes("old/04") && !page.includes("old/051"),
+    );
+    for (const options of [{}, { log: undefined, sources: ["/other.db"] }]) {
+      const disk = running.disk.copy();
+      const report = await salvageDb(disk, options);
+      assert.equal(report.damage.length, 1);
+      const isListed = report.loss !== null && keysWith(report, "stale").includes("old/050");
+      assert.equal((await serve(disk)).keys.has("old/050"), isListed, JSON.stringify({ rangeEnd, options }));
+    }
+  }
 });
 
 test("the revision does not go back when the last leaf is lost", async () => {

@@ -4,7 +4,7 @@ import type { SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes } from "../../storage/mvcc/index.js";
 import { KnownRows } from "./file/known-rows.js";
-import { pageOf, unfinishedOf, type State } from "./file/state.js";
+import { pageOf, type State } from "./file/state.js";
 import type { Survey } from "./file/survey.js";
 import { Doubts } from "./keys/doubts.js";
 import { HoleFiller } from "./keys/fill-holes.js";
@@ -85,7 +85,6 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
     mayBeRejected,
     hasLease: (id) => tables.hasLease(id),
     compacted: state.scheduled,
-    unfinished: unfinishedOf(state),
   });
   await filler.run(spans, pace);
   const { ledger } = filler;

@@ -195,13 +195,6 @@ export function hasTree({ scheduled }: State): boolean {
   return scheduled !== Infinity;
 }
 
-/** The revisions of a compaction that has begun but not ended. */
-export function unfinishedOf(state: State): Stretch | undefined {
-  const { finished, scheduled } = state;
-  if (!hasTree(state) || finished === scheduled) return undefined;
-  return { from: { main: finished + 1, sub: 0 }, to: { main: scheduled + 1, sub: 0 } };
-}
-
 /** The page of a leaf, which is lent. */
 export function pageOf(file: DamagedFile, { page }: Pick<Leaf, "page">): Page {
   return typeof page === "number" ? file.lendAgain(page) : page;

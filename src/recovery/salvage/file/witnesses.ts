@@ -21,7 +21,7 @@ import {
   type Stretch,
   type Trust,
 } from "../row.js";
-import { hasTree, leavesUpTo, pageOf, unfinishedOf, type Gap, type Leaf, type State } from "./state.js";
+import { hasTree, leavesUpTo, pageOf, type Gap, type Leaf, type State } from "./state.js";
 import type { Survey } from "./survey.js";
 
 /** The rows of one leaf within a stretch. */
@@ -52,26 +52,10 @@ export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): 
       trust: isCurrent ? "certain" : "copy",
       covers: !hasTree(state) || (age !== "earlier" && age !== "outdated"),
     }));
-  const donated = donors.flatMap((donor) => {
-    const witnesses = donorWitnesses(gap, state, donor);
-    const isBehind = donor.file === state.file || donor.scheduled <= state.finished;
-    return isBehind ? witnesses : aroundUnfinished(state, witnesses);
-  });
-  return [...aroundUnfinished(state, own), ...donated]
+  return [...own, ...donors.flatMap((donor) => donorWitnesses(gap, state, donor))]
     .map((witness) => ({ ...witness, from: laterOf(witness.from, gap.from), to: earlierOf(witness.to, gap.to) }))
     .filter(({ from, to }) => isBefore(from, to))
     .sort((a, b) => compareRevisions(a.from, b.from));
-}
-
-/** A leaf that has seen more of an unfinished compaction lacks deletions whose puts the state still has. So it does not cover their revisions. */
-function aroundUnfinished(state: State, witnesses: readonly Witness[]): readonly Witness[] {
-  const unfinished = unfinishedOf(state);
-  if (unfinished === undefined) return witnesses;
-  return witnesses.flatMap((each) => [
-    { ...each, to: earlierOf(each.to, unfinished.from) },
-    { ...each, from: laterOf(each.from, unfinished.from), to: earlierOf(each.to, unfinished.to), covers: false },
-    { ...each, from: laterOf(each.from, unfinished.to) },
-  ]);
 }
 
 function overlaps(a: Stretch, b: Stretch): boolean {

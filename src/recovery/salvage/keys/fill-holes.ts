@@ -57,6 +57,7 @@ export class HoleFiller {
       if (pace.isDue()) await pace.pause("keys", place.main, this.#state.revision);
     }
     if (at < spans.length) this.#addSpan(spans[at]!, held);
+    this.ledger.end(this.#state.gaps);
   }
 
   #add(row: Row): void {

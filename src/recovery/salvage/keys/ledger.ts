@@ -11,10 +11,10 @@ import type { Revision } from "../../../storage/mvcc/index.js";
 import { KeyIndex, NO_ROW } from "../../../storage/mvcc/key-index.js";
 import { RevisionSet } from "../../../storage/mvcc/revision.js";
 import { MISSING_KEY, UNKNOWN_KEY, type KeyFacts } from "../../inference/index.js";
-import type { Marks } from "../file/state.js";
+import type { Gap, Marks } from "../file/state.js";
 import type { KeysBefore } from "../log/rebuild.js";
 import { FATES, type Fate, type KeyLoss, type LostRevisions } from "../report.js";
-import type { Row, Trust } from "../row.js";
+import { lastMainOf, type Row, type Trust } from "../row.js";
 
 /** The newest row of a key, which may not belong into the new database as it is. */
 export interface Doubt extends Revision {
@@ -48,6 +48,8 @@ export class Ledger {
   #lastLost = 0;
   #lastHiding = 0;
   #lastHidingUnnamed = 0;
+  /** The last revision of an unfinished compaction that has no row, and is not known as lost. */
+  #lastSkipped = 0;
 
   constructor(marks: Marks) {
     this.#marks = marks;
@@ -56,6 +58,7 @@ export class Ledger {
   /** Adds the next row. */
   add(row: Row): void {
     const { main, sub, isDeletion, stored } = row;
+    if (row.trust !== "guessed" && row.trust !== "remnant") this.#skipTo(main);
     this.revision = main;
     if (stored.length === 0) return; // left by a restore that raised the revision
     const pair = this.#pair;
@@ -78,6 +81,22 @@ export class Ledger {
       entry: row.entry,
       checksum: crc32c(0, decodeKeyValue(stored).value),
     });
+  }
+
+  #skipTo(main: number): void {
+    const skipped = Math.min(main - 1, this.#marks.scheduled);
+    if (skipped > Math.max(this.revision, this.#lastLost, this.#marks.finished)) this.#lastSkipped = skipped;
+  }
+
+  /**
+   * Call it after the last row. A compaction removes rows in order. If an unfinished one seems to end in a gap, the gap may have been filled from
+   * a later state, without deletions whose puts are still in the leaves before it.
+   */
+  end(gaps: readonly Gap[]): void {
+    this.#skipTo(Infinity);
+    const skipped = this.#lastSkipped;
+    if (gaps.some((gap) => gap.position > 0 && gap.from.main <= skipped && skipped <= lastMainOf(gap)))
+      this.#lastHidingUnnamed = Math.max(this.#lastHidingUnnamed, skipped);
   }
 
   #isDoubtful(row: Row): row is Row & Pick<Doubt, "trust"> {

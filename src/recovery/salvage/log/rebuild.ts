@@ -20,7 +20,7 @@ import {
   type KeyRange,
   type Truth,
 } from "../../inference/index.js";
-import { contains, lastMainOf, type Row, type Stretch } from "../row.js";
+import { contains, type Row } from "../row.js";
 import { mayWrite, type Logged } from "./requests.js";
 import type { Span } from "./spans.js";
 
@@ -43,8 +43,6 @@ export interface Circumstances {
   readonly hasLease: (id: bigint) => boolean;
   /** Deletions before this revision have no rows any more. */
   readonly compacted: number;
-  /** But those in an unfinished compaction are still needed: the puts before them may not have been removed yet. */
-  readonly unfinished?: Stretch | undefined;
 }
 
 /**
@@ -117,10 +115,7 @@ class Run {
     if ("vague" in first && changes.length === 1) {
       this.hasAssumed = true;
       for (const key of first.vague) this.#changed.set(key, MISSING_KEY);
-      const { compacted, unfinished } = this.#around;
-      const hasIt = (stretch: Stretch): boolean =>
-        stretch.from.main <= this.revision && this.revision <= lastMainOf(stretch);
-      return this.revision < compacted && !(unfinished && hasIt(unfinished) && this.#span.holes.some(hasIt));
+      return this.revision < this.#around.compacted;
     }
     return changes.every((change, sub) => this.#record(change, sub, logged.index));
   }

@@ -136,6 +136,27 @@ test("with a backup in --from, the printed command loses nothing", async () => {
   assert.equal(exportedCount(await run("export filled")), KEYS);
 });
 
+async function follow(commands: readonly string[]): Promise<void> {
+  for (const line of commands) {
+    if (line.startsWith("walnut ")) assert.equal((await run(line.slice("walnut ".length))).code, 0, line);
+    else execSync(line);
+  }
+}
+
+test("without a log and any root page, the first way out ends in a healthy member", async () => {
+  cpSync(join(folder, "data"), join(folder, "bare"), { recursive: true });
+  rmSync(join(folder, "bare/member/wal"), { recursive: true });
+  while (readFileSync(join(folder, `bare/${DB}`)).includes("members_removed"))
+    zeroPageOf("members_removed", `bare/${DB}`);
+  const { waysOut } = JSON.parse((await run("doctor bare --json")).stdout) as {
+    waysOut: { commands: string[]; template?: string[] }[];
+  };
+  const { commands, template = commands } = waysOut[0]!;
+  await follow(template.map((line) => line.replaceAll(/\bNAME\b/g, "a").replaceAll(/\bURLS\b/g, "http://127.0.0.1:1")));
+  assert.match((await run("doctor bare")).stdout, /^Healthy: /m);
+  assert.equal(exportedCount(await run("export bare")), keptCount);
+});
+
 test("a member of a larger cluster is not called healthy alone, and not salvaged in place, but the printed commands make a new cluster", async () => {
   const peers = "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
   await run(
@@ -153,10 +174,7 @@ test("a member of a larger cluster is not called healthy alone, and not salvaged
   const { stdout } = await run("doctor a --fix --accept-loss --json");
   const { done, waysOut } = JSON.parse(stdout) as { done: string[]; waysOut: { action: string; commands: string[] }[] };
   assert.deepEqual([done, waysOut.map(({ action }) => action)], [[], ["replace-member", "salvage-new-cluster"]]);
-  for (const line of waysOut[1]!.commands) {
-    if (line.startsWith("walnut ")) assert.equal((await run(line.slice("walnut ".length))).code, 0, line);
-    else execSync(line);
-  }
+  await follow(waysOut[1]!.commands);
   const alone = await run("doctor a");
   assert.deepEqual([alone.code, /^Healthy: /m.test(alone.stdout)], [0, true]);
   assert.equal(exportedCount(await run("export a")), keptCount);

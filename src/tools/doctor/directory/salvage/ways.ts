@@ -40,6 +40,13 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
   return [newClusterWay(facts, title, { ...salvageLoss(facts, loss, index), loss: rank })];
 }
 
+/** Replaces `--fix` if neither `db` nor a log says which entries the salvage has: no new log could continue it. */
+export function maybeWaysWithoutLog(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] | undefined {
+  const loss = facts.salvage?.report.loss ?? null;
+  if (loss === null || recovery?.from !== "salvage" || recovery.reach > 0) return undefined;
+  return [newClusterWay(facts, "Make a new directory from what is left of db", salvageLoss(facts, loss, 0))];
+}
+
 function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): WayOut {
   const { directory, walDir } = facts;
   const self = ownerOf(facts);

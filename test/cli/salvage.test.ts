@@ -148,10 +148,21 @@ test("without a log and any root page, the first way out ends in a healthy membe
   rmSync(join(folder, "bare/member/wal"), { recursive: true });
   while (readFileSync(join(folder, `bare/${DB}`)).includes("members_removed"))
     zeroPageOf("members_removed", `bare/${DB}`);
-  const { waysOut } = JSON.parse((await run("doctor bare --json")).stdout) as {
-    waysOut: { commands: string[]; template?: string[] }[];
+  const waysOf = async (directory: string) => {
+    const { stdout } = await run(`doctor ${directory} --fix --accept-loss --json`);
+    const { done, waysOut } = JSON.parse(stdout) as {
+      done: string[];
+      waysOut: { action: string; title: string; template: string[] }[];
+    };
+    assert.deepEqual(done, []);
+    return waysOut;
   };
-  const { commands, template = commands } = waysOut[0]!;
+  // Only its snapshot file shows that the member is alone.
+  cpSync(join(folder, `bare/${DB}`), join(folder, `unknown/${DB}`));
+  const [first, ...others] = await waysOf("unknown");
+  assert.equal(first!.action, "replace-member");
+  assert.ok(others.length > 0 && others.every(({ title }) => title.startsWith("Only if no other member is left")));
+  const { template } = (await waysOf("bare"))[0]!;
   await follow(template.map((line) => line.replaceAll(/\bNAME\b/g, "a").replaceAll(/\bURLS\b/g, "http://127.0.0.1:1")));
   assert.match((await run("doctor bare")).stdout, /^Healthy: /m);
   assert.equal(exportedCount(await run("export bare")), keptCount);

@@ -2,6 +2,7 @@
 import type { Examined } from "../../recovery/verdict/clusters.js";
 import { conditionOf } from "../../recovery/verdict/conditions.js";
 import { identityOf } from "../../recovery/verdict/judge.js";
+import { isSalvageUnplaced } from "../../tools/doctor/directory/salvage/ways.js";
 
 /**
  * For a directory that `--fix` has not changed: a sentence, or null if it is healthy.
@@ -31,6 +32,7 @@ function reasonOf({ facts, verdict }: Examined): string | null {
     return "only you can know that the other members are lost for good";
   if (kind === "blocked") return "only the running cluster can clear an alarm";
   if (kind === "repairable") return "the next start repairs the directory";
+  if (isSalvageUnplaced(facts, verdict)) return "no log can continue what is left of db";
   if (recovery !== undefined) return "the repair loses data, or may. Add --accept-loss to repair the directory anyway";
   if (refusal === undefined) return "what is lost is in none of the files";
   if (refusal.code === "DATA_DIR_UNUSABLE") return "db cannot be opened";

@@ -6,6 +6,7 @@ import { conditionOf } from "../../../recovery/verdict/conditions.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { completeRepair, repairDirectory, type RepairOptions } from "../../../recovery/verdict/repair.js";
 import { completeSalvage, installSalvage } from "../../../recovery/verdict/salvage/install.js";
+import { isSalvageUnplaced } from "./salvage/ways.js";
 
 export interface FixOptions extends RepairOptions {
   readonly acceptLoss: boolean;
@@ -60,6 +61,7 @@ async function nextStep(
     return leftovers.map((path) => `Removed ${path}, a temporary file of the server.`);
   }
   if (recovery === undefined || (lost !== null && !options.acceptLoss)) return [];
+  if (isSalvageUnplaced(facts, verdict)) return [];
   if (recovery.from === "salvage") return installSalvage(platform, facts, options.onSalvageProgress);
   return repairDirectory(platform, facts, recovery, options);
 }

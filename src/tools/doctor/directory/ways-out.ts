@@ -16,7 +16,14 @@ import {
   type Verdict,
 } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
-import { fromFlags, laterWritesWays, maybeWaysWithoutLog, newClusterWays, salvageLoss } from "./salvage/ways.js";
+import {
+  fromFlags,
+  isSalvageUnplaced,
+  laterWritesWays,
+  newClusterWays,
+  salvageLoss,
+  unplacedWay,
+} from "./salvage/ways.js";
 import { restoreWays, withBackupWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
@@ -67,12 +74,13 @@ function damageWays(
   // Replacing the wrong member would lose the right content.
   if (conditionOf(conditions, "diverged")?.isDecided === false) return [];
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
-  const repairs =
-    maybeWaysWithoutLog(facts, verdict) ??
-    repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
+  const isUnplaced = isSalvageUnplaced(facts, verdict);
+  const repairs = isUnplaced
+    ? [unplacedWay(facts)]
+    : repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
   const replacements = hasQuorum ? [replaceWay(facts, inferred)] : [];
-  const isInDoubt = verdict.recovery === undefined && areMembersInDoubt(facts);
+  const isInDoubt = isUnplaced ? memberCount === 0 : verdict.recovery === undefined && areMembersInDoubt(facts);
   if (memberCount > 1 && !isInDoubt) {
     const start = kind === "lossy" ? startWays(verdict) : [];
     return [...repairs, ...replacements, ...start, ...newClusterWays(facts, verdict)];

@@ -40,11 +40,15 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
   return [newClusterWay(facts, title, { ...salvageLoss(facts, loss, index), loss: rank })];
 }
 
-/** Replaces `--fix` if neither `db` nor a log says which entries the salvage has: no new log could continue it. */
-export function maybeWaysWithoutLog(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] | undefined {
-  const loss = facts.salvage?.report.loss ?? null;
-  if (loss === null || recovery?.from !== "salvage" || recovery.reach > 0) return undefined;
-  return [newClusterWay(facts, "Make a new directory from what is left of db", salvageLoss(facts, loss, 0))];
+/** Whether neither `db` nor a log says which entries the salvage has. No new log could continue it, so `--fix` cannot help. */
+export function isSalvageUnplaced(facts: DirectoryFacts, { recovery }: Verdict): boolean {
+  return recovery?.from === "salvage" && recovery.reach === 0 && facts.salvage!.report.loss !== null;
+}
+
+/** What replaces `--fix` if `isSalvageUnplaced`. */
+export function unplacedWay(facts: DirectoryFacts): WayOut {
+  const loss = salvageLoss(facts, facts.salvage!.report.loss!, 0);
+  return newClusterWay(facts, "Make a new cluster of one from what is left of db", loss);
 }
 
 function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): WayOut {

@@ -16,7 +16,7 @@ import { differencesOf, readDigest, type Digest } from "./digest.js";
 export interface Comparison {
   readonly index: number;
   readonly digests: ReadonlyMap<Examined, Digest>;
-  /** The members with a usable `db` that are not in `digests`, each with the reason as a clause. */
+  /** The members that keep their `db` but are not in `digests`, each with the reason as a clause. */
   readonly omitted: ReadonlyMap<Examined, string>;
   /** What the log gives from its first entry on. Read only if the members differ, and a log is complete. */
   readonly replayed: Digest | undefined;
@@ -68,6 +68,12 @@ export async function readComparison(
   };
   const digests = new Map<Examined, Digest>();
   const omitted = new Map<Examined, string>();
+  // These repairs keep the pages that look intact, and so a changed value in one of etcd's.
+  for (const member of members) {
+    const from = member.verdict.recovery?.from;
+    if (from === "previous" || from === "salvage")
+      omitted.set(member, "its db is damaged; compare again after the repair");
+  }
   for (const [position, member] of usable.entries()) {
     options.onProgress?.(position, usable.length);
     const { consistentIndex: from } = pointOf(member);

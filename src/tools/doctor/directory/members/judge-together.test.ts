@@ -107,6 +107,22 @@ async function together(disk: SimDisk, directories = ALL, gone: readonly string[
 
 const kindsOf = ({ members }: ClusterVerdict): string[] => members.map(({ verdict }) => verdict.kind);
 
+test("a member that goes back to its previous transaction is named as not compared", async () => {
+  const disk = await cluster("aged");
+  await change(disk, M1, changeValue);
+  const { dbPath } = layoutOf(M1);
+  const machine = machineOf(disk.copy());
+  const backend = await Backend.open(machine.platform, dbPath, { engine: boltEngine });
+  backend.put(BUCKETS.cluster, bytesOf("only in the last root"), EMPTY_BYTES);
+  await machine.clock.run(200);
+  const bytes = Buffer.from(machine.disk.readAll(dbPath));
+  await timePassesUntil(machine, backend.close());
+  const at = bytes.indexOf("only in the last root");
+  disk.writeAll(dbPath, new Uint8Array(bytes.fill(0, at - (at % 4096), at)));
+  const { comparison } = await together(disk);
+  assert.deepEqual([comparison!.compared, comparison!.omitted.map(({ directory }) => directory)], [[M2, M3], [M1]]);
+});
+
 test("a member that is behind, and one with an unfinished compaction, are equal to the others", async () => {
   const disk = await cluster("aged");
   for (const directory of ALL) {

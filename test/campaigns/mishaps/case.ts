@@ -162,7 +162,7 @@ export async function makeCase(
 }
 
 /** etcd's pages have no checksums. Walnut's are at the end of the page: without it, a page looks like one that etcd has written. */
-function isUnnoticeable(origin: Origin, happened: string): boolean {
+export function isUnnoticeable(origin: Origin, happened: string): boolean {
   if (!happened.startsWith("db: ")) return false;
   if (origin.servers.includes("etcd")) return true;
   const [, sectors, offset] = /(\d+) sectors zeroed at byte (\d+)/.exec(happened) ?? [];

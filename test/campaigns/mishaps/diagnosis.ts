@@ -23,6 +23,9 @@ export interface DoctorReport {
     readonly loss: SalvageLoss | null;
   } | null;
   readonly waysOut: readonly WayOut[];
+  readonly together?: {
+    readonly comparison: { readonly omitted: readonly { readonly directory: string }[] } | null;
+  } | null;
 }
 
 /** What a salvage lists. */

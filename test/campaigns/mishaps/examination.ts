@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { shellWord } from "../../../src/base/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
-import { chownTree, memberIdOf, type Case } from "./case.js";
+import { chownTree, isUnnoticeable, memberIdOf, type Case } from "./case.js";
 import { isDivergence } from "./damage/strike.js";
 import { diagnose, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";
 import { evidenceIn, type Evidence } from "./evidence.js";
@@ -29,7 +29,7 @@ export type ChooseRun = (report: DoctorReport, way: WayOut) => "shipped" | "resi
 export const replacesMember = ({ action }: WayOut): boolean => action === "replace-member";
 
 export class Examination {
-  readonly #subject: Case;
+  #subject: Case;
   readonly #companions: Companions | undefined;
   readonly #shell: CommandShell;
   readonly #chooseRun: ChooseRun;
@@ -62,6 +62,7 @@ export class Examination {
     }
     const { report, ofOthers } = diagnosis;
     this.faults.push(...errorsAboutOthers(ofOthers));
+    if (awaitsComparison(this.#subject, report)) this.#subject = { ...this.#subject, isUnchecked: true };
     if (report.verdict === "diverged" || this.#subject.happened.some(isDivergence))
       return this.#converge(report, evidence);
     if (isOfAnother(this.#subject, report, evidence)) {
@@ -221,17 +222,21 @@ export class Examination {
     const subject = this.#subject;
     if (first?.exactAt === subject.origin.history.revisions.at(-1)!.revision) return; // nothing is less
     if (subject.isUnchecked && report.db.state === "ok") return;
+    this.#restore();
+    // Where keys may be missing without the user's backup, no file says which of those in it were deleted since. They must be listed.
+    const alone =
+      subject.namesBackup && report.salvage !== null && (await diagnose({ ...subject, namesBackup: false }));
+    const isBackupNeeded = typeof alone === "object" && (alone.report.salvage?.loss ?? null) !== null;
     const compare = (name: string, outcome: Outcome, mayReviveFewer = false): void => {
       if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
       const loss = this.#lossOf(outcome);
       if (loss === undefined || !isLess(loss, first)) return;
-      if (mayReviveFewer && !isLess(withoutRevived(loss), first && withoutRevived(first))) return;
+      if ((mayReviveFewer || isBackupNeeded) && !isLess(withoutRevived(loss), first && withoutRevived(first))) return;
       if (this.#unranked.some((printed) => isDeepStrictEqual(printed, loss))) return;
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };
     compare("a start", plainStart);
-    this.#restore();
     for (const { name, commands, mayReviveFewer } of otherWays(subject, report)) {
       this.#restore();
       this.ways.push("not printed");
@@ -264,6 +269,12 @@ function commandsOf(subject: Case, { action, commands, template }: WayOut): read
 function isForOtherSize({ origin }: Case, { waysOut }: DoctorReport, way: WayOut): boolean {
   const isForOne = ({ title }: WayOut): boolean => title.startsWith("Only if no other member is left");
   return waysOut.some(isForOne) && isForOne(way) !== (origin.seats.length === 1);
+}
+
+/** Whether only a comparison can find one of the mishaps, and doctor says that the damaged `db` must be repaired before it. */
+function awaitsComparison({ origin, happened }: Case, { db, directory, together }: DoctorReport): boolean {
+  const isOmitted = together?.comparison?.omitted.some((each) => each.directory === directory) ?? false;
+  return db.state === "damaged" && isOmitted && happened.some(({ description }) => isUnnoticeable(origin, description));
 }
 
 function isOfAnother(subject: Case, { member }: DoctorReport, evidence: Evidence): boolean {

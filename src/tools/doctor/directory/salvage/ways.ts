@@ -41,7 +41,9 @@ export function laterWritesWays(facts: DirectoryFacts, { recovery }: Verdict): W
 }
 
 /** Whether neither `db` nor a log says which entries the salvage has. No new log could continue it, so `--fix` cannot help. */
-export function isSalvageUnplaced(facts: DirectoryFacts, { recovery }: Verdict): boolean {
+export function isSalvageUnplaced(facts: DirectoryFacts, { recovery, memberCount }: Verdict): boolean {
+  // If the log still has the IDs, and there may be other members, the next step of `--fix` can take the db of one of them.
+  if (memberCount !== 1 && identityOf(facts).cluster !== null) return false;
   return recovery?.from === "salvage" && recovery.reach === 0 && facts.salvage!.report.loss !== null;
 }
 

@@ -75,7 +75,9 @@ export class HostileCluster {
     const removed = await addLearner(leader);
     await leader.client.call("MemberRemove", { ID: removed.id });
     const ghost = await addLearner(leader);
-    const victim = cluster.others(leader)[0]!;
+    // One request has the ID in capital letters, and about one ID in 2,000 has only digits.
+    const victim = cluster.others(leader).find(({ id }) => /[a-f]/.test(hex(id)));
+    if (victim === undefined) throw new Error("the ID of no follower has a letter");
     await cluster.settled();
     const status = await victim.client.call("Status", {});
     return new HostileCluster(cluster, victim, ghost, removed, idOf((status["header"] as Message)["cluster_id"]));

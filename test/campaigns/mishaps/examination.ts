@@ -226,12 +226,17 @@ export class Examination {
     // Where keys may be missing without the user's backup, no file says which of those in it were deleted since. They must be listed.
     const alone =
       subject.namesBackup && report.salvage !== null && (await diagnose({ ...subject, namesBackup: false }));
-    const isBackupNeeded = typeof alone === "object" && (alone.report.salvage?.loss ?? null) !== null;
+    const isBackupNeeded = typeof alone === "object" && (alone.report.salvage?.loss?.revisions.length ?? 0) > 0;
+    const listed = report.salvage?.loss?.keys.map(({ key }) => key) ?? [];
     const compare = (name: string, outcome: Outcome, mayReviveFewer = false): void => {
       if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
       const loss = this.#lossOf(outcome);
       if (loss === undefined || !isLess(loss, first)) return;
-      if ((mayReviveFewer || isBackupNeeded) && !isLess(withoutRevived(loss), first && withoutRevived(first))) return;
+      if (
+        (mayReviveFewer || isBackupNeeded) &&
+        !isLess(withoutRevived(loss, listed), first && withoutRevived(first, listed))
+      )
+        return;
       if (this.#unranked.some((printed) => isDeepStrictEqual(printed, loss))) return;
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
@@ -271,8 +276,9 @@ function isForOtherSize({ origin }: Case, { waysOut }: DoctorReport, way: WayOut
   return waysOut.some(isForOne) && isForOne(way) !== (origin.seats.length === 1);
 }
 
-/** Whether only a comparison can find one of the mishaps, and doctor says that the damaged `db` must be repaired before it. */
+/** Whether only a comparison can find one of two mishaps, and doctor says that the damaged `db` must be repaired before it. */
 function awaitsComparison({ origin, happened }: Case, { db, directory, together }: DoctorReport): boolean {
+  if (happened.length < 2) return false;
   const isOmitted = together?.comparison?.omitted.some((each) => each.directory === directory) ?? false;
   return db.state === "damaged" && isOmitted && happened.some(({ description }) => isUnnoticeable(origin, description));
 }

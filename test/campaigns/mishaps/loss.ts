@@ -54,9 +54,9 @@ export function isLess(a: Loss, b: Loss | undefined): boolean {
   return a.exactAt !== undefined && b.exactAt !== undefined ? a.exactAt > b.exactAt : a.wrong.length < b.wrong.length;
 }
 
-/** The same loss without the keys that are back from their deletion. */
-export function withoutRevived(loss: Loss): Loss {
-  return { ...loss, wrong: loss.wrong.filter(({ how }) => how !== "back from deletion") };
+/** The same loss without the keys that are back from their deletion and `listed`. */
+export function withoutRevived(loss: Loss, listed: readonly string[]): Loss {
+  return { ...loss, wrong: loss.wrong.filter(({ how, key }) => how !== "back from deletion" || !listed.includes(key)) };
 }
 
 /** For example `3 keys: key/1 missing (revision 7), …`. */

@@ -1,7 +1,16 @@
 /** The commands on a database with a zeroed page (docs/recover/salvage.md). */
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -166,6 +175,22 @@ test("without a log and any root page, the first way out ends in a healthy membe
   await follow(template.map((line) => line.replaceAll(/\bNAME\b/g, "a").replaceAll(/\bURLS\b/g, "http://127.0.0.1:1")));
   assert.match((await run("doctor bare")).stdout, /^Healthy: /m);
   assert.equal(exportedCount(await run("export bare")), keptCount);
+});
+
+test("a member without root pages whose log has only its IDs gets the db of another member", async () => {
+  const peers = "--initial-cluster=m1=http://127.0.0.1:1,m2=http://127.0.0.1:2,m3=http://127.0.0.1:3";
+  for (const i of [1, 2])
+    await run(
+      `snapshot restore backup.db --data-dir m${i} --name m${i} ${peers} --initial-advertise-peer-urls=http://127.0.0.1:${i}`,
+    );
+  for (const name of readdirSync(join(folder, "m1"), { recursive: true, encoding: "utf8" })) {
+    if (name.endsWith(".snap")) rmSync(join(folder, "m1", name));
+    if (name.endsWith(".wal")) truncateSync(join(folder, "m1", name), 100);
+  }
+  while (readFileSync(join(folder, `m1/${DB}`)).includes("members_removed")) zeroPageOf("members_removed", `m1/${DB}`);
+  const { code, stdout } = await run("doctor m1 m2 --fix --accept-loss");
+  assert.equal(code, 0, stdout);
+  assert.equal((await run("diff m1 m2")).code, 0);
 });
 
 test("a member of a larger cluster is not called healthy alone, and not salvaged in place, but the printed commands make a new cluster", async () => {

@@ -10,13 +10,19 @@ import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 
 const WITHIN_MS = 60_000;
+/** An idle stream is reset only by its next heartbeat, within 1.7 s. The default election timeout may pass before that. */
+const LONG_ELECTION_MS = 4_000;
 
-function withCluster(work: (cluster: Cluster, network: MemberNetwork) => Promise<void>, hasTls = true): Promise<void> {
+function withCluster(
+  work: (cluster: Cluster, network: MemberNetwork) => Promise<void>,
+  { hasTls = true, electionMs = 1_000 } = {},
+): Promise<void> {
   return TestServers.with(async (servers) => {
     const network = await MemberNetwork.create(servers.folder);
     try {
       const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], {
         placement: network.place,
+        flags: [`--election-timeout=${electionMs}`],
         peerTls: hasTls && servers.peerTls(networkAddresses(3)),
       });
       try {
@@ -46,7 +52,7 @@ async function refusedFollower(cluster: Cluster, network: MemberNetwork): Promis
   await network.refuse(refused.name, leader.name);
   await put(leader, 1); // an idle connection would not be reset
   await logs(refused, "not waiting for the election timeout");
-  await pause(2_000);
+  await pause(2 * LONG_ELECTION_MS);
   await put(other, 1);
   for (const member of cluster.members) assert.equal((await member.status()).term, term);
   await network.restore();
@@ -82,8 +88,12 @@ async function slowLink(cluster: Cluster, network: MemberNetwork): Promise<void>
 test("three members on bad links", { skip: skipReason() || skipNamespaces(), concurrency: 2 }, async (t) => {
   await Promise.all([
     t.test("a follower behind 1 Mbit/s catches up on entries of 1 MB", () => withCluster(slowLink)),
-    t.test("a follower whose connections the leader refuses deposes nobody", () => withCluster(refusedFollower)),
-    t.test("a leader whose large packets are lost steps down, and doctor tells", () => withCluster(lostEntries, false)),
+    t.test("a follower whose connections the leader refuses deposes nobody", () =>
+      withCluster(refusedFollower, { electionMs: LONG_ELECTION_MS }),
+    ),
+    t.test("a leader whose large packets are lost steps down, and doctor tells", () =>
+      withCluster(lostEntries, { hasTls: false }),
+    ),
     t.test("with TLS, such a leader is replaced too", () => withCluster(lostEntries)),
   ]);
 });

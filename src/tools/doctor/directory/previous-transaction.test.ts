@@ -95,6 +95,27 @@ test("whichever page of the last transaction is zeroed, a start and --fix each g
   }
 });
 
+test("an old snapshot file that the user may not read stops doctor no more than a start", async () => {
+  const [before, last] = (await images()) as [Image, Image];
+  const oldest = (await examine(last.disk.copy())).facts.snapshots[0]!.name;
+  const denied = (id: number): SimDisk => {
+    const disk = withDb(last, zeroed(last.db, id));
+    disk.fail({ kinds: ["open"], pathEnd: `/${oldest}`, nth: 1, times: Infinity, code: "DISK_DENIED" });
+    return disk;
+  };
+  for (const id of writtenPages(before, last)) {
+    assert.deepEqual(await served(denied(id)), last.content);
+    const disk = denied(id);
+    const found = await examine(disk);
+    assert.deepEqual(
+      [found.verdict.kind, found.facts.snapshots[0]!.state],
+      ["repairable", "not readable by this user"],
+    );
+    assert.equal((await fix(disk, found)).verdict.kind, "healthy");
+    assert.deepEqual(await served(disk), last.content);
+  }
+});
+
 test("where the damaged transaction is that of a snapshot, --fix leaves a log on which etcd starts, too", async () => {
   const all = await images();
   for (const [i, last] of all.slice(1).entries()) {

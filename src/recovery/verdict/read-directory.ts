@@ -136,12 +136,13 @@ export async function readLayout(
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
     readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? []),
   );
+  const start =
+    log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
+  const whole = log.state === "ok" ? log.salvage : start?.facts.log;
   const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
   const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
-  const start = log.state === "missing" ? undefined : await readStart(platform, layout, log.history, content, previous);
-  const whole = log.state === "ok" ? log.salvage : start?.log;
   const loggedMembers =
-    whole !== undefined && hasMembersOnlyInLog(whole, start!)
+    whole !== undefined && hasMembersOnlyInLog(whole, start!.facts)
       ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
       : [];
   return {
@@ -160,29 +161,9 @@ export async function readLayout(
         : await readAlarms(platform, layout.walDir, whole, db.state === "ok" ? db.content : previous?.content),
     fileSystem: await readFileSystem(disk, layout, segmentBytes),
     loggedMembers,
-    start,
+    start: start?.facts,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
-}
-
-async function readStart(
-  platform: Pick<Platform, "disk" | "clock" | "log">,
-  layout: Layout,
-  log: LogHistory,
-  content: DatabaseContent | undefined,
-  previous: PreviousReading | undefined,
-): Promise<StartFacts> {
-  try {
-    return (await gatherStartFacts(platform, layout, log, content?.facts)).facts;
-  } catch (error) {
-    if (!isDenied(error) || content !== undefined || previous === undefined) throw error;
-    // Without the index of `db` all snapshots are read, but a start needs only those of the previous transaction.
-    return { ...previous.start, db: undefined, abandoned: undefined };
-  }
-}
-
-function isDenied(error: unknown): boolean {
-  return error instanceof DiskError && error.code === "DISK_DENIED";
 }
 
 async function readPrevious(
@@ -259,7 +240,7 @@ async function readSnapshots(
       if (history !== undefined && compareMembers(history, metadata, name) !== undefined) state = "of another cluster";
     } catch (error) {
       // A start does not read all of them, so what it may not read is no reason to fail here.
-      if (isDenied(error)) state = "not readable by this user";
+      if (error instanceof DiskError && error.code === "DISK_DENIED") state = "not readable by this user";
       else if (error instanceof SnapshotError) state = "damaged";
       else throw error;
     }

@@ -334,3 +334,21 @@ test("an old snapshot file that the user may not read is named, and is no reason
   const { facts, verdict } = await examine(disk);
   assert.deepEqual([verdict.kind, facts.snapshots[0]!.state], ["healthy", "not readable by this user"]);
 });
+
+test("such a file stops neither a start without db nor the check of a running member, but the newest one does", async () => {
+  const { disk, content } = await usedDirectory();
+  const names = (await examine(disk)).facts.snapshots.map(({ name }) => name);
+  const deny = (on: SimDisk, name: string): void =>
+    on.fail({ kinds: ["open"], pathEnd: `/${name}`, nth: 1, times: Infinity, code: "DISK_DENIED" });
+  await disk.removeFile(DB);
+  const other = disk.copy();
+  deny(other, names.at(-1)!);
+  await assert.rejects(examine(other), { code: "DISK_DENIED" });
+
+  deny(disk, names.at(-2)!);
+  assert.equal((await examine(disk)).verdict.kind, "repairable");
+  const running = await startMember(machineOf(disk));
+  assert.deepEqual(await contentOf(running.member), content);
+  assert.equal(judge(await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes })).kind, "healthy");
+  await stopMember(running);
+});

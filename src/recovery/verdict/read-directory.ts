@@ -10,8 +10,13 @@ import { readDamagedEnd } from "../../server/member/start/damaged-end.js";
 import { memberIds } from "../../server/member/start/force-new-cluster.js";
 import { layoutOf, maybeDataDirAround, type Layout } from "../../storage/data-directory/index.js";
 import { gatherStartFacts } from "../../server/member/start/start-facts.js";
-import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
-import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
+import { compareMembers, loggedMemberIds, planStart, type StartFacts } from "../../server/member/start/start-plan.js";
+import {
+  isDatabaseDamage,
+  readPreviousState,
+  startFactsWith,
+  unlessRefused,
+} from "../../server/member/start/previous-state/find.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import type { MemberLocation } from "./other-location.js";
@@ -136,13 +141,12 @@ export async function readLayout(
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
     readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? []),
   );
-  const start =
-    log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
-  const whole = log.state === "ok" ? log.salvage : start?.facts.log;
   const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
   const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
+  const start = log.state === "missing" ? undefined : await readStart(platform, layout, log, content, previous);
+  const whole = log.state === "ok" ? log.salvage : start?.log;
   const loggedMembers =
-    whole !== undefined && hasMembersOnlyInLog(whole, start!.facts)
+    whole !== undefined && hasMembersOnlyInLog(whole, start!)
       ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
       : [];
   return {
@@ -161,9 +165,30 @@ export async function readLayout(
         : await readAlarms(platform, layout.walDir, whole, db.state === "ok" ? db.content : previous?.content),
     fileSystem: await readFileSystem(disk, layout, segmentBytes),
     loggedMembers,
-    start: start?.facts,
+    start,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
+}
+
+async function readStart(
+  platform: Pick<Platform, "disk" | "clock" | "log">,
+  layout: Layout,
+  log: Exclude<LogReading, { state: "missing" }>,
+  content: DatabaseContent | undefined,
+  previous: PreviousReading | undefined,
+): Promise<StartFacts> {
+  try {
+    return (await gatherStartFacts(platform, layout, log.history, content?.facts)).facts;
+  } catch (error) {
+    if (!isDenied(error) || content !== undefined || previous === undefined || log.state !== "ok") throw error;
+    // Without the index of `db` all snapshots are read. A start from the previous transaction needs fewer; any other way out may need them all.
+    if ((await unlessRefused(() => Promise.resolve(planStart(previous.start)))) === undefined) throw error;
+    return { ...previous.start, db: undefined, abandoned: undefined };
+  }
+}
+
+function isDenied(error: unknown): boolean {
+  return error instanceof DiskError && error.code === "DISK_DENIED";
 }
 
 async function readPrevious(
@@ -240,7 +265,7 @@ async function readSnapshots(
       if (history !== undefined && compareMembers(history, metadata, name) !== undefined) state = "of another cluster";
     } catch (error) {
       // A start does not read all of them, so what it may not read is no reason to fail here.
-      if (error instanceof DiskError && error.code === "DISK_DENIED") state = "not readable by this user";
+      if (isDenied(error)) state = "not readable by this user";
       else if (error instanceof SnapshotError) state = "damaged";
       else throw error;
     }

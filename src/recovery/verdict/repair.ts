@@ -28,11 +28,12 @@ import {
 } from "../../storage/wal/index.js";
 import { MemberError } from "../../server/member/errors.js";
 import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
-import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
+import { readDamagedEnd, writeDamagedEnd } from "../../server/member/start/damaged-end.js";
+import { isRecorded } from "../../server/member/start/start-plan.js";
 import { copyDatabaseFile, type Layout } from "../../storage/data-directory/index.js";
 import { historyOf, identityOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
-import type { DirectoryFacts } from "./read-directory.js";
+import type { DirectoryFacts, SnapshotReading } from "./read-directory.js";
 
 type RepairPlatform = Pick<Platform, "disk" | "clock">;
 
@@ -73,6 +74,7 @@ export async function repairDirectory(
   const { layout } = facts;
   const { moveAside: move = moveAside } = options;
   const done: string[] = [];
+  await checkAccess(disk, facts, recovery);
   // These two steps take their own locks. The directory is no worse after either of them.
   if (recovery.from === "previous") done.push(await fallBack(platform, facts, recovery));
   if (recovery.keepsLog && recovery.from !== "without-db") done.push(...(await cutTornEnd(platform, facts, recovery)));
@@ -110,6 +112,23 @@ export async function repairDirectory(
   } finally {
     for (const file of locked) await file.close();
   }
+}
+
+/** @throws DiskError `DISK_DENIED` for a file that the repair or the next start must read, so that no repair stops halfway */
+async function checkAccess(disk: Disk, facts: DirectoryFacts, { index }: Recovery): Promise<void> {
+  const { layout, marker, snapshots } = facts;
+  if (marker?.code === "DISK_DENIED") await readDamagedEnd(disk, layout);
+  const history = historyOf(facts);
+  const base = snapshotUpTo(facts, index)?.index ?? 0;
+  const store = new SnapshotStore({ disk, log: silentLog }, layout.snapDir, { readOnly: true });
+  for (const each of snapshots.filter(({ state }) => state === "not readable by this user")) {
+    const isBetterBase = each.index > base && history !== undefined && isRecorded(history, each);
+    if (each.index > index || isBetterBase) await store.read(each.name);
+  }
+}
+
+function snapshotUpTo({ snapshots }: DirectoryFacts, index: number): SnapshotReading | undefined {
+  return snapshots.findLast((each) => each.state === "usable" && each.index <= index);
 }
 
 async function fallBack(
@@ -346,7 +365,7 @@ async function makeSnapshot(
   const { members, clusterVersion } = content;
   const removed = content.facts.removedMembers.map(parseMemberId);
   // The older snapshot and the entries after it may have keys of the v2 API, which are kept.
-  const usable = facts.snapshots.findLast((each) => each.state === "usable" && each.index <= index);
+  const usable = snapshotUpTo(facts, index);
   const store = new SnapshotStore(platform, facts.layout.snapDir, { readOnly: true });
   const before = usable === undefined ? undefined : await store.read(usable.name);
   const records = ownRecords(platform, facts, before?.metadata.index ?? 0);

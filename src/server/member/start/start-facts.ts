@@ -1,7 +1,7 @@
 /** Reads what `planStart` decides with. Changes nothing. */
 import { CodedError } from "../../../base/errors.js";
 import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../../../storage/data-directory/index.js";
-import { DiskError, type Disk, type Platform } from "../../../base/platform/index.js";
+import type { Disk, Platform } from "../../../base/platform/index.js";
 import type { Snapshot } from "../../../base/proto/raft.js";
 import { parseSnapshotName } from "../../../storage/snap/format.js";
 import { SnapshotError, SnapshotStore, V2Store } from "../../../storage/snap/index.js";
@@ -52,9 +52,6 @@ export async function gatherStartFacts(
       newest ??= snapshot.metadata.index;
       if (snapshot.metadata.index <= consistentIndex) break; // an older one is never better
     } catch (error) {
-      // A start needs the newest snapshot, and the one that `db` continues, but none between them.
-      const isNeeded = newest === undefined || index <= consistentIndex;
-      if (!isNeeded && error instanceof DiskError && error.code === "DISK_DENIED") continue;
       if (!(error instanceof SnapshotError)) throw error;
       damaged.push({ name, error });
     }

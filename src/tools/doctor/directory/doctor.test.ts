@@ -21,6 +21,8 @@ import {
   tinyOptions,
   machineOf,
 } from "../../../server/member/testing/fixture.js";
+import { writeDamagedEnd } from "../../../server/member/start/damaged-end.js";
+import { layoutOf } from "../../../storage/data-directory/index.js";
 
 const DB = `${DATA_DIR}/member/snap/db`;
 const WAL = `${DATA_DIR}/member/wal`;
@@ -335,20 +337,21 @@ test("an old snapshot file that the user may not read is named, and is no reason
   assert.deepEqual([verdict.kind, facts.snapshots[0]!.state], ["healthy", "not readable by this user"]);
 });
 
-test("such a file stops neither a start without db nor the check of a running member, but the newest one does", async () => {
-  const { disk, content } = await usedDirectory();
-  const names = (await examine(disk)).facts.snapshots.map(({ name }) => name);
-  const deny = (on: SimDisk, name: string): void =>
-    on.fail({ kinds: ["open"], pathEnd: `/${name}`, nth: 1, times: Infinity, code: "DISK_DENIED" });
-  await disk.removeFile(DB);
-  const other = disk.copy();
-  deny(other, names.at(-1)!);
-  await assert.rejects(examine(other), { code: "DISK_DENIED" });
-
-  deny(disk, names.at(-2)!);
-  assert.equal((await examine(disk)).verdict.kind, "repairable");
-  const running = await startMember(machineOf(disk));
-  assert.deepEqual(await contentOf(running.member), content);
-  assert.equal(judge(await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes })).kind, "healthy");
-  await stopMember(running);
+test("a repair that needs a file which the user may not read changes nothing", async () => {
+  const used = await usedDirectory();
+  const oldest = (await examine(used.disk)).facts.snapshots[0]!;
+  const fromLog = { from: "without-db", keepsLog: true, index: 0, reach: 1, healedAt: undefined } as const;
+  const afterOldest = { ...fromLog, from: "db", keepsLog: false, index: oldest.index + 1 } as const;
+  for (const [name, recovery] of [
+    [oldest.name, fromLog],
+    [oldest.name, afterOldest],
+    ["damaged-end", fromLog],
+  ] as const) {
+    const disk = used.disk.copy();
+    if (name === "damaged-end") await writeDamagedEnd(disk, layoutOf(DATA_DIR), { healedAt: 1, summary: "torn" });
+    disk.fail({ kinds: ["open"], pathEnd: `/${name}`, nth: 1, times: Infinity, code: "DISK_DENIED" });
+    const [{ facts }, before] = [await examine(disk), disk.tree()];
+    await assert.rejects(repairDirectory(machineOf(disk).platform, facts, recovery), { code: "DISK_DENIED" });
+    assert.deepEqual(disk.tree(), before);
+  }
 });

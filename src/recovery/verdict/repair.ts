@@ -115,13 +115,14 @@ export async function repairDirectory(
 }
 
 /** @throws DiskError `DISK_DENIED` for a file that the repair or the next start must read, so that no repair stops halfway */
-async function checkAccess(disk: Disk, facts: DirectoryFacts, { index }: Recovery): Promise<void> {
+async function checkAccess(disk: Disk, facts: DirectoryFacts, { index, reach, keepsLog }: Recovery): Promise<void> {
   const { layout, marker, snapshots } = facts;
   if (marker?.code === "DISK_DENIED") await readDamagedEnd(disk, layout);
   const history = historyOf(facts);
   const base = snapshotUpTo(facts, index)?.index ?? 0;
   const store = new SnapshotStore({ disk, log: silentLog }, layout.snapDir, { readOnly: true });
   for (const each of snapshots.filter(({ state }) => state === "not readable by this user")) {
+    if (!keepsLog && each.index > reach) continue; // it is only renamed
     const isBetterBase = each.index > base && history !== undefined && isRecorded(history, each);
     if (each.index > index || isBetterBase) await store.read(each.name);
   }

@@ -7,6 +7,7 @@ import { joinPath, type Disk } from "../../../base/platform/index.js";
 import type { Layout } from "../../../storage/data-directory/index.js";
 import { lossLines, withSalvage, type OnSalvageProgress, type SalvageDependencies } from "../../salvage/index.js";
 import type { DirectoryFacts } from "../read-directory.js";
+import { readDamagedEnd } from "../../../server/member/start/damaged-end.js";
 import { moveAside } from "../repair.js";
 import { salvageOptionsOf } from "./options.js";
 
@@ -15,7 +16,7 @@ const UNFINISHED = ".tmp.salvage";
 const FINISHED = ".salvaged";
 
 /** @returns what was done and what is lost, as lines @throws SalvageError, DiskError; the old `db` is then still in place */
-export function installSalvage(
+export async function installSalvage(
   d: SalvageDependencies,
   facts: DirectoryFacts,
   onProgress?: OnSalvageProgress,
@@ -23,6 +24,7 @@ export function installSalvage(
 ): Promise<string[]> {
   const { disk } = d;
   const { layout } = facts;
+  if (facts.marker?.code === "DISK_DENIED") await readDamagedEnd(disk, layout); // fails before the first change
   return withSalvage(
     d,
     { ...salvageOptionsOf(facts), sources: facts.salvage?.sources, onProgress },

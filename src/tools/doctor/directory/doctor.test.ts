@@ -340,7 +340,13 @@ test("an old snapshot file that the user may not read is named, and is no reason
 test("a repair that needs a file which the user may not read changes nothing", async () => {
   const used = await usedDirectory();
   const oldest = (await examine(used.disk)).facts.snapshots[0]!;
-  const fromLog = { from: "without-db", keepsLog: true, index: 0, reach: 1, healedAt: undefined } as const;
+  const fromLog = {
+    from: "without-db",
+    keepsLog: true,
+    index: 0,
+    reach: oldest.index + 1,
+    healedAt: undefined,
+  } as const;
   const afterOldest = { ...fromLog, from: "db", keepsLog: false, index: oldest.index + 1 } as const;
   for (const [name, recovery] of [
     [oldest.name, fromLog],
@@ -354,4 +360,17 @@ test("a repair that needs a file which the user may not read changes nothing", a
     await assert.rejects(repairDirectory(machineOf(disk).platform, facts, recovery), { code: "DISK_DENIED" });
     assert.deepEqual(disk.tree(), before);
   }
+});
+
+test("a repair moves such a file aside if it is from after the end of the new log", async () => {
+  const { disk, content } = await usedDirectory();
+  const stray = `${DATA_DIR}/member/snap/0000000000000001-0000000000001000.snap`;
+  disk.writeAll(stray, new Uint8Array(1));
+  disk.fail({ kinds: ["open"], pathEnd: stray, nth: 1, times: Infinity, code: "DISK_DENIED" });
+  await disk.removeTree(WAL);
+  const { facts, verdict } = await examine(disk);
+  await repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
+  const running = await startMember(machineOf(disk));
+  assert.deepEqual(await contentOf(running.member), content);
+  await stopMember(running);
 });

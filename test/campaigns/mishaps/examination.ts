@@ -237,7 +237,9 @@ export class Examination {
         !isLess(withoutRevived(loss, listed), first && withoutRevived(first, listed))
       )
         return;
-      if (this.#unranked.some((printed) => isDeepStrictEqual(printed, loss))) return;
+      // A salvage raises the revision so that none is used twice. It has no `exactAt` then, even with the same keys.
+      const isSame = ({ wrong, exactAt = loss.exactAt }: Loss): boolean => isDeepStrictEqual({ wrong, exactAt }, loss);
+      if (this.#unranked.some(isSame)) return;
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };

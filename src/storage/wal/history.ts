@@ -224,6 +224,8 @@ export class HistorySink implements RecordSink {
   readonly keepsBytes = false;
   readonly #ranges = new IndexRanges();
   readonly #terms = new TermRuns();
+  /** The terms of snapshots that were recorded after the entries that continue them. */
+  readonly #lateTerms = new Map<number, number>();
   readonly #snapshots: WalSnapshot[] = [];
   readonly #changes: Entry[] = [];
   #last: number;
@@ -278,6 +280,11 @@ export class HistorySink implements RecordSink {
   snapshot(snapshot: WalSnapshot): void {
     const { index } = snapshot;
     this.#snapshots.push(snapshot);
+    // etcd may save the committed entries that arrive with a leader's snapshot first. The gap before them has no term to contradict.
+    if (index < this.hardState.commit && this.#ranges.ranges.some(({ low }, at) => at > 0 && low === index + 1)) {
+      this.#lateTerms.set(index, snapshot.term);
+      return;
+    }
     if (this.#contradicts(snapshot)) {
       // As when the log is opened: the entries after a wrong one can never be committed.
       this.#ranges.dropAfter(index);
@@ -332,7 +339,7 @@ export class HistorySink implements RecordSink {
       changes: this.#changes,
       endsInDamage: this.#afterDamage,
       damagedAfter: [...this.#damagedAfter].sort((a, b) => a - b),
-      termAt: (index) => (index > this.#last ? undefined : this.#terms.at(index)),
+      termAt: (index) => (index > this.#last ? undefined : (this.#lateTerms.get(index) ?? this.#terms.at(index))),
     };
   }
 }

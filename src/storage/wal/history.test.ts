@@ -49,11 +49,13 @@ test("a leader's snapshot takes effect with its hard state, with the entry after
 });
 
 test("committed entries stay if etcd has saved them before the record of the snapshot that they continue", () => {
-  const sink = new HistorySink(0);
-  append(sink, 2, 1, 5);
-  append(sink, 3, 10, 11);
-  sink.state({ term: 3, vote: 0n, commit: 10 });
-  sink.snapshot({ index: 9, term: 3, confState: undefined });
-  assert.equal(describe(sink), "[1-5,10-11], ends at 11 in term 3");
-  assert.equal(sink.summary().termAt(9), 3);
+  for (const ownLast of [5, 9, 12]) {
+    const sink = new HistorySink(0);
+    append(sink, 2, 1, ownLast);
+    append(sink, 3, 10, 11);
+    sink.state({ term: 3, vote: 0n, commit: 10 });
+    sink.snapshot({ index: 9, term: 3, confState: undefined });
+    assert.equal(describe(sink), `[${ownLast === 5 ? "1-5," : ""}10-11], ends at 11 in term 3`);
+    assert.equal(sink.summary().termAt(9), 3);
+  }
 });

@@ -280,8 +280,9 @@ export class HistorySink implements RecordSink {
   snapshot(snapshot: WalSnapshot): void {
     const { index } = snapshot;
     this.#snapshots.push(snapshot);
-    // etcd may save the committed entries that arrive with a leader's snapshot first. The gap before them has no term to contradict.
-    if (index < this.hardState.commit && this.#ranges.ranges.some(({ low }, at) => at > 0 && low === index + 1)) {
+    // etcd may save the committed entries that arrive with a leader's snapshot first. It then contradicts only what is before them.
+    if (index < this.hardState.commit && this.#contradicts(snapshot)) {
+      if (reachFrom(this.#ranges.ranges, index - 1) >= index) this.#ranges.dropUpTo(index);
       this.#lateTerms.set(index, snapshot.term);
       return;
     }

@@ -26,6 +26,13 @@ export class IndexRanges {
     else this.#ranges.push({ low: index, high: index });
   }
 
+  /** Removes all entries up to and including `index`. */
+  dropUpTo(index: number): void {
+    while (this.#ranges.length > 0 && this.#ranges[0]!.high <= index) this.#ranges.shift();
+    const [first] = this.#ranges;
+    if (first !== undefined) first.low = Math.max(first.low, index + 1);
+  }
+
   /** Removes all entries after `index`. */
   dropAfter(index: number): void {
     for (let last = this.#ranges.at(-1); last !== undefined && last.high > index; last = this.#ranges.at(-1)) {

@@ -317,3 +317,21 @@ test("entries whose term has no state belong to an incomplete save: they are dis
   assert.equal((await fixture.read()).damagedTail, undefined);
   fixture.assertClean();
 });
+
+test("a leader's snapshot keeps the committed entries that etcd has saved before its record", async () => {
+  for (const ownLast of [2, 4, 7]) {
+    const fixture = new WalFixture();
+    log()
+      .begin()
+      .entry(...entries(1, ownLast + 1))
+      .state(state(1, 1))
+      .entry(entry(5, "a", 3), entry(6, "b", 3))
+      .state(state(3, 5))
+      .snapshot(4, 3)
+      .onto(fixture.disk);
+    const { writer } = await fixture.open({ index: 4, term: 3 });
+    await writer.save(state(3, 7), [entry(7, "c", 3)]);
+    await writer.close();
+    assert.deepEqual(texts(await fixture.read({ index: 4, term: 3 })), ["5/3 a", "6/3 b", "7/3 c"]);
+  }
+});

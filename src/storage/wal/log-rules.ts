@@ -273,7 +273,7 @@ export class LogRules {
     const snapshot = decodeOr(decodeWalSnapshot, data);
     if (snapshot === undefined) return wrong("a snapshot record that cannot be decoded");
     // In a new log, {0, 0} means that entries begin at 1.
-    this.isReset = this.#contradicts(snapshot);
+    this.isReset = this.contradicts(snapshot) && snapshot.index >= (this.state?.commit ?? 0);
     // A snapshot that was saved in a newer segment, but is older than it, does not change the end of the log.
     if (snapshot.index > (this.last ?? this.#firstIndex - 2) || this.isReset) {
       if (snapshot.index > 0) this.#runs.set(snapshot.index, snapshot.term);
@@ -286,9 +286,10 @@ export class LogRules {
 
   /**
    * Whether this is a leader's snapshot that replaced entries of this member: its term differs from that of the entry at its index.
-   * The entries after that one were discarded with it. (etcd's reader restores them.)
+   * The entries after that one were discarded with it (etcd's reader restores them), unless they are committed: etcd may save those
+   * that arrive with a snapshot before its record.
    */
-  #contradicts({ index, term }: WalSnapshot): boolean {
+  contradicts({ index, term }: WalSnapshot): boolean {
     if (this.last === undefined || index === 0 || index > this.last) return false;
     const known = this.#runs.at(index);
     return known !== undefined && known !== term;

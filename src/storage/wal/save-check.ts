@@ -43,9 +43,10 @@ export class SaveCheck {
   snapshot(snapshot: WalSnapshot): WalSnapshot {
     const rules = this.#rules;
     const { index, term } = snapshot;
+    const contradicts = rules.contradicts(snapshot);
     const copy = rules.checkSnapshot(encodeWalSnapshot(snapshot));
     obey(copy);
-    if (index === 0 ? term !== 0 : rules.isReset && index <= (rules.state?.commit ?? 0))
+    if (index === 0 ? term !== 0 : contradicts && index <= (rules.state?.commit ?? 0))
       throw new InvariantError(`the snapshot of index ${index} has term ${term}, and the committed log has another`);
     return copy as WalSnapshot;
   }

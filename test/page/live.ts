@@ -220,8 +220,7 @@ test("Kubernetes' objects have previews and whole labels, a value opens beside i
 
   // The page has just read keys and a snapshot, but the only client is this test.
   await page.evaluate(`location.hash = "#/cluster"`);
-  await client.put("last", "1");
-  await page.until("document.querySelector('.clients')");
+  await page.until("document.querySelector('.clients')", () => client.put("last", "1"));
   assert.equal(await page.evaluate("document.querySelectorAll('.clients tbody tr').length"), 1);
   const [killed] = cluster.others(leader);
   await page.until(has(".journal li", " bootstrapped a new cluster: "));

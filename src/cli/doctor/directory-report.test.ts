@@ -15,21 +15,40 @@ import {
 } from "../../server/member/testing/fixture.js";
 import { verdictText } from "./directory-report.js";
 
-test("doctor says so where Walnut starts, but etcd does not", async () => {
-  const running = await startMember(machineOf(new SimDisk()));
+const SNAP = `${DATA_DIR}/member/snap`;
+
+async function diskWithKeys(options = {}): Promise<SimDisk> {
+  const running = await startMember(machineOf(new SimDisk()), options);
   for (let i = 0; i < 30; i++)
     await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "v".repeat(80))));
   await stopMember(running);
-  const { disk } = running;
-  const examine = async (): Promise<string> => {
-    const { segmentBytes } = tinyOptions;
-    const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes });
-    const verdict = judge(facts);
-    return verdictText(facts, verdict, waysOut(facts, verdict)).join("\n");
-  };
-  assert.doesNotMatch(await examine(), /etcd does not start/);
-  await disk.removeFile(`${DATA_DIR}/member/snap/db`);
-  const text = await examine();
+  return running.disk;
+}
+
+async function examine(disk: SimDisk): Promise<string> {
+  const { segmentBytes } = tinyOptions;
+  const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes });
+  const verdict = judge(facts);
+  return verdictText(facts, verdict, waysOut(facts, verdict)).join("\n");
+}
+
+test("doctor says so where Walnut starts, but etcd does not", async () => {
+  const disk = await diskWithKeys();
+  assert.doesNotMatch(await examine(disk), /etcd does not start/);
+  await disk.removeFile(`${SNAP}/db`);
+  const text = await examine(disk);
   assert.match(text, /^Walnut starts, and repairs the directory: .*\nNothing is lost\.\n\netcd does not start, /m);
   assert.match(text, /^ {2}walnut doctor \S+ --fix$/m);
+});
+
+test("doctor does not call a directory healthy whose log and db belong to another cluster than its snapshots", async () => {
+  const [own, mixed] = [
+    await diskWithKeys(),
+    await diskWithKeys({ initialClusterToken: "another", snapshotCount: 1000 }),
+  ];
+  for (const { name } of await own.list(SNAP))
+    if (name.endsWith(".snap")) mixed.writeAll(`${SNAP}/${name}`, own.readAll(`${SNAP}/${name}`));
+  const text = await examine(mixed);
+  assert.match(text, /^Starts with the log and db, but the \.snap files belong to another cluster/m);
+  assert.doesNotMatch(text, /Healthy|no entries/);
 });

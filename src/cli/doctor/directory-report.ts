@@ -58,20 +58,29 @@ interface FactLine {
   readonly text: string;
 }
 
+/** The files do not show which of them were copied by mistake. */
+const OF_TWO_CLUSTERS = [
+  "Starts with the log and db, but the .snap files belong to another cluster than they do.",
+  "If the member named above is the wrong one, put the right log and db back. Otherwise no repair is needed.",
+];
+
 /** The text without the ways out: which member, what is in the directory, and the verdict in sentences. */
 export function verdictParts(
   facts: DirectoryFacts,
   verdict: Verdict,
 ): { readonly owner: string; readonly facts: readonly FactLine[]; readonly summary: readonly string[] } {
+  const known = { owner: describeOwner(facts), facts: factLines(facts) };
+  const isLogForeign = facts.log.state !== "missing" && historyOf(facts) === undefined;
+  const isDbForeign = contentOf(facts) !== ownContentOf(facts);
+  if (isLogForeign && isDbForeign && verdict.kind === "healthy") return { ...known, summary: OF_TWO_CLUSTERS };
   const others: string[] = [];
-  if (facts.log.state !== "missing" && historyOf(facts) === undefined)
-    others.push("The log belongs to another member.");
-  if (contentOf(facts) !== ownContentOf(facts)) others.push("db belongs to another cluster.");
+  if (isLogForeign) others.push("The log belongs to another member.");
+  if (isDbForeign) others.push("db belongs to another cluster.");
   if (facts.log.state === "missing" && facts.elsewhere === undefined && facts.db.state !== "locked")
     others.push(
       "If the server has --wal-dir, mount that volume and give this command the same path first: the rest applies only if the log is gone.",
     );
-  return { owner: describeOwner(facts), facts: factLines(facts), summary: [...summary(facts, verdict), ...others] };
+  return { ...known, summary: [...summary(facts, verdict), ...others] };
 }
 
 /** The same for a person. @param isCompared whether a summary of its cluster follows */
@@ -143,7 +152,7 @@ function factLines(facts: DirectoryFacts): FactLine[] {
   const line = (name: string, text: string): void => void lines.push({ name, text });
   if (log.state === "missing") line("log", `missing: no segment in ${facts.layout.walDir}`);
   else {
-    line("log", describeRanges(historyOf(facts)?.ranges ?? []));
+    line("log", describeRanges((historyOf(facts) ?? log.history).ranges));
     const damage = log.state === "damaged" ? log.damage : [];
     for (const { segment, offset, reason } of damage.slice(0, 5)) {
       line("", `damaged at ${segment}, byte ${offset}: ${reason}`);

@@ -285,8 +285,12 @@ function awaitsComparison({ origin, happened }: Case, { db, directory, together 
   return db.state === "damaged" && isOmitted && happened.some(({ description }) => isUnnoticeable(origin, description));
 }
 
-function isOfAnother(subject: Case, { member }: DoctorReport, evidence: Evidence): boolean {
+function isOfAnother(subject: Case, { member, verdict }: DoctorReport, evidence: Evidence): boolean {
   if (member === null || member === memberIdOf(subject)) return false;
+  // These files equal the other member's directory with stray `.snap` files, which etcd starts too.
+  const has = (mishap: RegExp): boolean => subject.happened.some(({ description }) => mishap.test(description));
+  if (verdict === "healthy" && has(/^db replaced by db of another member/) && has(/\.wal of another member/))
+    return true;
   // In a cluster of one, any file of its own shows that the others are not.
   return subject.origin.seats.length > 1 || evidence.newest === 0;
 }

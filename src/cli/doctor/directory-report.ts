@@ -27,7 +27,7 @@ export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: reado
   const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   return {
     directory: facts.directory,
-    ...identityOf(facts),
+    ...shownIdentity(facts, verdict),
     log: {
       folder: facts.layout.walDir,
       ranges: historyOf(facts)?.ranges ?? [],
@@ -69,13 +69,12 @@ export function verdictParts(
   facts: DirectoryFacts,
   verdict: Verdict,
 ): { readonly owner: string; readonly facts: readonly FactLine[]; readonly summary: readonly string[] } {
-  const known = { owner: describeOwner(facts), facts: factLines(facts) };
-  const isLogForeign = facts.log.state !== "missing" && historyOf(facts) === undefined;
-  const isDbForeign = contentOf(facts) !== ownContentOf(facts);
-  if (isLogForeign && isDbForeign && verdict.kind === "healthy") return { ...known, summary: OF_TWO_CLUSTERS };
+  const known = { owner: describeOwner(facts, verdict), facts: factLines(facts) };
+  if (isOfTwoClusters(facts, verdict)) return { ...known, summary: OF_TWO_CLUSTERS };
   const others: string[] = [];
-  if (isLogForeign) others.push("The log belongs to another member.");
-  if (isDbForeign) others.push("db belongs to another cluster.");
+  if (facts.log.state !== "missing" && historyOf(facts) === undefined)
+    others.push("The log belongs to another member.");
+  if (contentOf(facts) !== ownContentOf(facts)) others.push("db belongs to another cluster.");
   if (facts.log.state === "missing" && facts.elsewhere === undefined && facts.db.state !== "locked")
     others.push(
       "If the server has --wal-dir, mount that volume and give this command the same path first: the rest applies only if the log is gone.",
@@ -136,8 +135,19 @@ function describeQuorum(facts: DirectoryFacts, verdict: Verdict): string[] {
   return [`It is one of ${voters} voters, and cannot serve without ${others}.`];
 }
 
-function describeOwner(facts: DirectoryFacts): string {
-  const { member, cluster } = identityOf(facts);
+/** Whether the log and `db` fit each other, but not the `.snap` files, which a start then ignores. */
+function isOfTwoClusters(facts: DirectoryFacts, { kind }: Verdict): boolean {
+  return kind === "healthy" && historyOf(facts) === undefined && contentOf(facts) !== ownContentOf(facts);
+}
+
+/** Where a start succeeds, the member as which it runs. */
+function shownIdentity(facts: DirectoryFacts, verdict: Verdict): ReturnType<typeof identityOf> {
+  if (facts.start === undefined || !isOfTwoClusters(facts, verdict)) return identityOf(facts);
+  return identityOf({ ...facts, start: { ...facts.start, unrecorded: [] } });
+}
+
+function describeOwner(facts: DirectoryFacts, verdict: Verdict): string {
+  const { member, cluster } = shownIdentity(facts, verdict);
   const isOneOfSeveral = membersOf(facts).length > 1;
   const name = isOneOfSeveral ? (ownerOf(facts)?.name ?? "") : "";
   const self = name === "" ? member : `${name} (${member})`;

@@ -5,12 +5,11 @@
  */
 import { escapeLine } from "../../base/control-characters.js";
 import type { Layout } from "../../storage/data-directory/index.js";
-import { oldestReadable } from "../../tools/inspect/oldest-readable.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../tools/doctor/directory/log-verdict.js";
-import { readHistory, type LogHistory } from "../../storage/wal/history.js";
+import { reachFrom, readHistory, type HistoryOptions, type LogHistory } from "../../storage/wal/history.js";
 import { repairWal } from "../../storage/wal/index.js";
 import { isOutputLost } from "../output.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
@@ -49,13 +48,17 @@ async function readLogAndDb(
   title: string,
 ): Promise<{ readonly log: LogHistory; readonly start: LogVerdict }> {
   const database = await readDatabaseBeside(platform, layout); // first, so that its memory is free again when the log is read
-  const { index: openAt } = await oldestReadable(platform, layout.walDir);
-  const log = await withBar(title, (show) =>
-    readHistory(platform, layout.walDir, {
-      openAt,
-      onProgress: ({ bytesRead, bytesTotal }) => show(bytesRead, bytesTotal),
-    }),
-  );
+  const read = (options: HistoryOptions): Promise<LogHistory> =>
+    withBar(title, (show) =>
+      readHistory(platform, layout.walDir, {
+        ...options,
+        onProgress: ({ bytesRead, bytesTotal }) => show(bytesRead, bytesTotal),
+      }),
+    );
+  const log = await read({});
+  // Only a gap after the newest snapshot is damage. The second reading throws with its place.
+  const openAt = log.snapshots.reduce((newest, { index }) => Math.max(newest, index), 0);
+  if (reachFrom(log.ranges, openAt) < log.lastIndex) await read({ openAt });
   return { log, start: await judgeLog(platform, layout, log, database) };
 }
 

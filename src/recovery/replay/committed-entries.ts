@@ -7,7 +7,14 @@
 import { kibibytes } from "../../base/units.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 import { ReplayError } from "./errors.js";
-import { scanWal, type ReadDependencies, type ScannedRecord, type SnapshotPoint } from "../../storage/wal/index.js";
+import { ReplacedEntries } from "../../storage/wal/replaced-entries.js";
+import {
+  scanWal,
+  type IndexRange,
+  type ReadDependencies,
+  type ScannedRecord,
+  type SnapshotPoint,
+} from "../../storage/wal/index.js";
 
 /** Entries that are returned together. */
 const BATCH_ENTRIES = 512;
@@ -33,7 +40,10 @@ export interface LogRest {
 export interface CommittedOptions {
   /** The entry before the first one to return; its term, where known, is compared with the log's. */
   readonly after: SnapshotPoint;
-  /** An index up to which entries are known to be committed, for example because a `db` has their effects. */
+  /**
+   * An index up to which entries are known to be committed, for example because a `db` has their effects. It counts only at the end of the
+   * log: until then, a later record may have the entry that was committed.
+   */
   readonly committedTo?: number;
   readonly onProgress?: (bytesRead: number, bytesTotal: number) => void;
   /**
@@ -65,6 +75,7 @@ export async function* readCommitted(
     if (entries.end !== undefined) break;
     if (entries.readyCount >= BATCH_ENTRIES) yield entries.takeReady();
   }
+  entries.finish();
   if (entries.readyCount > 0) yield entries.takeReady();
   return { end: entries.end ?? { kind: "end" }, uncommitted: entries.uncommitted, metadata: entries.metadata };
 }
@@ -76,7 +87,10 @@ class PendingEntries {
   /** Entries from `#first` on; the first `readyCount` are committed. */
   #entries: Entry[] = [];
   #first: number;
-  #commit: number;
+  #commit = 0;
+  /** The last committed entry, once the reading has ended. */
+  #final: number | undefined;
+  readonly #replaced = new ReplacedEntries((range) => this.#onReplaced(range));
   #lastIndex = 0;
   /** Whether all entries so far add the first members, as they do until the first election. */
   #isAtStart = true;
@@ -87,11 +101,14 @@ class PendingEntries {
   constructor(options: CommittedOptions) {
     this.#options = options;
     this.#first = options.after.index + 1;
-    this.#commit = options.committedTo ?? 0;
   }
 
   get readyCount(): number {
-    return Math.max(0, Math.min(this.#entries.length, this.#commit + 1 - this.#first));
+    return Math.max(0, Math.min(this.#entries.length, (this.#final ?? this.#replaced.settled) + 1 - this.#first));
+  }
+
+  finish(): void {
+    this.#final = Math.max(this.#commit, this.#replaced.isPending ? 0 : (this.#options.committedTo ?? 0));
   }
 
   takeReady(): readonly Entry[] {
@@ -108,9 +125,10 @@ class PendingEntries {
   }
 
   add(record: ScannedRecord): void {
+    this.#replaced.add(record);
     switch (record.kind) {
       case "entry":
-        this.#addEntry(record);
+        if (this.end === undefined) this.#addEntry(record);
         return;
       case "state":
         this.#commit = Math.max(this.#commit, record.hardState.commit);
@@ -150,6 +168,14 @@ class PendingEntries {
     }
     if (position < this.#entries.length) this.#entries.length = position;
     this.#entries.push({ type: entry.type, term: entry.term, index, data: this.#bytes.copy(entry.data) });
+  }
+
+  #onReplaced({ low, high }: IndexRange): void {
+    const base = this.#options.after.index;
+    if (low <= base && base <= high) this.#termBefore = undefined;
+    if (high < this.#first) return;
+    this.#entries.splice(Math.max(0, low - this.#first));
+    this.end = { kind: "gap", low: this.#first + this.#entries.length, high };
   }
 
   #checkBase(): void {

@@ -39,23 +39,24 @@ test("entries that the member receives instead of that snapshot continue the log
 test("a leader's snapshot takes effect with its hard state, with the entry after it, or before damage that may hide both", () => {
   const committed = withSnapshotAt(9);
   committed.state({ term: 3, vote: 0n, commit: 9 });
-  assert.equal(describe(committed), "[1-5], ends at 9 in term 3");
+  assert.equal(describe(committed), "[1-2], ends at 9 in term 3");
   const continued = withSnapshotAt(4);
   append(continued, 3, 5, 6);
   assert.equal(describe(continued), "[5-6], ends at 6 in term 3");
   const damaged = withSnapshotAt(9);
   damaged.damage();
-  assert.equal(describe(damaged), "[1-5], ends at 9 in term 3");
+  assert.equal(describe(damaged), "[1-2], ends at 9 in term 3");
 });
 
 test("committed entries stay if etcd has saved them before the record of the snapshot that they continue", () => {
   for (const ownLast of [5, 9, 12]) {
     const sink = new HistorySink(0);
     append(sink, 2, 1, ownLast);
+    sink.state({ term: 2, vote: 0n, commit: 2 });
     append(sink, 3, 10, 11);
     sink.state({ term: 3, vote: 0n, commit: 10 });
     sink.snapshot({ index: 9, term: 3, confState: undefined });
-    assert.equal(describe(sink), `[${ownLast === 5 ? "1-5," : ""}10-11], ends at 11 in term 3`);
+    assert.equal(describe(sink), `[${ownLast === 5 ? "1-2," : ""}10-11], ends at 11 in term 3`);
     assert.equal(sink.summary().termAt(9), 3);
   }
 });

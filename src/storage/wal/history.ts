@@ -256,7 +256,8 @@ export class HistorySink implements RecordSink {
   ): string | undefined {
     if (this.#received !== undefined && index > this.#received.index) this.#installReceived();
     this.#received = undefined;
-    if (this.#afterDamage) this.#resume(term);
+    if (this.#afterDamage || index > this.#last + 1) this.#resume(term);
+    this.#afterDamage = false;
     this.#ranges.add(index);
     if (term !== this.#lastTerm || index !== this.#last + 1) this.#terms.set(index, term);
     this.#last = index;
@@ -267,8 +268,8 @@ export class HistorySink implements RecordSink {
   }
 
   state(state: HardState): void {
-    this.#state = state;
     if (this.#received !== undefined && state.commit >= this.#received.index) this.#installReceived();
+    this.#state = state;
     // Elections begin at term 2. Only `snapshot restore` writes a vote of term 1.
     if (state.term === 1 && state.vote !== 0n) this.#restoredAt = state.commit;
   }
@@ -307,6 +308,7 @@ export class HistorySink implements RecordSink {
     this.#received = undefined;
     // If it contradicts an entry, the entries before it may be wrong, too.
     if (this.#contradicts(snapshot)) this.#ranges.dropAfter(-1);
+    else this.#resume(snapshot.term);
     this.#terms.set(snapshot.index, snapshot.term);
     this.#last = snapshot.index;
     this.#lastTerm = snapshot.term;
@@ -320,11 +322,10 @@ export class HistorySink implements RecordSink {
   }
 
   /**
-   * The unreadable part may have replaced entries that were not committed, but only by those of a later term: one leader writes one entry
-   * for an index.
+   * An unreadable part or a leader's snapshot may have replaced entries that were not committed, but only by those of a later term: one
+   * leader writes one entry for an index.
    */
   #resume(term: number): void {
-    this.#afterDamage = false;
     if (term !== this.#lastTerm) this.#ranges.dropAfter(this.#state?.commit ?? 0);
   }
 

@@ -21,6 +21,7 @@ import {
 } from "../../storage/wal/follow/log-reader.js";
 import type { SegmentName } from "../../storage/wal/index.js";
 import type { EntryFields } from "../../storage/wal/log-rules.js";
+import { ReplacedEntries } from "../../storage/wal/replaced-entries.js";
 import { EntryFilter, type FilterOptions } from "./entry-filter.js";
 import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
@@ -141,6 +142,7 @@ class LogLines extends IgnoringReceiver {
   #commit = 0;
   /** The lines up to this index were written before their entries were known to be committed. */
   #shownTo = 0;
+  readonly #replaced = new ReplacedEntries(({ low, high }) => this.#noteReplaced(low, high));
   #isReaderGone = false;
   #isHeadingDue: boolean;
   /** Undefined without `member`, and after the note that it is unknown. */
@@ -191,12 +193,14 @@ class LogLines extends IgnoringReceiver {
     this.#times.onSegment(segment.sequence);
   }
 
-  override onSnapshot(index: number): void {
+  override onSnapshot(index: number, term: number): void {
+    this.#replaced.onSnapshot(index, term);
     this.#times.onSnapshot(index);
     this.#snapshot = Math.max(this.#snapshot, index);
   }
 
   override onCommit(index: number): void {
+    this.#replaced.onCommit(index);
     if (index > this.#commit) this.#commit = index;
     this.#options.admission?.onCommit(Math.min(index, this.#last));
   }
@@ -213,6 +217,7 @@ class LogLines extends IgnoringReceiver {
 
   override onEntry(entry: EntryFields, bytes: Uint8Array): void {
     const { index, dataStart, dataEnd } = entry;
+    this.#replaced.onEntry(index, entry.term);
     if (index <= this.#last) {
       if (index <= this.#commit) return; // etcd writes some entries again; committed ones never change
       this.#replaceFrom(index);
@@ -260,6 +265,12 @@ class LogLines extends IgnoringReceiver {
     const isSnapshot = this.#gap === undefined && this.#snapshot >= last;
     const what = isSnapshot ? "are not in this log: the member got their effects as a snapshot" : "are missing";
     this.#output.note(`entries ${first} to ${last} ${what}`);
+  }
+
+  #noteReplaced(low: number, high: number): void {
+    const [first, last] = [Math.max(low, this.#fromIndex), Math.min(high, this.#last, this.#toIndex)];
+    if (first <= last && this.#gap === undefined)
+      this.#output.note(`entries ${first} to ${last} may have had no effect: a new leader's snapshot replaced them`);
   }
 
   /** A new leader has replaced the entries from `index` on, which were never committed. */

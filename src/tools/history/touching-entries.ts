@@ -9,6 +9,7 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { IgnoringReceiver, LogReader, type ReadPosition } from "../../storage/wal/follow/log-reader.js";
 import type { SegmentName } from "../../storage/wal/index.js";
 import type { EntryFields } from "../../storage/wal/log-rules.js";
+import { ReplacedEntries } from "../../storage/wal/replaced-entries.js";
 import { EntryFilter } from "./entry-filter.js";
 import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
@@ -75,7 +76,14 @@ class Collector extends IgnoringReceiver {
   readonly #parts = new EntryParts();
   #entries: TouchingEntry[] = [];
   #bytes = 0;
-  #commit: number;
+  readonly #committedTo: number;
+  /** As far as the log has shown it: an entry at an index that `db` has applied may still be replaced by a later record. */
+  #commit = 0;
+  readonly #replaced = new ReplacedEntries(({ low, high }, lastIndex) => {
+    this.#entries = this.#entries.filter(({ index }) => index < low || (index > high && index <= lastIndex));
+    this.#bytes = this.#entries.reduce((sum, { size }) => sum + size, 0);
+    this.#last = lastIndex;
+  });
   #first = 0;
   #last = 0;
   #isCut = false;
@@ -93,12 +101,12 @@ class Collector extends IgnoringReceiver {
     this.#times = times;
     this.#names = names;
     this.#filter = new EntryFilter({ keys: spanOfKey(key) });
-    this.#commit = committedTo;
+    this.#committedTo = committedTo;
     this.#onProgress = onProgress;
   }
 
   result(): TouchingEntries {
-    const limit = this.#names.isSingle ? this.#last : this.#commit;
+    const limit = this.#names.isSingle ? this.#last : Math.max(this.#commit, this.#committedTo);
     return {
       entries: this.#entries.filter(({ index }) => index <= limit),
       firstIndex: this.#first,
@@ -116,15 +124,18 @@ class Collector extends IgnoringReceiver {
     this.#times.onSegment(sequence);
   }
 
-  override onSnapshot(index: number): void {
+  override onSnapshot(index: number, term: number): void {
+    this.#replaced.onSnapshot(index, term);
     this.#times.onSnapshot(index);
   }
 
   override onCommit(index: number): void {
+    this.#replaced.onCommit(index);
     if (index > this.#commit) this.#commit = index;
   }
 
   override onDamage(): void {
+    this.#replaced.onDamage();
     this.#isDamaged = true;
   }
 
@@ -139,7 +150,8 @@ class Collector extends IgnoringReceiver {
     return Promise.resolve(true);
   }
 
-  override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+  override onEntry({ type, term, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+    this.#replaced.onEntry(index, term);
     if (index <= this.#last) {
       if (index <= this.#commit) return;
       while (this.#entries.length > 0 && this.#entries.at(-1)!.index >= index) this.#bytes -= this.#entries.pop()!.size;

@@ -54,7 +54,7 @@ export class IgnoringReceiver implements LogReceiver {
     // ignored
   }
 
-  onSnapshot(_index: number): void {
+  onSnapshot(_index: number, _term: number): void {
     // ignored
   }
 

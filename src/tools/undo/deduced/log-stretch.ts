@@ -4,6 +4,7 @@ import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserv
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import { scanWal, type ReadDependencies } from "../../../storage/wal/index.js";
+import { ReplacedEntries } from "../../../storage/wal/replaced-entries.js";
 import { readCommitted } from "../../../recovery/replay/committed-entries.js";
 
 /** The indexes of the first and the last entry. */
@@ -14,9 +15,14 @@ export interface Stretch {
 
 /** Oldest first. @throws WalError `WAL_NOT_FOUND` */
 export async function stretchesOf(d: ReadDependencies, walFolder: string): Promise<Stretch[]> {
-  const stretches: { first: number; last: number }[] = [];
+  let stretches: { first: number; last: number }[] = [];
   let isAfterDamage = false;
+  const replaced = new ReplacedEntries(({ low, high }, end) => {
+    const before = stretches.map(({ first, last }) => ({ first, last: Math.min(last, low - 1) }));
+    stretches = [...before, { first: high + 1, last: end }].filter(({ first, last }) => first <= last);
+  });
   for await (const record of scanWal(d, walFolder)) {
+    replaced.add(record);
     if (record.kind === "damage") isAfterDamage = true;
     if (record.kind !== "entry") continue;
     const { index } = record.entry;

@@ -72,8 +72,8 @@ export class CommittedLog implements RecordReceiver {
 
   onEntry({ type, term, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
     if (this.#isCut) return;
+    if (index > this.#lastIndex + 1 || (this.#received > 0 && index > this.#received)) return this.#cut();
     this.#received = 0; // the server was killed before it committed that snapshot
-    if (index > this.#lastIndex + 1) return this.#cut();
     this.#dropAfter(index - 1);
     if (index < this.#next) return;
     const entry = { type, term, index, data: this.#copyOf(bytes.subarray(dataStart, dataEnd)) };
@@ -88,7 +88,11 @@ export class CommittedLog implements RecordReceiver {
   }
 
   onSnapshot(index: number, term: number): void {
-    if (index >= this.#next && this.#entries[index - this.#next]?.term !== term) this.#received = index;
+    if (index < this.#next || this.#entries[index - this.#next]?.term === term) return;
+    this.#received = index;
+    if (index > this.#commit) return;
+    this.#commit = 0; // etcd has saved the snapshot's commit index before its record
+    this.#cut();
   }
 
   onMetadata(): void {

@@ -10,6 +10,7 @@ import {
 } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import { EntryType, type Entry } from "../../../../base/proto/raft.js";
 import { decodeRaftRequest } from "../../../../base/proto/raft-request.js";
+import { ReplacedEntries } from "../../../../storage/wal/replaced-entries.js";
 import { scanWal } from "../../../../storage/wal/index.js";
 
 /** A put by the checksums of its key and value. `value` is undefined where it keeps the old one. */
@@ -51,10 +52,14 @@ export async function readEffects(
   wanted: "all" | "applied" = "all",
 ): Promise<LogEffects> {
   const fromIndex = Math.max(0, index - APPLIED_ENTRIES_MAX);
-  const found: { readonly index: number; readonly effects: EntryEffects }[] = [];
+  let found: { readonly index: number; readonly effects: EntryEffects }[] = [];
   let last = 0;
+  const replaced = new ReplacedEntries(({ high }) => {
+    if (high <= index) found = found.filter((each) => each.index > high);
+  });
   for await (const record of scanWal(platform, folder, { fromIndex })) {
-    if (wanted === "applied" && record.kind === "state" && Math.min(last, record.hardState.commit) >= index) break;
+    replaced.add(record);
+    if (wanted === "applied" && Math.min(last, replaced.settled) >= index) break;
     if (record.kind !== "entry") continue;
     const { entry } = record;
     // Entries before a gap, such as a leader's snapshot leaves, are not the last ones that were applied.

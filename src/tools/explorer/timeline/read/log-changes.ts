@@ -15,6 +15,7 @@ import {
 } from "../../../../storage/wal/follow/log-reader.js";
 import type { EntryFields } from "../../../../storage/wal/log-rules.js";
 import type { SegmentName } from "../../../../storage/wal/segment-names.js";
+import { ReplacedEntries } from "../../../../storage/wal/replaced-entries.js";
 import { EntryTimes } from "../../../history/entry-times.js";
 import { FileDates } from "../../../history/file-dates.js";
 import type { LogSource } from "../../../history/index.js";
@@ -74,6 +75,10 @@ class Receiver extends IgnoringReceiver {
   readonly #pace: Pace;
   readonly #parts = new EntryParts();
   readonly #keys = new LiveKeys();
+  readonly #replaced = new ReplacedEntries(({ low }) => {
+    this.#table.truncate(this.#table.countBelow("index", low));
+    this.#facts.last = Math.min(this.#facts.last, low - 1); // the next entry then follows a gap
+  });
   #at = 0;
 
   constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, pace: Pace) {
@@ -94,22 +99,26 @@ class Receiver extends IgnoringReceiver {
     if (segments.at(-1)?.name !== segment.name) segments.push(segment);
   }
 
-  override onSnapshot(index: number): void {
+  override onSnapshot(index: number, term: number): void {
+    this.#replaced.onSnapshot(index, term);
     this.#times.onSnapshot(index);
     if (index > 0 && this.#table.length === 0) this.#keys.isComplete = false; // restored from a backup, or joined later
   }
 
   override onCommit(index: number): void {
+    this.#replaced.onCommit(index);
     this.#facts.admission.onCommit(Math.min(index, this.#facts.last));
     this.#facts.commit = Math.max(this.#facts.commit, index);
   }
 
   override onDamage({ segment, offset, why }: ScannedDamage): void {
+    this.#replaced.onDamage();
     this.#facts.damage.push({ index: this.#facts.last, place: placeOf(segment, offset), reason: why });
   }
 
   override onEntry(entry: EntryFields, bytes: Uint8Array): void {
     const { type, index, dataStart, dataEnd } = entry;
+    this.#replaced.onEntry(index, entry.term);
     if (!this.#moveTo(index)) return;
     this.#facts.admission.onEntry(entry, bytes); // a running member may have appended it since
     const [parts, facts] = [this.#parts, this.#facts];

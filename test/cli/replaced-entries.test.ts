@@ -1,0 +1,122 @@
+/** A former leader's log keeps entries that were never committed. No reader may take them for the cluster's. */
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { CommittedLog } from "../../src/backup/continuous/writing/log/committed-log.js";
+import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.js";
+import type { Entry } from "../../src/base/proto/raft.js";
+import { readCommitted } from "../../src/recovery/replay/committed-entries.js";
+import { readEffects } from "../../src/server/member/start/previous-state/entry-effects.js";
+import { bytesOf, machineOf, putRequest } from "../../src/server/member/testing/fixture.js";
+import { readHistory } from "../../src/storage/wal/history.js";
+import { entry, FOLDER, ORIGIN, state, WalFixture } from "../../src/storage/wal/testing/fixture.js";
+import { LogBuilder } from "../../src/storage/wal/testing/log-builder.js";
+import { sourceOf } from "../../src/tools/history/log-source.js";
+import { readLog } from "../../src/tools/history/testing/read-log.js";
+import { readTouching } from "../../src/tools/history/touching-entries.js";
+import { stretchesOf } from "../../src/tools/undo/deduced/log-stretch.js";
+import { walnut } from "../support/binaries.js";
+import { TestServers } from "../support/servers.js";
+import { run } from "../support/tools.js";
+
+/** `3-5@2` are puts with the indexes 3 to 5 and term 2, `commit 4` is a hard state, and `snapshot 9@2` the record of a snapshot. */
+function logOf(records: string): WalFixture {
+  const [fixture, log] = [new WalFixture(), new LogBuilder().begin()];
+  for (const record of records.split(", ")) {
+    const [first, second, term] = record.match(/\d+/g)!.map(Number) as [number, number, number];
+    if (record.startsWith("commit")) log.state(state(3, first));
+    else if (record.startsWith("snapshot")) log.snapshot(first, second);
+    else {
+      const request = { header: { ID: 1n }, put: putRequest("key", `term ${term}`) };
+      const data = InternalRaftRequest.encode(InternalRaftRequest.fromPartial(request)).finish();
+      for (let index = first; index <= second; index++) log.entry(entry(index, data, term));
+    }
+  }
+  log.onto(fixture.disk);
+  return fixture;
+}
+
+async function replayed(log: WalFixture, after = ORIGIN): Promise<string> {
+  const batches = readCommitted(log, FOLDER, { after, committedTo: 1003 });
+  const entries: Entry[] = [];
+  let next = await batches.next();
+  for (; next.done !== true; next = await batches.next()) entries.push(...next.value);
+  const runs = [2, 3].map((term) => entries.filter((each) => each.term === term)).filter((each) => each.length > 0);
+  const texts = runs.map((each) => `${each[0]!.index}-${each.at(-1)!.index}@${each[0]!.term}`);
+  return [...texts, Object.values(next.value.end).join(" ")].join(", ");
+}
+
+async function historyOfKey(log: WalFixture): Promise<readonly { index: number; request: InternalRaftRequest }[]> {
+  const d = { ...machineOf(log.disk), timesOf: () => Promise.resolve(undefined) };
+  return (await readTouching(d, sourceOf(FOLDER), bytesOf("key"), 1003, () => undefined)).entries;
+}
+
+/** etcd saves the record last if committed entries arrive with the snapshot. */
+const ORDERS = [
+  "snapshot 1000@3, commit 1000, 1001-1002@3, commit 1001",
+  "snapshot 1000@3, 1001-1002@3, commit 1000",
+  "1001-1002@3, commit 1001, snapshot 1000@3",
+];
+
+for (const ownLast of [700, 1000, 1100]) {
+  for (const order of ORDERS) {
+    test(`a leader's snapshot replaces the uncommitted entries up to ${ownLast}: ${order}`, async () => {
+      const log = logOf(`1-${ownLast}@2, commit 2, ${order}, 1003-1003@3`);
+      assert.equal(await replayed(log), "1-2@2, gap 3 1000");
+      assert.equal(await replayed(log, { index: 500, term: 3 }), "gap 501 1000");
+      assert.equal(await replayed(log, { index: 1000, term: 3 }), "1001-1003@3, end");
+      const { ranges } = await readHistory(log, FOLDER);
+      assert.deepEqual(
+        ranges.filter(({ high }) => high > 2),
+        [{ low: 1001, high: 1003 }],
+      );
+      assert.deepEqual(
+        (await stretchesOf(log, FOLDER)).map(({ first, last }) => `${first}-${last}`),
+        ["1-2", "1001-1003"],
+      );
+      assert.deepEqual(
+        (await historyOfKey(log)).map(({ index }) => index),
+        [1, 2, 1001, 1002, 1003],
+      );
+      assert.equal((await readEffects(log, FOLDER, 1001, "applied")).applied.length, 1);
+      assert.match(
+        (await readLog(log, FOLDER)).notes[0]!,
+        new RegExp(`^entries 3 to ${Math.min(ownLast, 1000)} may have had no effect`),
+      );
+      const backup = new CommittedLog(log.disk, FOLDER, 3);
+      assert.equal(await backup.read({ appliedIndex: 1003, term: 3 }, Infinity), "missing");
+      await backup.close();
+    });
+  }
+}
+
+test("entries up to one of the snapshot's term are those of its leader, and stay", async () => {
+  for (const order of ORDERS) {
+    const log = logOf(`1-5@2, commit 2, 6-7@3, ${order}`);
+    assert.equal(await replayed(log), "1-5@2, 6-7@3, gap 8 1000");
+    assert.deepEqual((await readHistory(log, FOLDER)).ranges[0], { low: 1, high: 7 });
+  }
+});
+
+test("the index of db commits no entry that a later record replaces", async () => {
+  for (const crash of ["", "snapshot 1000@3, "]) {
+    const log = logOf(`1-700@2, commit 2, ${crash}3-1003@3`);
+    assert.equal(await replayed(log), "1-2@2, 3-1003@3, end");
+    assert.deepEqual((await historyOfKey(log))[2]!.request.put!.value, bytesOf("term 3"));
+  }
+  assert.equal(await replayed(logOf("1-700@2, commit 2, snapshot 1000@3")), "1-2@2, end");
+});
+
+test("wal verify accepts a gap only if a snapshot covers it", async (t) => {
+  const folder = join(TestServers.for(t).folder, "member", "wal");
+  mkdirSync(folder, { recursive: true });
+  const verify = async (records: string): Promise<string> => {
+    const log = logOf(records);
+    for (const name of await log.names()) writeFileSync(join(folder, name), log.disk.readAll(`${FOLDER}/${name}`));
+    const { stdout, stderr } = await run(process.execPath, [...walnut().command.slice(1), "wal", "verify", folder]);
+    return stdout + stderr;
+  };
+  assert.match(await verify("1-5@2, 10-11@3, commit 10, snapshot 9@3"), /verdict +whole/);
+  assert.match(await verify("1-5@2, 10-11@3, commit 10"), /WAL_SLICE_OUT_OF_RANGE.*entry 10 follows index 5/);
+});

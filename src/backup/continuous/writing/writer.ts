@@ -284,7 +284,7 @@ export class Writer implements ChainHolder {
       this.#sentAt = this.#d.clock.now();
       const appended = await chain.append(status, this.#arrivals);
       if (appended.kind === "uploaded") this.#onUploaded(chain, appended.bytes);
-      else if (appended.kind === "none") return this.#onDamageable(chain);
+      else if (appended.kind === "none") return this.#onUnreadable(chain);
       else return this.#detach().then(() => "unfinished");
     }
     return undefined;
@@ -341,7 +341,7 @@ export class Writer implements ChainHolder {
   }
 
   /** A follower of etcd applies entries before it has written them. */
-  async #onDamageable({ head }: Chain): Promise<"unfinished"> {
+  async #onUnreadable({ head }: Chain): Promise<"unfinished"> {
     const { clock, options, source } = this.#d;
     this.#sentAt = -Infinity;
     this.#unreadableSince ??= clock.now();

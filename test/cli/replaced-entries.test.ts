@@ -1,15 +1,17 @@
 /** A former leader's log keeps entries that were never committed. No reader may take them for the cluster's. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { readArchivedLog } from "../../src/backup/archive/read-log.js";
 import { CommittedLog } from "../../src/backup/continuous/writing/log/committed-log.js";
 import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.js";
 import type { Entry } from "../../src/base/proto/raft.js";
 import { readCommitted } from "../../src/recovery/replay/committed-entries.js";
 import { readEffects } from "../../src/server/member/start/previous-state/entry-effects.js";
 import { bytesOf, machineOf, putRequest } from "../../src/server/member/testing/fixture.js";
-import { readHistory } from "../../src/storage/wal/history.js";
+import { readHistory, salvageHistory } from "../../src/storage/wal/history.js";
+import { scanWal } from "../../src/storage/wal/index.js";
 import { entry, FOLDER, ORIGIN, state, WalFixture } from "../../src/storage/wal/testing/fixture.js";
 import { LogBuilder } from "../../src/storage/wal/testing/log-builder.js";
 import { sourceOf } from "../../src/tools/history/log-source.js";
@@ -84,6 +86,11 @@ for (const ownLast of [700, 1000, 1100]) {
         (await readLog(log, FOLDER)).notes[0]!,
         new RegExp(`^entries 3 to ${Math.min(ownLast, 1000)} may have had no effect`),
       );
+      const { parts } = await readArchivedLog(log.disk, dirname(FOLDER), () => undefined);
+      assert.deepEqual(
+        parts.map(({ first, last }) => `${first}-${last}`),
+        ["1-2", "1001-1003"],
+      );
       const backup = new CommittedLog(log.disk, FOLDER, 3);
       assert.equal(await backup.read({ appliedIndex: 1003, term: 3 }, Infinity), "missing");
       await backup.close();
@@ -106,6 +113,20 @@ test("the index of db commits no entry that a later record replaces", async () =
     assert.deepEqual((await historyOfKey(log))[2]!.request.put!.value, bytesOf("term 3"));
   }
   assert.equal(await replayed(logOf("1-700@2, commit 2, snapshot 1000@3")), "1-2@2, end");
+});
+
+test("damage in the snapshot's record commits none of the entries that it replaced", async () => {
+  const log = logOf(`1-1100@2, commit 2, ${ORDERS[0]}, 1003-1003@3`);
+  const path = `${FOLDER}/${(await log.names())[0]}`;
+  const bytes = log.disk.readAll(path);
+  for await (const record of scanWal(log, FOLDER))
+    if (record.kind === "snapshot" && record.snapshot.index > 0) bytes[record.offset + 12]! ^= 1;
+  log.disk.writeAll(path, bytes);
+  assert.match(await replayed(log), /^1-2@2, damaged /);
+  assert.deepEqual((await salvageHistory(log, FOLDER)).history.ranges, [
+    { low: 1, high: 2 },
+    { low: 1001, high: 1003 },
+  ]);
 });
 
 test("wal verify accepts a gap only if a snapshot covers it", async (t) => {

@@ -41,8 +41,8 @@ export interface CommittedOptions {
   /** The entry before the first one to return; its term, where known, is compared with the log's. */
   readonly after: SnapshotPoint;
   /**
-   * An index up to which entries are known to be committed, for example because a `db` has their effects. It counts only at the end of the
-   * log: until then, a later record may have the entry that was committed.
+   * An index up to which entries are known to be committed, for example because a `db` has their effects. It counts only at an undamaged
+   * end: until then, a later record may have the entry that was committed. `Infinity` for a cluster of one, which replaces none.
    */
   readonly committedTo?: number;
   readonly onProgress?: (bytesRead: number, bytesTotal: number) => void;
@@ -108,7 +108,9 @@ class PendingEntries {
   }
 
   finish(): void {
-    this.#final = Math.max(this.#commit, this.#replaced.isPending ? 0 : (this.#options.committedTo ?? 0));
+    const { committedTo = 0 } = this.#options;
+    const mayBeReplaced = committedTo < Infinity && (this.#replaced.isPending || this.end?.kind === "damaged");
+    this.#final = Math.max(this.#commit, mayBeReplaced ? 0 : committedTo);
   }
 
   takeReady(): readonly Entry[] {

@@ -86,6 +86,12 @@ async function databasesIn(disk: Disk, folder: string): Promise<string[]> {
   return names.map(({ name }) => joinPath(folder, name));
 }
 
+/** The last entry that the log's member has applied. A database that a leader sent says nothing about the entries in this log. */
+export function appliedBy(databases: readonly BaseFile[]): number {
+  const own = databases.filter(({ name }) => !name.endsWith(".snap.db"));
+  return Math.max(0, ...own.map(({ consistentIndex }) => consistentIndex));
+}
+
 /** What a replay that reached the point started from, or why none reached it. */
 export type Reached =
   | { readonly replayed: Replayed; readonly base: string | undefined }
@@ -109,7 +115,7 @@ export async function replayTo(
     .sort((a, b) => b.consistentIndex - a.consistentIndex);
   if (given === undefined) bases.push(undefined);
   const failures: string[] = [];
-  const committedTo = Math.max(0, ...found.map(({ consistentIndex }) => consistentIndex));
+  const committedTo = appliedBy(found);
   for (const base of bases) {
     try {
       const replayed = await replay(d, {

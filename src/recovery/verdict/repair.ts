@@ -22,6 +22,7 @@ import {
   listSegments,
   repairWal,
   scanWal,
+  type IndexRange,
   type ScannedRecord,
   walExists,
   type WalWriter,
@@ -284,8 +285,9 @@ async function writeLog(
       await wal.saveSnapshot({ index, term: termOf(facts, index, content), confState: confStateOf(facts, content!) });
     }
     await wal.save({ ...state, commit: index }, []); // before the entries, whose terms it covers
-    if (reach > index) await copyEntries(platform, facts, wal, index, reach);
-    await wal.save({ ...state, commit: Math.max(index, Math.min(state.commit, reach)) }, []);
+    const final = { ...state, commit: Math.max(index, Math.min(state.commit, reach)) };
+    if (reach > index) await copyEntries(platform, facts, wal, { low: index + 1, high: reach }, final);
+    await wal.save(final, []);
     await wal.sync();
   } finally {
     await wal.close();
@@ -337,18 +339,22 @@ async function copyEntries(
   platform: RepairPlatform,
   facts: DirectoryFacts,
   wal: WalWriter,
-  after: number,
-  last: number,
+  { low, high }: IndexRange,
+  final: HardState,
 ): Promise<void> {
+  let commit = low - 1;
+  let last = commit;
   let batch: Entry[] = [];
   let bytes = 0;
-  for await (const record of ownRecords(platform, facts, after)) {
-    if (record.kind !== "entry" || record.entry.index <= after || record.entry.index > last) continue;
+  for await (const record of ownRecords(platform, facts, low - 1)) {
+    if (record.kind === "state") commit = Math.max(commit, Math.min(record.hardState.commit, last, final.commit));
+    if (record.kind !== "entry" || record.entry.index < low || record.entry.index > high) continue;
     const { type, term, index, data } = record.entry;
     batch.push({ type, term, index, data: data.slice() });
+    last = index;
     bytes += data.length;
     if (bytes < BATCH_BYTES) continue;
-    await wal.save(undefined, batch);
+    await wal.save({ ...final, commit: commit }, batch); // a replay holds entries in memory until a state commits them
     batch = [];
     bytes = 0;
   }

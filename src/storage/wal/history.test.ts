@@ -60,3 +60,13 @@ test("committed entries stay if etcd has saved them before the record of the sna
     assert.equal(sink.summary().termAt(9), 3);
   }
 });
+
+test("a single member keeps its last entries if only the state before a restart is damaged", () => {
+  const sink = new HistorySink(0);
+  sink.entry(EntryType.confChange, 1, 1, Uint8Array.of(8, 1), 0, 2);
+  append(sink, 2, 2, 5);
+  sink.damage();
+  sink.state({ term: 3, vote: 1n, commit: 5 });
+  append(sink, 3, 6, 7);
+  assert.equal(describe(sink), "[1-7], ends at 7 in term 3");
+});

@@ -268,6 +268,8 @@ export class HistorySink implements RecordSink {
   }
 
   state(state: HardState): void {
+    // The damage may hide the snapshot or the entries that this state commits.
+    if (this.#afterDamage && state.term > this.#lastTerm && !this.#isAlone) this.#resume(state.term);
     if (this.#received !== undefined && state.commit >= this.#received.index) this.#installReceived();
     this.#state = state;
     // Elections begin at term 2. Only `snapshot restore` writes a vote of term 1.
@@ -297,6 +299,15 @@ export class HistorySink implements RecordSink {
     if (this.#afterDamage || index <= (this.#state?.commit ?? 0)) this.#installReceived();
   }
 
+  /** Whether the log so far shows a cluster of one, in which nobody replaces entries. */
+  get #isAlone(): boolean {
+    const newest = this.#snapshots.findLast(({ index, confState }) => confState !== undefined && index <= this.#last);
+    const { voters = [], learners = [] } = newest?.confState ?? {};
+    const later = this.#changes.filter(({ index }) => index > (newest?.index ?? 0));
+    if (voters.length === 0) return later.length === 1 && later[0]!.index === 1;
+    return voters.length === 1 && learners.length + later.length === 0;
+  }
+
   #contradicts({ index, term }: WalSnapshot): boolean {
     const known = index > 0 && index <= this.#last ? this.#terms.at(index) : undefined;
     return known !== undefined && known !== term;
@@ -308,7 +319,7 @@ export class HistorySink implements RecordSink {
     this.#received = undefined;
     // If it contradicts an entry, the entries before it may be wrong, too.
     if (this.#contradicts(snapshot)) this.#ranges.dropAfter(-1);
-    else this.#resume(snapshot.term);
+    else if (snapshot.confState?.voters.length !== 1 || !this.#isAlone) this.#resume(snapshot.term);
     this.#terms.set(snapshot.index, snapshot.term);
     this.#last = snapshot.index;
     this.#lastTerm = snapshot.term;

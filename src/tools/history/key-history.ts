@@ -116,6 +116,10 @@ function notesOn(log: TouchingEntries): string[] {
   const notes: string[] = [];
   if (log.isCut) notes.push("Older entries of the log were left out.");
   if (log.isDamaged) notes.push("A part of the log is damaged: requests can be missing.");
+  if (log.firstReplaced !== undefined)
+    notes.push(
+      `A leader's snapshot replaced requests that may have changed the key, first entry ${log.firstReplaced}: use another member's directory.`,
+    );
   if (log.firstIndex > 1) notes.push(`The log begins at entry ${log.firstIndex}: older requests are not known.`);
   return notes;
 }

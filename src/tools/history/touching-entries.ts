@@ -41,6 +41,8 @@ export interface TouchingEntries {
   /** Older entries were left out, to save memory. */
   readonly isCut: boolean;
   readonly isDamaged: boolean;
+  /** The first entry that was left out because a leader's snapshot replaced it. */
+  readonly firstReplaced: number | undefined;
 }
 
 const BYTES_MAX = 48 * 1024 * 1024;
@@ -80,10 +82,12 @@ class Collector extends IgnoringReceiver {
   /** As far as the log has shown it: an entry at an index that `db` has applied may still be replaced by a later record. */
   #commit = 0;
   readonly #replaced = new ReplacedEntries(({ low, high }, lastIndex) => {
+    this.#firstReplaced ??= this.#entries.find(({ index }) => low <= index && index <= high)?.index;
     this.#entries = this.#entries.filter(({ index }) => index < low || (index > high && index <= lastIndex));
     this.#bytes = this.#entries.reduce((sum, { size }) => sum + size, 0);
     this.#last = lastIndex;
   });
+  #firstReplaced: number | undefined;
   #first = 0;
   #last = 0;
   #isCut = false;
@@ -113,6 +117,7 @@ class Collector extends IgnoringReceiver {
       lastIndex: this.#last,
       isCut: this.#isCut,
       isDamaged: this.#isDamaged,
+      firstReplaced: this.#firstReplaced,
     };
   }
 

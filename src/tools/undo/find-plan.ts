@@ -11,7 +11,7 @@ import { scanWal, WalError } from "../../storage/wal/index.js";
 import { checkBaseKeys } from "../../recovery/replay/check-base.js";
 import { withHeldLog } from "../../recovery/replay/held-log.js";
 import { ReplayError, type ReplayDependencies, type Sources } from "../../recovery/replay/index.js";
-import { findDatabases, liveCopyOf, type BaseFile } from "../../recovery/replay/reach.js";
+import { appliedBy, findDatabases, liveCopyOf, type BaseFile } from "../../recovery/replay/reach.js";
 import { withDeducedTimeline } from "./deduced/deduced-timeline.js";
 import { findDeletion } from "./kubernetes/namespace.js";
 import { Plan, type Gap } from "./plan.js";
@@ -114,7 +114,7 @@ class Search {
   /** @returns false if the base and the log do not go together, or cannot be read */
   async #replay(base: BaseFile | undefined, walFolder: string | undefined): Promise<boolean> {
     const { points, scratch, onProgress = ignore } = this.#options;
-    const committedTo = Math.max(0, ...this.#databases.map(({ consistentIndex }) => consistentIndex));
+    const committedTo = appliedBy(this.#databases);
     try {
       const options = { walFolder, base, points, committedTo, scratch, onProgress };
       const why = await withReplayedTimeline(this.#d, options, (timeline, located) =>

@@ -2,6 +2,7 @@
 import { kibibytes } from "../../../base/units.js";
 import type { DiskFile } from "../../../base/platform/disk.js";
 import type { EntryFields } from "../log-rules.js";
+import { ReplacedEntries } from "../replaced-entries.js";
 import type { SegmentName } from "../segment-names.js";
 import { SegmentReader, type RecordReceiver } from "./segment-reader.js";
 
@@ -32,6 +33,7 @@ export class SegmentFollower implements RecordReceiver {
   /** Whether there are records after the head (checksum, metadata and state). The server had synced the segment's name before it wrote them. */
   hasBegun = false;
   readonly #reader: SegmentReader = new SegmentReader(this);
+  readonly #replaced = new ReplacedEntries(({ low, high }, lastIndex) => this.#onMissing(low, high, lastIndex));
   #file: DiskFile;
   #window = PROBE_BYTES;
   #hasState = false;
@@ -72,23 +74,32 @@ export class SegmentFollower implements RecordReceiver {
     return bytes.length === 0 ? undefined : { bytes, offset, firstIndex: this.#firstIndex, missing: this.#missing };
   }
 
-  onEntry({ index }: EntryFields): void {
+  onEntry({ index, term }: EntryFields): void {
+    this.#replaced.onEntry(index, term);
     if (this.#firstIndex === undefined || index < this.#firstIndex) this.#firstIndex = index;
     this.lastIndex = index;
     this.hasBegun = true;
   }
 
   onCommit(index: number): void {
+    this.#replaced.onCommit(index);
     this.commit = Math.max(this.commit, index);
     if (this.#hasState) this.hasBegun = true;
     this.#hasState = true;
   }
 
-  onSnapshot(index: number): void {
+  onSnapshot(index: number, term: number): void {
     this.hasBegun = true;
+    this.#replaced.onSnapshot(index, term);
     if (index <= this.lastIndex) return;
-    this.#missing = { low: this.lastIndex + 1, high: index + 1 };
-    this.lastIndex = index;
+    // A gap is reported at once. Before the segment's first entry, only its name shows where the gap begins.
+    if (this.#replaced.isPending) this.#replaced.onCommit(index);
+    else this.#onMissing(this.lastIndex + 1, index, index);
+  }
+
+  #onMissing(first: number, last: number, lastIndex: number): void {
+    this.#missing = { low: first, high: last + 1 };
+    this.lastIndex = lastIndex;
     this.#reader.endBatch(); // a second range would hide this one
   }
 

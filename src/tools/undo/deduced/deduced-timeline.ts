@@ -7,7 +7,7 @@
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import type { Store } from "../../../storage/mvcc/index.js";
 import { ReplayError, type ReplayDependencies, type ReplayProgress } from "../../../recovery/replay/index.js";
-import type { BaseFile } from "../../../recovery/replay/reach.js";
+import { appliedBy, type BaseFile } from "../../../recovery/replay/reach.js";
 import {
   pairAt,
   type KeyState,
@@ -106,7 +106,7 @@ async function findMaterial(d: ReplayDependencies, options: DeducedOptions): Pro
   );
   const cluster = newest === undefined ? undefined : await readCluster(d, newest.path);
   // In a cluster of one member an entry is committed when it is durable.
-  const committedTo = cluster?.isSingle === true ? stretch.last : applied;
+  const committedTo = cluster?.isSingle === true ? Infinity : appliedBy(databases);
   return { stretch, within, backup, committedTo, hasAuth: cluster?.hasAuth ?? false };
 }
 

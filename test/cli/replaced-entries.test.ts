@@ -22,13 +22,16 @@ import { walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 
+const VOTERS = [1n, 2n, 3n].map((id) => id << 60n);
+const MEMBERS = { voters: VOTERS, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+
 /** `3-5@2` are puts with the indexes 3 to 5 and term 2, `commit 4` is a hard state, and `snapshot 9@2` the record of a snapshot. */
 function logOf(records: string): WalFixture {
   const [fixture, log] = [new WalFixture(), new LogBuilder().begin()];
   for (const record of records.split(", ")) {
     const [first, second, term] = record.match(/\d+/g)!.map(Number) as [number, number, number];
     if (record.startsWith("commit")) log.state(state(3, first));
-    else if (record.startsWith("snapshot")) log.snapshot(first, second);
+    else if (record.startsWith("snapshot")) log.snapshot(first, second, MEMBERS);
     else {
       const request = { header: { ID: 1n }, put: putRequest("key", `term ${term}`) };
       const data = InternalRaftRequest.encode(InternalRaftRequest.fromPartial(request)).finish();

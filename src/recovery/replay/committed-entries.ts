@@ -42,7 +42,7 @@ export interface CommittedOptions {
   readonly after: SnapshotPoint;
   /**
    * An index up to which entries are known to be committed, for example because a `db` has their effects. It counts only at an undamaged
-   * end: until then, a later record may have the entry that was committed. `Infinity` for a cluster of one, which replaces none.
+   * end: until then, a later record may have the entry that was committed. `Infinity` if none can have been replaced.
    */
   readonly committedTo?: number;
   readonly onProgress?: (bytesRead: number, bytesTotal: number) => void;

@@ -209,7 +209,7 @@ class PlannedSalvage implements Salvage {
       base,
       database,
       to: { index },
-      committedTo: index,
+      committedTo: Infinity, // the history of the log has vouched for these entries
       onProgress: ({ bytesDone, bytesTotal }) => this.#pace.report("replay", bytesDone, bytesTotal),
     });
     if (replayed.reached) return;

@@ -61,12 +61,18 @@ test("committed entries stay if etcd has saved them before the record of the sna
   }
 });
 
-test("a single member keeps its last entries if only the state before a restart is damaged", () => {
-  const sink = new HistorySink(0);
-  sink.entry(EntryType.confChange, 1, 1, Uint8Array.of(8, 1), 0, 2);
-  append(sink, 2, 2, 5);
-  sink.damage();
-  sink.state({ term: 3, vote: 1n, commit: 5 });
-  append(sink, 3, 6, 7);
-  assert.equal(describe(sink), "[1-7], ends at 7 in term 3");
+test("damage before a new term costs no entry if the member is alone, or if only a state fits into it", () => {
+  for (const [members, bytes] of [
+    [1, 512],
+    [3, 32],
+  ] as const) {
+    const sink = new HistorySink(0);
+    for (let index = 1; index <= members; index++)
+      sink.entry(EntryType.confChange, 1, index, Uint8Array.of(8, 1), 0, 2);
+    append(sink, 2, members + 1, 5);
+    sink.damage(bytes);
+    sink.state({ term: 3, vote: 1n, commit: 5 });
+    append(sink, 3, 6, 7);
+    assert.equal(describe(sink), "[1-7], ends at 7 in term 3");
+  }
 });

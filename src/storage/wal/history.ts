@@ -70,6 +70,8 @@ export interface LogDamage {
 
 /** Limit of the damaged places that are returned. */
 const DAMAGE_MAX = 1000;
+/** The size of a state record with its frame. That of a snapshot with its members is larger. */
+const STATE_BYTES_MAX = 40;
 
 /** Options of `readHistory`. */
 export interface HistoryOptions {
@@ -171,7 +173,7 @@ export async function salvageHistory(
       log.segments.push(record.segment);
       log.stateBefore = log.sink.hardState;
     } else if (record.kind === "damage") {
-      sink.damage();
+      sink.damage(record.size);
       if (damage.length < DAMAGE_MAX)
         damage.push({ segment: record.segment, offset: record.offset, reason: record.why });
     }
@@ -234,12 +236,17 @@ export class HistorySink implements RecordSink {
   /** A leader's snapshot whose hard state has not followed yet. After a crash between the two, the member continues without it. */
   #received: WalSnapshot | undefined;
   #restoredAt = 0;
-  #afterDamage = false;
+  /** Since the last entry. */
+  #damagedBytes = 0;
   readonly #damagedAfter = new Set<number>();
 
   /** @param firstIndex the index in the name of the first segment */
   constructor(firstIndex: number) {
     this.#last = Math.max(0, firstIndex - 1);
+  }
+
+  get #afterDamage(): boolean {
+    return this.#damagedBytes > 0;
   }
 
   get hardState(): HardState {
@@ -257,7 +264,7 @@ export class HistorySink implements RecordSink {
     if (this.#received !== undefined && index > this.#received.index) this.#installReceived();
     this.#received = undefined;
     if (this.#afterDamage || index > this.#last + 1) this.#resume(term);
-    this.#afterDamage = false;
+    this.#damagedBytes = 0;
     this.#ranges.add(index);
     if (term !== this.#lastTerm || index !== this.#last + 1) this.#terms.set(index, term);
     this.#last = index;
@@ -269,7 +276,7 @@ export class HistorySink implements RecordSink {
 
   state(state: HardState): void {
     // The damage may hide the snapshot or the entries that this state commits.
-    if (this.#afterDamage && state.term > this.#lastTerm && !this.#isAlone) this.#resume(state.term);
+    if (this.#damagedBytes > STATE_BYTES_MAX && state.term > this.#lastTerm && !this.#isAlone) this.#resume(state.term);
     if (this.#received !== undefined && state.commit >= this.#received.index) this.#installReceived();
     this.#state = state;
     // Elections begin at term 2. Only `snapshot restore` writes a vote of term 1.
@@ -326,9 +333,9 @@ export class HistorySink implements RecordSink {
   }
 
   /** A part of the log could not be read. */
-  damage(): void {
+  damage(bytes = Infinity): void {
     this.#installReceived(); // its hard state may be in that part
-    this.#afterDamage = true;
+    this.#damagedBytes += Math.max(1, bytes);
     if (this.#damagedAfter.size < DAMAGE_MAX) this.#damagedAfter.add(this.#last);
   }
 

@@ -4,7 +4,7 @@
  */
 import { concatBytes, WireWriter } from "../../../base/bytes.js";
 import { crc32cPortable } from "../../../base/crc32c.js";
-import { encodeEntry, encodeHardState, type Entry, type HardState } from "../../../base/proto/raft.js";
+import { encodeEntry, encodeHardState, type ConfState, type Entry, type HardState } from "../../../base/proto/raft.js";
 import { encodeWalSnapshot } from "../../../base/proto/wal.js";
 import type { SimDisk } from "../../../../sim/index.js";
 import { RecordType } from "../encoder.js";
@@ -74,8 +74,8 @@ export class LogBuilder {
     return this.record(RecordType.state, encodeHardState(state));
   }
 
-  snapshot(index: number, term: number): this {
-    return this.record(RecordType.snapshot, encodeWalSnapshot({ index, term, confState: undefined }));
+  snapshot(index: number, term: number, confState?: ConfState): this {
+    return this.record(RecordType.snapshot, encodeWalSnapshot({ index, term, confState }));
   }
 
   #finish(zeros: number): void {

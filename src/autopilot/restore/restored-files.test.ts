@@ -68,3 +68,19 @@ for (const [where, walDir] of [
     assert.equal(await start(disk, layout), "none none");
   });
 }
+
+test("a start makes the name of the folder durable that a killed process has installed", async () => {
+  const [disk, layout] = [new SimDisk(), layoutOf("/data/m1")];
+  await stage(disk, layout);
+  await keepRestored(disk, layout, 0);
+  await disk.rename(`${layout.memberDir}.restored`, layout.memberDir);
+  await installRestored(disk, layout);
+  const found = new Set<boolean>();
+  await exploreCrashes({
+    disk,
+    from: disk.journal.length,
+    draws: 8,
+    check: async (after) => void found.add((await after.stat(layout.dbPath)) !== undefined),
+  });
+  assert.deepEqual(found, new Set([true]));
+});

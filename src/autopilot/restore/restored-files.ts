@@ -35,7 +35,9 @@ export async function discardRestored(disk: Disk, layout: Layout): Promise<void>
     await disk.syncFolder(layout.dataDir);
   }
   for (const path of [layout.memberDir + RESTORING, ...logs]) {
-    if ((await disk.stat(path)) !== undefined) await disk.removeTree(path);
+    if ((await disk.stat(path)) === undefined) continue;
+    await disk.syncFolder(parentPath(path)); // the process that installed the files may have been killed before its sync
+    await disk.removeTree(path);
   }
 }
 

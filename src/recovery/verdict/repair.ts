@@ -354,7 +354,7 @@ async function copyEntries(
     last = index;
     bytes += data.length;
     if (bytes < BATCH_BYTES) continue;
-    await wal.save({ ...final, commit: commit }, batch); // a replay holds entries in memory until a state commits them
+    await wal.save({ ...final, commit }, batch); // a replay holds entries in memory until a state commits them
     batch = [];
     bytes = 0;
   }

@@ -1,6 +1,7 @@
 /** A former leader's log keeps entries that were never committed. No reader may take them for the cluster's. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { readArchivedLog } from "../../src/backup/archive/read-log.js";
@@ -8,12 +9,18 @@ import { CommittedLog } from "../../src/backup/continuous/writing/log/committed-
 import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.js";
 import type { Entry } from "../../src/base/proto/raft.js";
 import { readCommitted } from "../../src/recovery/replay/committed-entries.js";
+import { replayTo } from "../../src/recovery/replay/reach.js";
 import { readEffects } from "../../src/server/member/start/previous-state/entry-effects.js";
-import { bytesOf, machineOf, putRequest } from "../../src/server/member/testing/fixture.js";
+import { bytesOf, machineOf, putRequest, timePassesUntil } from "../../src/server/member/testing/fixture.js";
 import { readHistory, salvageHistory } from "../../src/storage/wal/history.js";
 import { scanWal } from "../../src/storage/wal/index.js";
 import { entry, FOLDER, ORIGIN, state, WalFixture } from "../../src/storage/wal/testing/fixture.js";
 import { LogBuilder } from "../../src/storage/wal/testing/log-builder.js";
+import type { ExplorerDependencies } from "../../src/tools/explorer/dependencies.js";
+import { ChangeTable } from "../../src/tools/explorer/timeline/read/change-table.js";
+import { LogFacts, readLogChanges } from "../../src/tools/explorer/timeline/read/log-changes.js";
+import { Pace } from "../../src/tools/explorer/timeline/read/pace.js";
+import { MemberNames } from "../../src/tools/history/member-names.js";
 import { sourceOf } from "../../src/tools/history/log-source.js";
 import { readLog } from "../../src/tools/history/testing/read-log.js";
 import { readTouching } from "../../src/tools/history/touching-entries.js";
@@ -57,6 +64,16 @@ async function historyOfKey(log: WalFixture): Promise<readonly { index: number; 
   return (await readTouching(d, sourceOf(FOLDER), bytesOf("key"), 1003, () => undefined)).entries;
 }
 
+async function timelineOf(log: WalFixture): Promise<{ indexes: number[]; gaps: LogFacts["gaps"] }> {
+  const [table, facts] = [new ChangeTable(tmpdir()), new LogFacts(new MemberNames())];
+  const d = machineOf(log.disk).platform as unknown as ExplorerDependencies;
+  const reading = new Pace((pace) => readLogChanges(d, sourceOf(FOLDER), { table, facts }, pace));
+  await reading.advance(Infinity, () => undefined);
+  const indexes = Array.from({ length: table.length }, (_, position) => table.get(position).index);
+  table.close();
+  return { indexes, gaps: facts.gaps };
+}
+
 /** etcd saves the record last if committed entries arrive with the snapshot. */
 const ORDERS = [
   "snapshot 1000@3, commit 1000, 1001-1002@3, commit 1001",
@@ -84,6 +101,7 @@ for (const ownLast of [700, 1000, 1100]) {
         (await historyOfKey(log)).map(({ index }) => index),
         [1, 2, 1001, 1002, 1003],
       );
+      assert.deepEqual(await timelineOf(log), { indexes: [1, 2, 1001, 1002, 1003], gaps: [{ first: 3, last: 1000 }] });
       assert.equal((await readEffects(log, FOLDER, 1001, "applied")).applied.length, 1);
       assert.match(
         (await readLog(log, FOLDER)).notes[0]!,
@@ -116,6 +134,19 @@ test("the index of db commits no entry that a later record replaces", async () =
     assert.deepEqual((await historyOfKey(log))[2]!.request.put!.value, bytesOf("term 3"));
   }
   assert.equal(await replayed(logOf("1-700@2, commit 2, snapshot 1000@3")), "1-2@2, end");
+});
+
+test("the index of a database that a leader has sent commits no entry", async () => {
+  const reaches = async (name: string): Promise<boolean> => {
+    const machine = machineOf(logOf("1-700@2, commit 2").disk);
+    const point = { consistentIndex: 1000, term: 3, revision: 1000, storedRevision: 1000, compactRevision: 0 };
+    const found = [{ ...point, name, path: name }];
+    const options = { database: "/replayed.db", to: { index: 500 }, mayStartThere: true };
+    const sources = { walFolder: FOLDER, snapFolder: undefined };
+    const replaying = replayTo(machine.platform, sources, { found, unusable: [] }, options);
+    return (await timePassesUntil(machine, replaying)).replayed !== undefined;
+  };
+  assert.deepEqual([await reaches("db"), await reaches("00000000000003e8.snap.db")], [true, false]);
 });
 
 test("damage in the snapshot's record commits none of the entries that it replaced", async () => {

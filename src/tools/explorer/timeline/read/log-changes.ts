@@ -13,6 +13,7 @@ import {
   type ReadPosition,
   type ScannedDamage,
 } from "../../../../storage/wal/follow/log-reader.js";
+import type { IndexRange } from "../../../../storage/wal/index-ranges.js";
 import type { EntryFields } from "../../../../storage/wal/log-rules.js";
 import type { SegmentName } from "../../../../storage/wal/segment-names.js";
 import { ReplacedEntries } from "../../../../storage/wal/replaced-entries.js";
@@ -75,10 +76,7 @@ class Receiver extends IgnoringReceiver {
   readonly #pace: Pace;
   readonly #parts = new EntryParts();
   readonly #keys = new LiveKeys();
-  readonly #replaced = new ReplacedEntries(({ low }) => {
-    this.#table.truncate(this.#table.countBelow("index", low));
-    this.#facts.last = Math.min(this.#facts.last, low - 1); // the next entry then follows a gap
-  });
+  readonly #replaced = new ReplacedEntries((range, lastIndex) => this.#onReplaced(range, lastIndex));
   #at = 0;
 
   constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, pace: Pace) {
@@ -146,6 +144,17 @@ class Receiver extends IgnoringReceiver {
   override async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
     await this.#pace.pause("Reading the log", bytesRead, bytesTotal);
     return true;
+  }
+
+  /** The entries after the range stay, if etcd has saved them before the record of the snapshot that they continue. */
+  #onReplaced({ low, high }: IndexRange, lastIndex: number): void {
+    const [table, facts] = [this.#table, this.#facts];
+    const start = lastIndex > high ? table.countBelow("index", high + 1) : table.length;
+    const kept = Array.from({ length: table.length - start }, (_, at) => table.get(start + at));
+    table.truncate(table.countBelow("index", low));
+    for (const change of kept) table.push(change);
+    if (lastIndex > high) facts.gaps.push({ first: low, last: high });
+    else facts.last = Math.min(facts.last, low - 1); // the next entry then follows a gap
   }
 
   /** Returns false for an entry that was read before: etcd writes some again, and committed ones never change. */

@@ -5,7 +5,7 @@ import { SimDisk } from "../../../../sim/index.js";
 import { encodeChangeContext } from "../../../storage/membership/member.js";
 import { ConfChangeType, encodeConfChange, EntryType } from "../../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../../base/proto/wal.js";
-import { createWal } from "../../../storage/wal/index.js";
+import { createWal, scanWal } from "../../../storage/wal/index.js";
 import { encodeMembershipUpdate } from "../../../server/member/log/membership-requests.js";
 import { waysOut } from "./ways-out.js";
 import { readDirectory, type DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
@@ -275,6 +275,26 @@ test("a damaged db beside a log that was cut off: the possible loss is stated be
   assert.equal(verdict.kind, "lossy");
   await repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
   assert.equal((await examine(disk)).verdict.kind, "repairable");
+});
+
+test("a repaired log commits its entries as it goes, so that a replay need not hold them all", async () => {
+  const options = { segmentBytes: 1 << 20, snapshotCount: 1000 };
+  const running = await startMember(machineOf(new SimDisk()), options);
+  for (let i = 0; i < 60; i++)
+    await timePassesUntil(running, running.member.writes.put(putRequest("k", "v".repeat(100_000))));
+  await stopMember(running);
+  const { disk, platform } = machineOf(running.disk);
+  await disk.removeFile(DB);
+  zeroSector(disk, (await segmentsOf(disk)).at(-1)!, 2);
+  const facts = await readDirectory(platform, DATA_DIR, options);
+  await repairDirectory(platform, facts, judge(facts).recovery!, options);
+  let [last, commit, heldMax] = [0, 0, 0];
+  for await (const record of scanWal(platform, WAL)) {
+    if (record.kind === "entry") last = record.entry.index;
+    if (record.kind === "state") commit = record.hardState.commit;
+    heldMax = Math.max(heldMax, last - commit);
+  }
+  assert.ok(last > 50 && heldMax < 20, `${heldMax} of ${last} entries`);
 });
 
 test("without db and snapshots, the commands for a member of a cluster have the URLs from its log", async () => {

@@ -254,6 +254,20 @@ test("after a first start is killed at any folder sync, the next start makes all
   assert.ok(kills >= 5, `a first start synced folders only ${kills} times`);
 });
 
+test("a start makes the name of the folder member durable, which a killed restore has only renamed", async () => {
+  const first = await startMember(machineOf(new SimDisk()));
+  await stopMember(first);
+  const { disk } = first;
+  await disk.rename(`${DATA_DIR}/member`, `${DATA_DIR}/staged`);
+  await disk.syncFolder(DATA_DIR);
+  await disk.rename(`${DATA_DIR}/staged`, `${DATA_DIR}/member`);
+  const running = await startMember(machineOf(disk));
+  await timePassesUntil(running, running.member.writes.put(putRequest("key", "acknowledged")));
+  const again = await startMember(machineOf(disk.crash({ mode: "lost", random: new SeededRandom(1) })));
+  assert.equal((await contentOf(again.member)).get("key")?.value, "acknowledged");
+  await stopMember(again);
+});
+
 /** The disk after a first start was killed at its nth folder sync; undefined if the start finished before that. */
 async function firstStartKilledAt(nth: number): Promise<SimDisk | undefined> {
   let left = nth;

@@ -3,6 +3,7 @@ import { BackupError } from "../../../src/backup/service/index.js";
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { handOver } from "../../../src/backup/continuous/index.js";
+import { ANSWER_KEY } from "../../../src/backup/continuous/format/keys.js";
 import { CALM_DISK } from "../machine.js";
 import { CALM_HABITS } from "../peer-network.js";
 import { BucketClient } from "./bucket.js";
@@ -37,6 +38,23 @@ export class RivalCluster {
     world.counts.add(`rivals: ${kind}`);
     this.#site.changeList(kind === "twin" || kind === "clone" ? this.#site.list : ["m6"], 0);
     this.#site.clients.begin();
+    if (kind === "twin") this.#excuseBlindAnswer(laws.sites[0]!);
+  }
+
+  /**
+   * Before a leader has read the backup, neither it nor the asker knows whether it is the owner. If its answer did not count, a clone could take
+   * the backup of an owner in that state. So the asker stops its backup, and must say so.
+   */
+  #excuseBlindAnswer(first: Site): void {
+    const { world, bucket } = this.#stage;
+    let isBlind = false;
+    bucket.onChange.add(({ key, request: { host } }) => {
+      if (key !== ANSWER_KEY) return;
+      isBlind = host !== undefined && host === this.#site.leader && this.#site.backupOf(host).conflict === undefined;
+    });
+    bucket.onRequest.add(() => {
+      if (isBlind && isRejected(first)) world.excuse("the answer of a twin that has not read the backup");
+    });
   }
 
   /** Call it when the first cluster is whole and idle. */

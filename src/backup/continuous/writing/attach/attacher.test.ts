@@ -220,6 +220,40 @@ test("a rejected clone that starts again uploads nothing, also while the owner i
   await Promise.all([owner.stop(), copy.stop()]);
 });
 
+const failsToList: MemoryStore["fault"] = (operation) => (operation === "list" ? "fail" : undefined);
+
+test("an owner that cannot read the backup keeps a clone out, also when it is down later", async () => {
+  const owner = await production();
+  const { index } = await owner.restore();
+  const copy = await cloneOf(owner, {});
+  owner.store.fault = failsToList;
+  await owner.followAgain();
+  await copy.put(5);
+  await pass(20, owner, copy);
+  await copy.pass(90);
+  assert.deepEqual([copy.problems(), (await owner.restore()).index], [REJECTED, index]);
+  await Promise.all([owner.stop(), copy.stop()]);
+});
+
+// For the asker, this case equals the one above.
+test("a restarted owner that a clone has answered before reading the backup names the hand-over, which works", async () => {
+  const [first, copy] = await withCloneInPlace();
+  await first.stop();
+  copy.store.fault = failsToList;
+  await copy.followAgain();
+  const owner = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
+  await owner.put(1);
+  await pass(20, owner, copy);
+  await copy.stop();
+  const clusterId = memberIdText(owner.running.member.clusterId);
+  assert.deepEqual(owner.problems(), REJECTED);
+  assert.match(owner.backup.state.problems[0]!.reason, new RegExp(`archive hand-over \\S+ --cluster-id ${clusterId}`));
+  await owner.until(handOver(owner.d, clusterId));
+  await owner.pass(60);
+  await owner.assertComplete();
+  await owner.stop();
+});
+
 for (const [how, uncheckedAfter] of [
   ["while the restored one responds"],
   ["after a start without the store", 1000],

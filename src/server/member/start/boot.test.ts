@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DiskError } from "../../../base/platform/index.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { settle, SimDisk } from "../../../../sim/index.js";
 import { boltEngine, Backend } from "../../../storage/mvcc/index.js";
@@ -266,6 +267,20 @@ test("a start makes the name of the folder member durable, which a killed restor
   const again = await startMember(machineOf(disk.crash({ mode: "lost", random: new SeededRandom(1) })));
   assert.equal((await contentOf(again.member)).get("key")?.value, "acknowledged");
   await stopMember(again);
+});
+
+test("a member restarts in a data directory that cannot be synced, if its folder member can", async () => {
+  const first = await startMember(machineOf(new SimDisk()));
+  await timePassesUntil(first, first.member.writes.put(putRequest("key", "value")));
+  await stopMember(first);
+  for (const code of ["DISK_DENIED", "DISK_UNSUPPORTED"] as const) {
+    const disk = first.disk.copy();
+    const sync = disk.syncFolder.bind(disk);
+    disk.syncFolder = (path) => (path === DATA_DIR ? Promise.reject(new DiskError(code, path, code)) : sync(path));
+    const running = await startMember(machineOf(disk));
+    assert.equal((await contentOf(running.member)).size, 1);
+    await stopMember(running);
+  }
 });
 
 /** The disk after a first start was killed at its nth folder sync; undefined if the start finished before that. */

@@ -14,7 +14,7 @@ import type { BootContext } from "../booted.js";
 import { readDamagedEnd, writeDamagedEnd, type DamagedEnd } from "../damaged-end.js";
 import { initialCluster } from "./create.js";
 import { adoptDatabase } from "./database-file.js";
-import { makeFolderWithParents, syncUnlessDenied } from "./folders.js";
+import { makeFolderWithParents, syncMemberName } from "./folders.js";
 import type { Planned } from "./plan.js";
 
 /** A restart that has opened the `db` of its plan. */
@@ -47,7 +47,7 @@ export async function openDatabase(context: BootContext, planned: Planned): Prom
     await adoptDatabase(disk, layout, snapshots.databasePath(gathered.facts.received!.snapshotIndex));
   }
   await makeFolderWithParents(disk, layout.snapDir); // it may be missing together with db
-  await syncUnlessDenied(disk, layout.dataDir); // a restore may have been killed before it synced the name of `member`
+  await syncMemberName(disk, layout);
   const wasLocked = db.backend !== undefined;
   const backend = db.backend ?? (await db.open());
   const progress = loadProgress(backend);

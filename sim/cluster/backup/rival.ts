@@ -48,12 +48,15 @@ export class RivalCluster {
   #excuseBlindAnswer(first: Site): void {
     const { world, bucket } = this.#stage;
     let isBlind = false;
-    bucket.onChange.add(({ key, request: { host } }) => {
+    bucket.onChange.add(({ key, request: { host, step } }) => {
+      if (step === "create frame") isBlind = false; // the owner has gone on
       if (key !== ANSWER_KEY) return;
-      isBlind = host !== undefined && host === this.#site.leader && this.#site.backupOf(host).conflict === undefined;
+      const state = host !== undefined && host === this.#site.leader ? this.#site.backupOf(host) : undefined;
+      const cannotRead = state?.problems.some(({ task, code }) => task === "log" && code === "BACKUP_UNREACHABLE");
+      isBlind = cannotRead === true && state!.conflict === undefined;
     });
     bucket.onRequest.add(() => {
-      if (isBlind && isRejected(first)) world.excuse("the answer of a twin that has not read the backup");
+      if (isBlind && isRejected(first)) world.excuse("the answer of a twin that cannot read the backup");
     });
   }
 

@@ -15,6 +15,8 @@ import type { World } from "./world.js";
 const PROMISE_MS = 2_000;
 /** Longer than the members need to notice that they are all empty, and to begin a restore. */
 const WATCH_MS = 11_000;
+/** Empty members wait for so many election timeouts if a late request moves the backup's end: its cluster may still run. */
+const MOVED_END_ELECTIONS = 30;
 /** The members delete old segments this often. */
 const PURGE_MS = 30_000;
 /** On a calm network and calm disks. */
@@ -78,7 +80,10 @@ export class Rounds {
     const { world, bucket, laws } = this.#stage;
     const site = this.#site;
     const lateUntil = Math.max(bucket.settledAt, ...site.listed.map(({ machine }) => machine.heldUntil));
-    await world.until("the cluster is whole", () => world.scheduler.now > lateUntil && site.isWhole);
+    const mayMoveEnd =
+      bucket.settledAt > world.scheduler.now && site.listed.every(({ member }) => member === undefined);
+    const extraMs = mayMoveEnd ? MOVED_END_ELECTIONS * site.plan.options.electionMs : 0;
+    await world.until("the cluster is whole", () => world.scheduler.now > lateUntil && site.isWhole, extraMs);
     const member = site.leader!.member!;
     const { appliedIndex } = member.observe();
     await world.until(`the backup has entry ${appliedIndex}`, () => {

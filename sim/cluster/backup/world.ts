@@ -34,11 +34,12 @@ export class World implements Time {
     if (this.end !== undefined) throw this.end;
   }
 
-  async until(what: string | (() => string), holds: () => boolean): Promise<void> {
-    const end = this.scheduler.now + TIMEOUT_MS;
+  async until(what: string | (() => string), holds: () => boolean, extraMs = 0): Promise<void> {
+    const timeoutMs = TIMEOUT_MS + extraMs;
+    const end = this.scheduler.now + timeoutMs;
     while (!holds()) {
       if (this.scheduler.now > end)
-        this.violated("liveness", `not within ${TIMEOUT_MS} ms: ${typeof what === "string" ? what : what()}`);
+        this.violated("liveness", `not within ${timeoutMs} ms: ${typeof what === "string" ? what : what()}`);
       await this.pass(100);
     }
   }

@@ -97,7 +97,8 @@ export const STEPS = [
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),
   campaign("leases"),
   campaign("memory"),
-  campaign("soak", "--minutes 20 --rate 25"),
+  // It compares quarters. Each must be longer than the six minutes between two full collections in the backup's thread.
+  campaign("soak", "--minutes 40 --rate 25"),
   campaign("open"),
   campaign("timeline"),
   campaign("kubernetes", ".cache/kubernetes/bin"),

@@ -69,6 +69,8 @@ export class SpaceScenario {
     const laws = this.#fleet.spaceLaws!;
     await this.#untilCleared("the faults have ended");
     await this.#time.pass(NOTICED_MS);
+    // A member that has caught up may have a larger file, until its next defragmentation is due.
+    await this.#time.until("no file is far above its quota", () => !this.#pilots.some(isOverrun));
     laws.isCalm = true;
     await this.#overwriteAtOnce();
     // Slow enough for two defragmentations to meet.
@@ -123,7 +125,7 @@ export class SpaceScenario {
     const stopWatching = this.#watchWithLag(watched.member!);
     if (await this.#write(2 * this.#quotaBytes, () => this.#hotKey()))
       throw new ViolationError("space-no-refusal", "a write was refused, although the live keys are few");
-    const large = this.#pilots.find(({ member, quotaBytes }) => sizeOf(member!) > OVERRUN_MAX * quotaBytes);
+    const large = this.#pilots.find(isOverrun);
     if (large !== undefined)
       throw new ViolationError("space-within-quota", `the file of ${large.name} is far above its quota`);
     await this.#time.pass(LAG_MS + 100);
@@ -213,4 +215,8 @@ function sizeOf({ space }: Member): number {
 
 function isAtRest({ member, quotaBytes }: Host): boolean {
   return member !== undefined && member.space.fileBytes < quotaBytes && !member.space.isDefragmenting;
+}
+
+function isOverrun({ member, quotaBytes }: Host): boolean {
+  return sizeOf(member!) > OVERRUN_MAX * quotaBytes;
 }

@@ -202,6 +202,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "published-without-folder-sync",
     what: "the names of snapshot files are not durable when they are recorded in the log",
+    members: 5,
     changes: [change("src/base/platform/publish.js", "await disk.syncFolder(parentPath(final));", "")],
   },
   {

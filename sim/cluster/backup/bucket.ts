@@ -51,6 +51,8 @@ export class Bucket {
   latencyMsMax = CALM_LATENCY_MS_MAX;
   /** By this time, all requests so far have had their effect. */
   settledAt = 0;
+  /** The same for the writes that are delayed by seconds. */
+  lateWritesSettledAt = 0;
   /** Called at the start of each request. They may end its process, and choose its fate. */
   readonly onRequest = new Set<(request: Request) => Fate | void>();
   readonly onChange = new Set<(change: Change) => void>();
@@ -76,7 +78,10 @@ export class Bucket {
     let fate = this.#drawFate(outage);
     for (const listener of this.onRequest) fate = listener(request) ?? fate;
     if (fate !== "answered") counts.add(`requests: ${fate}`);
-    const delayMs = fate === "late" || fate === "slow" ? this.#random.below(LATE_MS_MAX) : this.#latencyMs();
+    const isLate = fate === "late" || fate === "slow";
+    const delayMs = isLate ? this.#random.below(LATE_MS_MAX) : this.#latencyMs();
+    if (isLate && request.bytes !== undefined)
+      this.lateWritesSettledAt = Math.max(this.lateWritesSettledAt, scheduler.now + delayMs);
     if (fate !== "failed") this.settledAt = Math.max(this.settledAt, scheduler.now + delayMs);
     return new Promise((resolve, reject) => {
       if (fate === "answered" || fate === "slow") {

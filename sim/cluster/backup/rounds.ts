@@ -15,7 +15,7 @@ import type { World } from "./world.js";
 const PROMISE_MS = 2_000;
 /** Longer than the members need to notice that they are all empty, and to begin a restore. */
 const WATCH_MS = 11_000;
-/** Empty members wait for so many election timeouts if a late request moves the backup's end: its cluster may still run. */
+/** Empty members wait for so many election timeouts if a late write moves the backup's end: its cluster may still run. */
 const MOVED_END_ELECTIONS = 30;
 /** The members delete old segments this often. */
 const PURGE_MS = 30_000;
@@ -81,7 +81,7 @@ export class Rounds {
     const site = this.#site;
     const lateUntil = Math.max(bucket.settledAt, ...site.listed.map(({ machine }) => machine.heldUntil));
     const mayMoveEnd =
-      bucket.settledAt > world.scheduler.now && site.listed.every(({ member }) => member === undefined);
+      bucket.lateWritesSettledAt > world.scheduler.now && site.listed.every(({ member }) => member === undefined);
     const extraMs = mayMoveEnd ? MOVED_END_ELECTIONS * site.plan.options.electionMs : 0;
     await world.until("the cluster is whole", () => world.scheduler.now > lateUntil && site.isWhole, extraMs);
     const member = site.leader!.member!;

@@ -97,7 +97,7 @@ export const STEPS = [
   campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),
   campaign("leases"),
   campaign("memory"),
-  // It compares quarters. Each must be longer than the six minutes between two full collections in the backup's thread.
+  // It compares the last quarter with the second, and the leader's memory needs ten minutes to level off.
   campaign("soak", "--minutes 40 --rate 25"),
   campaign("open"),
   campaign("timeline"),

@@ -595,6 +595,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "renewed-without-right",
     what: "a deposed leader that was paused still renews leases",
+    faults: ["freeze"],
     changes: [
       change(
         "src/server/member/cluster/leadership.js",

@@ -1,5 +1,6 @@
 /** A bug that is added to the server on purpose. `canaries.ts` lists them. */
 import type { PilotPlan } from "./autopilot/plan.js";
+import type { FaultKind } from "./fault-kinds.js";
 
 export interface Canary {
   readonly name: string;
@@ -17,6 +18,8 @@ export interface Canary {
   readonly hasAuth?: true;
   /** The same for the runs in which clients hold leases through stalls. */
   readonly holdsLeases?: true;
+  /** Set if only these kinds of faults reveal it: then the runs have no others. */
+  readonly faults?: readonly FaultKind[];
   /** Set for a bug of the backup, which has its own runs: whether the plan of this seed can meet it. */
   readonly backup?: (seed: number) => boolean;
   /** The same for a bug that only a careless operator meets. */

@@ -149,11 +149,12 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const { members, hasAuth, holdsLeases, autopilot, backup, careless } = canary;
+  const { members, hasAuth, holdsLeases, faults, autopilot, backup, careless } = canary;
   const swarm = {
     ...(members === undefined ? {} : { members }),
     ...(hasAuth && { hasAuth }),
     ...(holdsLeases && { holdsLeases }),
+    ...(faults && { faults }),
     ...(autopilot && { autopilot }),
     ...(backup && { backup: true as const }),
     ...(careless && { careless: true as const }),

@@ -69,6 +69,8 @@ export interface SwarmOptions {
   readonly hasAuth?: true;
   /** Lets clients hold leases through stalls in every run; otherwise a tenth do. */
   readonly holdsLeases?: true;
+  /** Kinds of faults; random when omitted. */
+  readonly faults?: readonly FaultKind[];
   /** Calls of all clients; random when omitted. */
   readonly operations?: number;
   /** Runs the clusters of `autopilot/` instead. */
@@ -155,7 +157,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
     auth: random.oneIn(3) || options.hasAuth === true ? drawAuth(random) : undefined,
     operations,
     chaosMs,
-    faults: drawFaults(random),
+    faults: options.faults ?? drawFaults(random),
     starves: random.stream("starves").oneIn(4),
     triggers: drawTriggers(random),
     faultPauseMsMax: random.pick([300, 1_000, 3_000]),

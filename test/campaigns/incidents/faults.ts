@@ -11,7 +11,23 @@ import { addSwap, removeSwap, takeSwapTurn } from "./swap.js";
 
 /** The default of `--max-txn-ops`. */
 const TXN_OPERATIONS = 128;
-const LISTED_KEYS = 40 * TXN_OPERATIONS;
+/** The least time that the transaction of the fault `client` takes. A put waits for two of them. */
+const EXPENSIVE_TXN_MS = 1_000;
+/** Each comparison reads all listed keys. Without the put, the transaction would take turns with other calls, and stall nothing. */
+const EXPENSIVE_TXN = {
+  compare: Array.from({ length: TXN_OPERATIONS }, () => ({
+    key: asBytes("listed/"),
+    range_end: asBytes("listed0"),
+    target: 2,
+    result: 1,
+    mod_revision: 0,
+  })),
+  success: [{ request_put: { key: asBytes("expensive") } }],
+};
+/** One slow transaction may be chance. */
+const SLOW_IN_A_ROW = 3;
+const WRITES_PER_ROUND = 10;
+const LISTED_KEYS_MAX = 200_000;
 
 export interface Fault {
   /** Whether it is applied only to the leader. */
@@ -23,14 +39,25 @@ export interface Fault {
 }
 type Remedy = () => Promise<void> | void;
 
-/** Writes the keys that the fault `client` reads. */
-export async function writeListedKeys({ client }: Host): Promise<void> {
-  for (let first = 0; first < LISTED_KEYS; first += TXN_OPERATIONS) {
-    const success = Array.from({ length: TXN_OPERATIONS }, (_, i) => ({
-      request_put: { key: asBytes(`listed/${first + i}`), value: asBytes("value") },
-    }));
-    await client.call("Txn", { success });
+/** Writes keys for the fault `client` until its transaction is slow: a fixed number stalls nothing on a fast machine. @returns their number */
+export async function writeListedKeys({ client }: Host): Promise<number> {
+  let keys = 0;
+  const nextPut = () => ({ request_put: { key: asBytes(`listed/${keys++}`), value: asBytes("value") } });
+  while (!(await isTxnSlow(client))) {
+    assert.ok(keys < LISTED_KEYS_MAX, `the fault 'client' stalls nothing with ${keys} keys: give it another call`);
+    for (let i = 0; i < WRITES_PER_ROUND; i++)
+      await client.call("Txn", { success: Array.from({ length: TXN_OPERATIONS }, nextPut) });
   }
+  return keys;
+}
+
+async function isTxnSlow(client: EtcdClient): Promise<boolean> {
+  for (let i = 0; i < SLOW_IN_A_ROW; i++) {
+    const began = performance.now();
+    await client.call("Txn", EXPENSIVE_TXN);
+    if (performance.now() - began < EXPENSIVE_TXN_MS) return false;
+  }
+  return true;
 }
 
 const restartAfter = (signal: NodeJS.Signals): Fault => ({
@@ -119,16 +146,12 @@ const faults = {
   client: {
     needsLeader: true,
     stallsAll: true,
-    // Each comparison reads all listed keys. Without the put, the transaction would take turns with other calls, and stall nothing.
     apply({ address }) {
       const client = new EtcdClient(`${address}:2379`);
-      const exists = { key: asBytes("listed/"), range_end: asBytes("listed0"), target: 2, result: 1, mod_revision: 0 };
-      const compare = Array.from({ length: TXN_OPERATIONS }, () => exists);
-      const success = [{ request_put: { key: asBytes("expensive") } }];
       let isOver = false;
       const call = async (): Promise<void> => {
         for (;;) {
-          await client.call("Txn", { compare, success }).catch(ignoreRejection);
+          await client.call("Txn", EXPENSIVE_TXN).catch(ignoreRejection);
           if (isOver) return;
         }
       };

@@ -101,7 +101,9 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
 console.log(`To repeat: npm run campaign -- incidents --seed ${seed} --trials ${trials} --only ${only}`);
 await site.start();
 void probeDisk("probe", slowSyncs);
-await writeListedKeys((await site.healthy()).leader);
+const listedKeys = await writeListedKeys((await site.healthy()).leader);
+console.log(`On this machine, the fault 'client' reads ${listedKeys} keys.`);
+await site.healthy(); // a follower may still be applying the slow transactions
 const counts = { right: 0, unknown: 0, wrong: 0, "without effect": 0 };
 // The causes are drawn without replacement, so that a short run has each of them too.
 const left: Cause[] = [];

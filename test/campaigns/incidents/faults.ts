@@ -11,8 +11,10 @@ import { addSwap, removeSwap, takeSwapTurn } from "./swap.js";
 
 /** The default of `--max-txn-ops`. */
 const TXN_OPERATIONS = 128;
-/** The least time that the transaction of the fault `client` takes. A put waits for two of them. */
+/** The least time that the transaction of the fault `client` takes. */
 const EXPENSIVE_TXN_MS = 1_000;
+/** A put waits for one transaction of each caller. Two are too few if the machine was busier while that time was measured. */
+const EXPENSIVE_CALLERS = 4;
 /** Each comparison reads all listed keys. Without the put, the transaction would take turns with other calls, and stall nothing. */
 const EXPENSIVE_TXN = {
   compare: Array.from({ length: TXN_OPERATIONS }, () => ({
@@ -155,7 +157,7 @@ const faults = {
           if (isOver) return;
         }
       };
-      const callers = [call(), call()];
+      const callers = Array.from({ length: EXPENSIVE_CALLERS }, call);
       return async () => {
         isOver = true;
         await Promise.all(callers);

@@ -87,7 +87,8 @@ function maybeTransfer(records: Records, election: Election): Reason | undefined
   const reasons = transfersOf(records, election);
   if (reasons.includes("disk")) {
     const text = `${member} handed over because its disk was stalled.`;
-    return maybeStall(records, election, election.former, SLACK_SHARE) ?? { cause: "disk", member, text };
+    const reason = maybeStall(records, election, election.former, SLACK_SHARE);
+    return reason?.stall === undefined ? { cause: "disk", member, text } : reason;
   }
   if (reasons.includes("entries")) {
     const text = `The heartbeats of ${member} reached the others, but its entries did not. Check the MTU of the network.`;
@@ -148,11 +149,13 @@ function maybeStall(
     ({ term, at }) => id === former && term >= formerTerm && at >= span.at,
   );
   const [longest] = eventsOf(records.of(id), "stall")
-    .filter(({ isMixed }) => isMixed !== true)
     .filter((stall) => restart === undefined || stall.at < restart.at)
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
     .toSorted((a, b) => b.ms - a.ms);
+  // The member is known, but the recorded cause may have begun after the election. That cause keeps a sentence of its own.
+  if (longest?.isMixed === true)
+    return reasonOfStall(records.nameOf(id), { ...longest, cause: "unknown", client: undefined, lackedCpu: undefined });
   return longest && { ...reasonOfStall(records.nameOf(id), longest), stall: longest };
 }
 

@@ -48,9 +48,13 @@ test("the cause is unknown without the former leader's own evidence", () => {
     assert.ok(told(...followers(), record(3, stall("disk", other))).includes(unknown), JSON.stringify(other));
 });
 
-test("an election is not blamed on a stall that may have begun with another cause", () => {
-  const former = record(3, stall("pause", { ms: 11_000, isMixed: true }));
-  assert.deepEqual(told(...followers(), former), ["stall pause m3", "election unknown null"]);
+test("a stall that may have begun with another cause gives an election its member, but no cause", () => {
+  const mixed = stall("pause", { ms: 11_000, isMixed: true });
+  assert.deepEqual(told(...followers(), record(3, mixed)), ["stall pause m3", "election unknown m3"]);
+  const crashedLater = record(3, mixed, { kind: "start", at: 70_000, isUnclean: true });
+  assert.match(incidentsOf([...followers(), crashedLater], 0)[1]!.sentence, /as leader\. m3 stood still for 11 s\./);
+  const handedOver = record(3, mixed, { kind: "transfer", at: 50_100, why: "disk" });
+  assert.equal(told(...followers(), handedOver).at(-1), "election disk m3");
 });
 
 test("a follower that has just resumed does not know when its leader fell silent", () => {

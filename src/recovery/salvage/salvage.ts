@@ -5,11 +5,11 @@ import { publishFile } from "../../base/platform/publish.js";
 import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
-import { reachOfLogAlone } from "../../storage/wal/history.js";
 import { replay, type ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
 import { hasTree, type State } from "./file/state.js";
 import { survey, type Survey } from "./file/survey.js";
+import { readIndexMin } from "./log/index-min.js";
 import { rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
 import { Pace, type OnSalvageProgress } from "./pace.js";
 import { makePlan, withLastLost, type Plan } from "./plan.js";
@@ -85,13 +85,14 @@ export async function withSalvage<Value>(
     const { state, previous } = found;
     const base = log && findBase(sources, log, state.index);
     const range = log && rangeAround(log, state.index);
+    const indexMin = log === undefined ? 0 : await readIndexMin(d, found, log, base, pace);
     const planWith = (others: readonly State[]): Promise<Plan> =>
       makePlan({
         found,
         donors: previous === undefined ? others : [previous, ...others],
         log: range && new RequestReader(d, log.walFolder, range, pace),
         isContinued: isContinued(log, state.index),
-        isAheadOfLog: indexMinOf(found, log) > (log?.history.lastIndex ?? 0),
+        isAheadOfLog: indexMin > (log?.history.lastIndex ?? 0),
         cluster,
         pace,
       });
@@ -101,7 +102,8 @@ export async function withSalvage<Value>(
       const own = await planWith([]);
       if (own.report.loss === null) plan = own;
     }
-    return await work(new PlannedSalvage(d, plan, found, plan.report.loss === null ? undefined : base, options, pace));
+    const neededBase = plan.report.loss === null ? undefined : base;
+    return await work(new PlannedSalvage(d, plan, { ...found, indexMin }, neededBase, options, pace));
   } finally {
     for (const file of files) await file.close();
   }
@@ -110,15 +112,6 @@ export async function withSalvage<Value>(
 function isContinued(log: SalvageLog | undefined, index: number): boolean {
   return (
     log !== undefined && index >= log.history.restoredAt && rangeAround(log, index)?.high === log.history.lastIndex
-  );
-}
-
-/** An entry makes at most one revision. That limits the index only in a cluster that is known to have begun without keys. */
-function indexMinOf({ state, orphans }: Survey, log: SalvageLog | undefined): number {
-  if (log === undefined || reachOfLogAlone(log.history) === 0) return 0;
-  return orphans.reduce(
-    (last, { to }) => Math.max(last, to.main),
-    Number.isFinite(state.revision) ? state.revision : 0,
   );
 }
 
@@ -159,7 +152,7 @@ class PlannedSalvage implements Salvage {
   constructor(
     d: SalvageDependencies,
     plan: Plan,
-    found: Survey,
+    found: Survey & Pick<Salvage, "indexMin">,
     base: State | undefined,
     { log, upTo = 0 }: SalvageOptions,
     pace: Pace,
@@ -170,7 +163,7 @@ class PlannedSalvage implements Salvage {
     this.#state = state;
     this.#log = log;
     this.#pace = pace;
-    this.indexMin = indexMinOf(found, log);
+    this.indexMin = found.indexMin;
     // etcd refuses a database from before the newest snapshot.
     const wanted = Math.max(upTo, log?.history.snapshots.at(-1)?.index ?? 0);
     const from = base?.index ?? state.index;
@@ -178,7 +171,8 @@ class PlannedSalvage implements Salvage {
     const index = Math.max(state.index, from, Math.min(wanted, reach));
     const replayed = base && { keyCount: null, found: { inPages: 0, inLog: 0 }, base: base.file.path, loss: null };
     const report = { ...plan.report, index, ...replayed };
-    this.report = found.dropsLast ? withLastLost(report) : report;
+    const isReplayShort = base !== undefined && found.indexMin > log!.history.lastIndex;
+    this.report = found.dropsLast || isReplayShort ? withLastLost(report) : report;
   }
 
   get membership(): StoredMembership | undefined {

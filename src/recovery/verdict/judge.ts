@@ -224,8 +224,9 @@ export function isOfAnotherCluster(facts: DirectoryFacts, db: StoredMembership):
   if (history === undefined || history.metadata.length === 0) return false;
   // A snapshot that was copied with a foreign `db` must not outvote those which show that this member had joined by then.
   const self = memberIdText(decodeWalMetadata(history.metadata).nodeId);
-  const earlier = facts.snapshots.filter(({ index, members }) => index <= db.consistentIndex && members.length > 0);
-  const hadJoined = earlier.filter(({ members }) => members.includes(self)).length >= majorityOf(earlier.length);
+  const readable = facts.snapshots.filter(({ members }) => members.length > 0);
+  const own = readable.filter(({ members }) => members.includes(self));
+  const hadJoined = own.length >= majorityOf(readable.length) && own.some(({ index }) => index <= db.consistentIndex);
   if (hadJoined && known.length > 0 && !known.includes(self)) return true;
   const before = facts.start?.snapshots.find(({ index }) => index <= db.consistentIndex);
   return isDatabaseOfAnother(history, db, before);

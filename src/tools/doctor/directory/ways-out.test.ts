@@ -114,8 +114,16 @@ test("the log's exact state is offered after a salvage that loses keys, and need
 });
 
 /** The directory after a crash, with an old copy of its log, and with these pages of `db` zeroed. */
-async function withOldLog(missingPuts: number, isLost: (page: Buffer) => boolean): Promise<Examined> {
-  const running = await startMember(machineOf((await used()).disk));
+async function withOldLog(
+  missingPuts: number,
+  isLost: (page: Buffer) => boolean,
+  { needsBackup = false } = {},
+): Promise<Examined> {
+  const { disk } = await used();
+  const sources = needsBackup ? [`${DATA_DIR}/backup.db`] : [];
+  for (const path of sources) disk.writeAll(path, disk.readAll(dbPath).slice());
+  if (needsBackup) await purge(disk);
+  const running = await startMember(machineOf(disk));
   const old = running.disk.copy();
   for (let i = 0; i < missingPuts; i++)
     await timePassesUntil(running, running.member.writes.put(putRequest("late", "v")));
@@ -125,7 +133,10 @@ async function withOldLog(missingPuts: number, isLost: (page: Buffer) => boolean
   for (let at = 0; at < db.length; at += 4096) if (isLost(db.subarray(at, at + 4096))) db.fill(0, at, at + 4096);
   old.writeAll(dbPath, db);
   const machine = machineOf(old);
-  const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(old)).facts));
+  const facts = await timePassesUntil(
+    machine,
+    withSalvageFacts(machine.platform, (await examine(old)).facts, { sources }),
+  );
   return { facts, verdict: judge(facts) };
 }
 
@@ -133,6 +144,18 @@ for (const [what, text] of Object.entries({ "a leaf": "k20", "its roots": "membe
   test(`a db that has lost ${what} still shows that the log is an old copy`, async () => {
     const { facts, verdict } = await withOldLog(60, (page) => page.includes(text));
     assert.equal(verdict.kind, "lossy");
+    assert.equal(hasWholeLog(facts), false);
+  });
+}
+
+for (const needsBackup of [false, true]) {
+  test(`a db without roots shows one write that the log lacks, ${needsBackup ? "after" : "without"} a backup`, async () => {
+    const isRoot = (page: Buffer): boolean => page.includes("members_removed");
+    assert.equal((await withOldLog(0, isRoot, { needsBackup })).verdict.lost, null);
+    const { facts, verdict } = await withOldLog(1, isRoot, { needsBackup });
+    const missing = historyOf(facts)!.lastIndex + 1;
+    assert.deepEqual(verdict.lost?.entries, { low: missing, high: missing });
+    assert.notEqual(facts.salvage!.report.loss, null);
     assert.equal(hasWholeLog(facts), false);
   });
 }
@@ -412,6 +435,11 @@ test("the db of another cluster is recognized, although one of its snapshots was
   const mixed = { ...facts, snapshots: [oldest!, oldest!, { ...oldest!, members: ["7"] }] };
   const foreign = { members: ["7"], removedMembers: [], consistentIndex: oldest!.index };
   assert.equal(isOfAnotherCluster(mixed, foreign), true);
+  const later = { ...oldest!, index: oldest!.index + 1 };
+  const tied = { ...facts, snapshots: [...mixed.snapshots.slice(1), later] };
+  assert.equal(isOfAnotherCluster(tied, foreign), true, "a later snapshot breaks the tie");
+  const joinedLater = { ...facts, snapshots: [mixed.snapshots[2]!, later, later] };
+  assert.equal(isOfAnotherCluster(joinedLater, foreign), false, "db may be from before the member joined");
 });
 
 test("the db of another cluster is not salvaged, although its damage hides from a start whose it is", async () => {

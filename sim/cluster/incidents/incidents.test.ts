@@ -24,3 +24,8 @@ for (const [seed, fault] of [
     assert.deepEqual({ wrong, elections }, { wrong: [], elections: 1 });
   });
 }
+
+test("an election is not blamed on a disk that hung after the leader had lost its last follower", async () => {
+  const { wrong, elections } = await runIncidentSeed(881842643);
+  assert.deepEqual({ wrong, elections }, { wrong: [], elections: 2 });
+});

@@ -130,8 +130,13 @@ function maybeCutOff(records: Records, election: Election): Reason | undefined {
 }
 
 /** The beginning of the former leader's silence. A stall that had ended before it, or began later, has not caused it. Only a follower knows that time. */
-function silenceOf(records: Records, { witness, former, lostAt, span }: Election): Span {
-  return witness === former ? { at: span.at, ms: lostAt - span.at } : onsetAt(records, lostAt);
+function silenceOf(records: Records, { witness, former, formerTerm, lostAt, span }: Election): Span {
+  if (witness !== former) return onsetAt(records, lostAt);
+  // A leader steps down well after it has lost its quorum, which may have been when its last follower fell silent.
+  const losses = eventsOf(records.of(former), "silence")
+    .filter(({ term, at }) => term === formerTerm && at >= span.at && at < lostAt)
+    .map(({ at }) => at + SLACK_SHARE * records.electionMs);
+  return { at: span.at, ms: (losses.length === 0 ? lostAt : Math.min(lostAt, Math.max(...losses))) - span.at };
 }
 
 const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAINED_SHARE * electionMs });

@@ -12,9 +12,13 @@ import { ReplayError } from "./errors.js";
 import type { BaseFile } from "./reach.js";
 import type { ReplayDependencies } from "./replay.js";
 
-/** Compares the newest keys of the base with the last entries that it claims to have. @throws ReplayError `REPLAY_BASE_MISMATCH` */
-export async function checkBaseKeys(d: ReplayDependencies, walFolder: string, base: BaseFile): Promise<void> {
-  const { path, name, consistentIndex } = base;
+/** Compares the newest keys of a database with the last entries that it claims to have. False also where it cannot be told. */
+export async function lacksLoggedWrites(
+  d: ReplayDependencies,
+  walFolder: string,
+  path: string,
+  consistentIndex: number,
+): Promise<boolean> {
   // Damage is left to the replay, which reports it.
   const isContradicted = await unlessRefused(async () => {
     const effects = await readEffects(d, walFolder, consistentIndex, "applied");
@@ -22,7 +26,13 @@ export async function checkBaseKeys(d: ReplayDependencies, walFolder: string, ba
     const stored = await withDatabaseFile(d, path, (read) => readStoredChanges(d.clock, path, read, effects));
     return stored !== undefined && contradictsLog(stored, effects);
   });
-  if (isContradicted !== true) return;
+  return isContradicted === true;
+}
+
+/** @throws ReplayError `REPLAY_BASE_MISMATCH` if the base lacks writes that the log has before its index */
+export async function checkBaseKeys(d: ReplayDependencies, walFolder: string, base: BaseFile): Promise<void> {
+  const { path, name, consistentIndex } = base;
+  if (!(await lacksLoggedWrites(d, walFolder, path, consistentIndex))) return;
   throw new ReplayError(
     "REPLAY_BASE_MISMATCH",
     `${name} ends at entry ${consistentIndex}, but lacks writes that the log has before that entry: they belong to different clusters, ` +

@@ -58,13 +58,14 @@ export function damageLines({ damage }: Pick<SalvageReport, "damage">): string[]
 
 /** What is kept, and what is lost if anything is. */
 export function salvageLines({ keyCount, found, base, loss }: SalvageReport): string[] {
-  if (base !== null) return [`A salvage takes ${base} and applies the log to it.`];
+  const lost = loss === null ? [] : lossLines(loss);
+  if (base !== null) return [`A salvage takes ${base} and applies the log to it.`, ...lost];
   const finds = [
     found.inPages > 0 ? `${counted(found.inPages, "change")} in other pages or sources` : "",
     found.inLog > 0 ? `${counted(found.inLog, "change")} in the log` : "",
   ].filter((part) => part !== "");
   const kept = `A salvage keeps ${counted(keyCount ?? 0, "key")}${finds.length === 0 ? "" : `; it finds ${finds.join(" and ")}`}.`;
-  return loss === null ? [kept] : [kept, ...lossLines(loss)];
+  return [kept, ...lost];
 }
 
 /** The loss alone. */

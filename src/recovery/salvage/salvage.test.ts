@@ -132,6 +132,7 @@ async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): P
   await running.clock.run(6000);
   const before = Buffer.from(running.disk.readAll(DB));
   await fill(running, "logged", logged);
+  await timePassesUntil(running, running.member.leases.leaseGrant({ ID: 9n, TTL: 1000 })); // an entry without a revision
   const disk = running.disk.copy();
   await fill(running, "last", 1);
   await running.clock.run(6000);

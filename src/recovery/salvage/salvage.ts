@@ -9,7 +9,7 @@ import { replay, type ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
 import { hasTree, type State } from "./file/state.js";
 import { survey, type Survey } from "./file/survey.js";
-import { readIndexMin } from "./log/index-min.js";
+import { goesBack, readIndexMin } from "./log/index-min.js";
 import { rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
 import { Pace, type OnSalvageProgress } from "./pace.js";
 import { makePlan, withLastLost, type Plan } from "./plan.js";
@@ -83,7 +83,7 @@ export async function withSalvage<Value>(
     for (const source of options.sources ?? [])
       sources.push(await readSource(await open(source), found.state, cluster, pace));
     const { state, previous } = found;
-    const base = log && findBase(sources, log, state.index);
+    const base = log && (await findBase(d, sources, log, state.index));
     const range = log && rangeAround(log, state.index);
     const indexMin = log === undefined ? 0 : await readIndexMin(d, found, log, base, pace);
     const planWith = (others: readonly State[]): Promise<Plan> =>
@@ -171,7 +171,7 @@ class PlannedSalvage implements Salvage {
     const index = Math.max(state.index, from, Math.min(wanted, reach));
     const replayed = base && { keyCount: null, found: { inPages: 0, inLog: 0 }, base: base.file.path, loss: null };
     const report = { ...plan.report, index, ...replayed };
-    const isReplayShort = base !== undefined && found.indexMin > log!.history.lastIndex;
+    const isReplayShort = (base !== undefined || goesBack(found)) && found.indexMin > log!.history.lastIndex;
     this.report = found.dropsLast || isReplayShort ? withLastLost(report) : report;
   }
 
@@ -206,10 +206,16 @@ class PlannedSalvage implements Salvage {
       committedTo: Infinity, // the history of the log has vouched for these entries
       onProgress: ({ bytesDone, bytesTotal }) => this.#pace.report("replay", bytesDone, bytesTotal),
     });
-    if (replayed.reached) return;
+    const { revision } = this.#state;
+    // `findBase` cannot recognize every backup from before a restore. A replay on one skips writes.
+    const isBehind = base === this.report.base && Number.isFinite(revision) && replayed.revision < revision;
+    if (replayed.reached && !isBehind) return;
+    const shortfall = replayed.reached
+      ? `revision ${replayed.revision}, not to ${revision}`
+      : `entry ${replayed.index}, not to ${index}`;
     throw new SalvageError(
       "SALVAGE_SOURCE",
-      `the log continues ${base} only to entry ${replayed.index}, not to ${index}: salvage without this source`,
+      `the log continues ${base} only to ${shortfall}: salvage without this source`,
     );
   }
 

@@ -4,6 +4,8 @@ import type { DiskFile } from "../../base/platform/index.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { BUCKETS } from "../../storage/mvcc/index.js";
+import { lacksLoggedWrites } from "../replay/check-base.js";
+import type { ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
 import { pageOf, readRoot, readState, type State } from "./file/state.js";
 import { rangeAround, type SalvageLog } from "./log/requests.js";
@@ -74,7 +76,12 @@ async function compareRows(
 }
 
 /** The newest whole source that the log continues, up to the entry `index` at least. */
-export function findBase(sources: readonly State[], log: SalvageLog, index: number): State | undefined {
+export async function findBase(
+  d: ReplayDependencies,
+  sources: readonly State[],
+  log: SalvageLog,
+  index: number,
+): Promise<State | undefined> {
   const fits = ({ damage, file, index: own, term }: State): boolean => {
     const range = rangeAround(log, own);
     const loggedTerm = log.history.termAt(own);
@@ -83,5 +90,7 @@ export function findBase(sources: readonly State[], log: SalvageLog, index: numb
       range !== undefined && range.high >= index && (term === 0 || loggedTerm === undefined || loggedTerm === term)
     );
   };
-  return sources.filter(fits).sort((a, b) => b.index - a.index)[0];
+  for (const source of sources.filter(fits).sort((a, b) => b.index - a.index))
+    if (!(await lacksLoggedWrites(d, log.walFolder, source.file.path, source.index))) return source;
+  return undefined;
 }

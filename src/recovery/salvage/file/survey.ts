@@ -107,11 +107,6 @@ export async function survey(
     }
   }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
-  if (age === "earlier" && hasLaterRows && state.gaps.at(-1)?.to !== END) {
-    // Without its root, only its rows show that the last transaction went beyond the log: an entry makes at most one revision.
-    const revision = scanned.orphans.reduce((highest, { to }) => Math.max(highest, to.main), 0);
-    dropsLast ||= !isContinued(state.index + revision - state.revision);
-  }
   return { ...scanned, state, age, dropsLast, previous, damage, areOrphansCurrent: free !== undefined };
 }
 

@@ -34,6 +34,15 @@ export function mayWrite({ puts, deletions, request }: Logged): boolean {
   return puts.length + deletions.length > 0 || request.leaseRevoke !== undefined;
 }
 
+/** Returns a test for the entries that can have made a row. */
+export function makersOf({ stored, isDeletion }: Row): (logged: Logged) => boolean {
+  const { key, value } = decodeKeyValue(stored);
+  return ({ puts, deletions, request }) =>
+    isDeletion
+      ? request.leaseRevoke !== undefined || deletions.some((range) => hasKey(range, key))
+      : puts.some((put) => equalBytes(put.key, key) && (put.ignoreValue || equalBytes(put.value, value)));
+}
+
 /** The entries without a gap around a database that has applied `index`; undefined if the log does not meet it. */
 export function rangeAround({ history }: SalvageLog, index: number): IndexRange | undefined {
   return history.ranges.find(({ low, high }) => low <= index + 1 && index <= high);
@@ -54,22 +63,24 @@ export class RequestReader {
   }
 
   /** Whether an entry from `first` on may have written the page of a row: by making the row, or by a compaction. */
-  async mayHaveWritten({ stored, isDeletion }: Row, first: number): Promise<boolean> {
-    const { key, value } = decodeKeyValue(stored);
+  async mayHaveWritten(row: Row, first: number): Promise<boolean> {
+    const mayMake = makersOf(row);
     let isFound = false;
-    await this.visit(first, ({ puts, deletions, request }) => {
-      isFound ||= request.compaction !== undefined;
-      isFound ||= isDeletion
-        ? request.leaseRevoke !== undefined || deletions.some((range) => hasKey(range, key))
-        : puts.some((put) => equalBytes(put.key, key) && (put.ignoreValue || equalBytes(put.value, value)));
+    await this.visit(first, (logged) => {
+      isFound ||= logged.request.compaction !== undefined || mayMake(logged);
     });
     return isFound;
   }
 
-  /** Visits the entries from `first` on. Those that are not committed yet are included, because a start may commit them. */
-  async visit(first: number, visitor: (logged: Logged) => void): Promise<void> {
+  /**
+   * Visits the entries from `first` on. Those that are not committed yet are included, because a start may commit them.
+   *
+   * @returns the index at which the reading ended: a damaged record ends it early
+   */
+  async visit(first: number, visitor: (logged: Logged) => void): Promise<number> {
+    let lastRead = Math.max(first, this.range.low) - 1;
     const batches = readCommitted(this.#d, this.#folder, {
-      after: { index: Math.max(first, this.range.low) - 1, term: 0 },
+      after: { index: lastRead, term: 0 },
       onProgress: (done, total) => this.#pace.report("log", done, total),
     });
     for (let isLast = false; !isLast;) {
@@ -78,8 +89,10 @@ export class RequestReader {
       for (const entry of next.done === true ? next.value.uncommitted : next.value) {
         const logged = loggedOf(entry);
         if (logged !== undefined) visitor(logged);
+        lastRead = entry.index;
       }
     }
+    return lastRead;
   }
 }
 

@@ -16,7 +16,7 @@ export function matchesLog(stored: StoredChanges, log: LogEffects): boolean {
 
 /** Whether the state certainly has another history: an applied entry has written a key, but neither it nor a later one can have made the newest revision. */
 export function contradictsLog(stored: StoredChanges, { applied }: LogEffects): boolean {
-  const newest = stored.changes.at(-1);
+  const newest = stored.changes.at(-1) ?? stored.atCompaction;
   if (newest === undefined) return false;
   const last = applied.findLastIndex((entry) => entry.liftsRestriction === true || mayMake(entry, newest));
   return applied.slice(last + 1).some((entry) => mustHaveWritten(entry, stored, true));

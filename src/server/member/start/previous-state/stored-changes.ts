@@ -29,6 +29,8 @@ export type StoredChange =
 export interface StoredChanges {
   /** One for each of the last revisions after the compaction, in order. */
   readonly changes: readonly StoredChange[];
+  /** The change of the newest revision, if that is the one of the compaction and its row is left. */
+  readonly atCompaction?: StoredChange | undefined;
   /** Whether these are all revisions that there ever were. */
   readonly isWholeHistory: boolean;
   /** Of the keys that applied entries compare, by checksum; none for a key that does not exist. */
@@ -53,18 +55,20 @@ export async function readStoredChanges(
   if (modRevisions === undefined) return undefined;
   const from = Math.max(1, compactRevision, revision - APPLIED_ENTRIES_MAX) + 1;
   const changes: StoredChange[] = [];
-  table.forEach(BUCKETS.key, revisionBytes(from, 0), undefined, (row, stored) => {
+  table.forEach(BUCKETS.key, revisionBytes(Math.min(from, revision), 0), undefined, (row, stored) => {
     if (subOf(row) > 0) return;
     const { key, value } = decodeKeyValue(stored);
     if (isTombstoneKey(row)) changes.push({ kind: "delete", key: Uint8Array.from(key) });
     else changes.push({ kind: "put", key: crc32c(0, key), value: crc32c(0, value) });
   });
+  const atCompaction = from > revision ? changes.pop() : undefined;
   const leases = new Set<bigint>();
   table.forEach(BUCKETS.lease, undefined, undefined, (_, stored) => void leases.add(Lease.decode(stored).ID));
   const leaseRoot = read.bucket(utf8FromText(BUCKETS.lease))?.rootPage();
   const hasLeasePages = leaseRoot instanceof Page && leaseRoot.id > 0;
   return {
     changes,
+    atCompaction,
     isWholeHistory: from === 2,
     modRevisions,
     leases: hasLeasePages ? leases : undefined,

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
+import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import {
   deleteRequest,
   machineOf,
@@ -13,7 +14,7 @@ import {
   type RunningMember,
 } from "../../../server/member/testing/fixture.js";
 import { META_KEYS } from "../../../storage/data-directory/index.js";
-import { BUCKETS } from "../../../storage/mvcc/index.js";
+import { BUCKETS, revisionBytes } from "../../../storage/mvcc/index.js";
 import { salvageHistory } from "../../../storage/wal/history.js";
 import { scanWal } from "../../../storage/wal/index.js";
 import { lacksLoggedWrites } from "../../replay/check-base.js";
@@ -77,6 +78,21 @@ test("the entries after a damaged state record do not count as lost", async () =
   bytes[offset + 7 + bytes[offset]!]! ^= 1;
   disk.writeAll(`${WAL}/${segment}`, bytes);
   assert.equal(await isAheadOfLog(disk), false);
+});
+
+test("a backup right after a salvage that gave many keys one revision is a base for the log", async () => {
+  const disk = new SimDisk();
+  await run(disk, putting("old", 30));
+  const index = await onDb(disk, (db) => {
+    for (const sub of [0, 1]) {
+      const pair = KeyValue.decode(db.get(BUCKETS.key, revisionBytes(30 + sub, 0))!);
+      db.put(BUCKETS.key, revisionBytes(40, sub), KeyValue.encode({ ...pair, modRevision: 40 }).finish());
+    }
+    for (const mark of [META_KEYS.scheduledCompaction, META_KEYS.finishedCompaction])
+      db.put(BUCKETS.meta, mark, revisionBytes(40, 0));
+    return Number(Buffer.from(db.get(BUCKETS.meta, META_KEYS.consistentIndex)!).readBigInt64BE());
+  });
+  assert.equal(await lacksLoggedWrites(machineOf(disk).platform, WAL, DB, index), false);
 });
 
 /** As after a restore: the backup has the first keys of `db`, and an index that the log has reached only after 20 more puts. */

@@ -29,7 +29,7 @@ export type StoredChange =
 export interface StoredChanges {
   /** One for each of the last revisions after the compaction, in order. */
   readonly changes: readonly StoredChange[];
-  /** The change of the newest revision, if that is the one of the compaction and its row is left. */
+  /** The change of the newest revision, if that is the one of the compaction and has one row: a salvage puts the keys of many entries there. */
   readonly atCompaction?: StoredChange | undefined;
   /** Whether these are all revisions that there ever were. */
   readonly isWholeHistory: boolean;
@@ -55,7 +55,9 @@ export async function readStoredChanges(
   if (modRevisions === undefined) return undefined;
   const from = Math.max(1, compactRevision, revision - APPLIED_ENTRIES_MAX) + 1;
   const changes: StoredChange[] = [];
+  let rowCount = 0;
   table.forEach(BUCKETS.key, revisionBytes(Math.min(from, revision), 0), undefined, (row, stored) => {
+    rowCount++;
     if (subOf(row) > 0) return;
     const { key, value } = decodeKeyValue(stored);
     if (isTombstoneKey(row)) changes.push({ kind: "delete", key: Uint8Array.from(key) });
@@ -68,7 +70,7 @@ export async function readStoredChanges(
   const hasLeasePages = leaseRoot instanceof Page && leaseRoot.id > 0;
   return {
     changes,
-    atCompaction,
+    atCompaction: rowCount === 1 ? atCompaction : undefined,
     isWholeHistory: from === 2,
     modRevisions,
     leases: hasLeasePages ? leases : undefined,

@@ -12,20 +12,18 @@ test("doctor explains most elections of 60 runs with several faults, and nothing
   assert.ok(lead > 0);
 });
 
-for (const [seed, fault] of [
+for (const [seed, fault, count = 1] of [
   [289788326, "a follower that the former leader lost afterwards"],
   [289788444, "a stall after the former leader's restart"],
   [289788882, "a pause right after the hand-over"],
   [289789248, "a disk that hung after a wait for a processor in a container"],
   [212733924, "an exit just after it"],
+  [31761667, "an exit in the next term"],
+  [31762062, "an exit at the end of a long stall", 2],
+  [881842643, "a disk that hung after the leader had lost its last follower", 2],
 ] as const) {
   test(`an election is not blamed on ${fault}`, async () => {
     const { wrong, elections } = await runIncidentSeed(seed);
-    assert.deepEqual({ wrong, elections }, { wrong: [], elections: 1 });
+    assert.deepEqual({ wrong, elections }, { wrong: [], elections: count });
   });
 }
-
-test("an election is not blamed on a disk that hung after the leader had lost its last follower", async () => {
-  const { wrong, elections } = await runIncidentSeed(881842643);
-  assert.deepEqual({ wrong, elections }, { wrong: [], elections: 2 });
-});

@@ -61,15 +61,19 @@ export function reasonOfElection(records: Records, election: Election): Reason {
 function maybeFellSilent(records: Records, election: Election): Reason | undefined {
   const { witness, former, lostAt, span } = election;
   // After a stall, a follower reads old heartbeats. If their sender had lost another follower, it may have stepped down long before.
-  const hasJustResumed = eventsOf(records.of(witness), "stall").some(
-    ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, around(records, lostAt)),
-  );
   const hasLostOther = records
     .silencesOf(former, span)
     .some(({ peer, at }) => peer !== witness && at < lostAt - records.electionMs);
-  if (witness !== former && hasJustResumed && hasLostOther) return undefined;
+  if (witness !== former && hasJustResumed(records, witness, lostAt) && hasLostOther) return undefined;
   return (
     maybeStall(records, election, former, EXPLAINED_SHARE, silenceOf(records, election)) ?? maybeEnd(records, election)
+  );
+}
+
+/** Whether a stall of a whole election timeout ended at about this time. */
+function hasJustResumed(records: Records, id: string, time: number): boolean {
+  return eventsOf(records.of(id), "stall").some(
+    ({ at, ms }) => ms >= records.electionMs && isWithin(at + ms, around(records, time)),
   );
 }
 
@@ -181,8 +185,10 @@ function maybeEnd(
   const next = later.find((event) => isStartOrEnd(event) || !isWithin(event.at, onset));
   if (next?.kind === "stop" || next?.kind === "exit") {
     // An election can take less time than the clocks disagree by. Then only a closed port shows that the end came first.
-    const isEarlier = next.at <= election.at || records.hasRefused(id, onset);
-    return isEarlier && isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
+    const isEarlier = next.at <= election.at || (next.term <= election.formerTerm && records.hasRefused(id, onset));
+    // After a long stall, the others had given the member up already.
+    const isCause = isEarlier && isWithin(next.at, onset) && !hasJustResumed(records, id, next.at);
+    return isCause ? reasonOfEnd(member, next) : undefined;
   }
   // With a later term, the member has run again meanwhile, and its record of that is lost.
   if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) return undefined;

@@ -73,13 +73,16 @@ async function play(trial: number, cause: Cause, random: SeededRandom): Promise<
   const advised = commandsIn(during);
   if (advised.some((command) => command.includes(" move-leader ")))
     applied.push({ cause: "transfer", members: site.hosts.map(({ name }) => name), at: Date.now() });
-  const flaws = await runAll(advised.filter((command) => !isDoctor(command)));
+  // A member that is stopping may answer `doctor`, and be gone for the next command. That one runs after its restart.
+  const isDeferred = (command: string): boolean =>
+    isDoctor(command) || (sequel === "stop" && command === `walnut top --endpoints=${target.url}`);
+  const flaws = await runAll(advised.filter((command) => !isDeferred(command)));
   await Promise.all([remove(), second?.remove()]);
   await site.healthy();
   await pause(QUIET_MS);
   const after = await askDoctor(site, String(trial));
   flaws.push(
-    ...(await runAll([...new Set([...advised.filter(isDoctor), ...commandsIn(after)])])),
+    ...(await runAll([...new Set([...advised.filter(isDeferred), ...commandsIn(after)])])),
     ...[during, after].flatMap(contradictionsIn),
   );
   for (const host of site.hosts) flaws.push(...(await host.lostPuts()));

@@ -21,6 +21,9 @@ for (const [seed, fault, count = 1] of [
   [31761667, "an exit in the next term"],
   [31762062, "an exit at the end of a long stall", 2],
   [881842643, "a disk that hung after the leader had lost its last follower", 2],
+  [798868920, "a CPU limit after the leader had lost its last follower", 2],
+  [798868470, "a follower's stop after the leader had stepped down"],
+  [798870275, "a pause after the leader had stepped down"],
 ] as const) {
   test(`an election is not blamed on ${fault}`, async () => {
     const { wrong, elections } = await runIncidentSeed(seed);

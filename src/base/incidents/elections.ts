@@ -5,7 +5,7 @@
  *
  * Invariant: a cause comes before its effect. What happened to a member after it had fallen silent explains nothing.
  */
-import { groupsOf } from "../majority.js";
+import { groupsOf, majorityOf } from "../majority.js";
 import { type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall } from "./causes.js";
 import { eventsOf, isStartOrEnd, type MemberEvent } from "./events.js";
 import { isWithin, overlapMs, type Records, type Span } from "./records.js";
@@ -22,6 +22,8 @@ export interface Election extends Required<MemberEvent<"leader">> {
 const EXPLAINED_SHARE = 0.7;
 /** The share of an election timeout by which two members may disagree on the time of one event. */
 const SLACK_SHARE = 0.4;
+/** A silence is dated from the last message, which may precede its cause by this share of an election timeout. */
+const LAST_HEARD_SHARE = 0.25;
 
 /** One election for each term whose leader followed another one. */
 export function electionsOf(records: Records): Election[] {
@@ -123,6 +125,7 @@ function maybeCutOff(records: Records, election: Election): Reason | undefined {
   }
   if (election.leader !== former && silences.length < 2) return undefined;
   const lost = recent
+    .filter(({ at }) => !wasOverAt(records, election, at))
     .toSorted((a, b) => b.at - a.at)
     .flatMap(
       ({ peer, at }) =>
@@ -134,13 +137,21 @@ function maybeCutOff(records: Records, election: Election): Reason | undefined {
 }
 
 /** The beginning of the former leader's silence. A stall that had ended before it, or began later, has not caused it. Only a follower knows that time. */
-function silenceOf(records: Records, { witness, former, formerTerm, lostAt, span }: Election): Span {
-  if (witness !== former) return onsetAt(records, lostAt);
-  // A leader steps down well after it has lost its quorum, which may have been when its last follower fell silent.
-  const losses = eventsOf(records.of(former), "silence")
-    .filter(({ term, at }) => term === formerTerm && at >= span.at && at < lostAt)
-    .map(({ at }) => at + SLACK_SHARE * records.electionMs);
-  return { at: span.at, ms: (losses.length === 0 ? lostAt : Math.min(lostAt, Math.max(...losses))) - span.at };
+function silenceOf(records: Records, { witness, former, lostAt, span }: Election): Span {
+  return witness === former ? { at: span.at, ms: lostAt - span.at } : onsetAt(records, lostAt);
+}
+
+/** Whether the former leader had stepped down or lost its quorum before this time, by its own record. What began then explains nothing. */
+function wasOverAt(records: Records, { former, formerTerm }: Election, time: number): boolean {
+  const record = records.of(former);
+  if (record === undefined) return false;
+  const own = eventsOf(record, "leader").find((each) => each.former === former && each.formerTerm === formerTerm);
+  if (own?.lostAt !== undefined && own.lostAt < time) return true;
+  const lost = eventsOf(record, "silence").filter(
+    (silence) => silence.at < time - LAST_HEARD_SHARE * records.electionMs && isWithin(time, silence),
+  );
+  const members = Object.keys(record.names).length;
+  return lost.length > 0 && members - lost.length < majorityOf(members);
 }
 
 const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAINED_SHARE * electionMs });
@@ -148,16 +159,18 @@ const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAI
 /** @param during a period that the stall must reach into */
 function maybeStall(
   records: Records,
-  { span, former, formerTerm, at: electedAt }: Election,
+  election: Election,
   id: string,
   share: number,
-  during = span,
+  during = election.span,
 ): Reason | undefined {
+  const { span, former, formerTerm, at: electedAt } = election;
   // After a restart, the former leader had no leadership to lose.
   const restart = eventsOf(records.of(id), "start").find(
     ({ term, at }) => id === former && term >= formerTerm && at >= span.at,
   );
   const [longest] = eventsOf(records.of(id), "stall")
+    .filter((stall) => id !== former || !wasOverAt(records, election, stall.at))
     .filter((stall) => restart === undefined || stall.at < restart.at)
     .filter((stall) => stall.term <= formerTerm && overlapMs(stall, span) > share * records.electionMs)
     .filter((stall) => overlapMs(stall, during) > 0 && stall.at < electedAt - share * records.electionMs)
@@ -186,9 +199,10 @@ function maybeEnd(
   if (next?.kind === "stop" || next?.kind === "exit") {
     // An election can take less time than the clocks disagree by. Then only a closed port shows that the end came first.
     const isEarlier = next.at <= election.at || (next.term <= election.formerTerm && records.hasRefused(id, onset));
-    // After a long stall, the others had given the member up already.
-    const isCause = isEarlier && isWithin(next.at, onset) && !hasJustResumed(records, id, next.at);
-    return isCause ? reasonOfEnd(member, next) : undefined;
+    // After a long stall, the others had given their leader up already.
+    const isLate =
+      id === election.former && (hasJustResumed(records, id, next.at) || wasOverAt(records, election, next.at));
+    return isEarlier && !isLate && isWithin(next.at, onset) ? reasonOfEnd(member, next) : undefined;
   }
   // With a later term, the member has run again meanwhile, and its record of that is lost.
   if (next?.kind !== "start" || !next.isUnclean || next.term > election.formerTerm) return undefined;

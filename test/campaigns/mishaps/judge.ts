@@ -105,6 +105,8 @@ export function errorsOfLoss(
   }
   if (entries === null || entries === undefined) {
     // What is only possibly lost is in none of the files.
+    // Restored keys count as written at entry 0, but they too are gone if no file is left.
+    if (kind === "entries" && evidence.newest === 0) return [];
     const known = revisionsAt(history, kind === "since-backup" ? evidence.backup : evidence.newest).low;
     return revision >= known ? [] : [`${who}: revision ${known} is kept; revision ${revision} is served`];
   }

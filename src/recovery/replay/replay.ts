@@ -103,6 +103,7 @@ async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promis
     const { compactRevision } = tables.store;
     const reached = options.to === undefined || target.isReached;
     if (reached) await options.onEnd?.(tables.store);
+    machine.saveProgress();
     return { index, term, revision, compactRevision, reached, end };
   } finally {
     await machine.close();

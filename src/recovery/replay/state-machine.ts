@@ -201,6 +201,11 @@ export class StateMachine {
     this.#releaseHistory ??= this.tables.store.hold(Math.max(1, revision - 1));
   }
 
+  /** Stores `index`. Otherwise only a commit does, and entries that change nothing cause none. */
+  saveProgress(): void {
+    this.#applier.saveProgress(this.tables.backend);
+  }
+
   /** Writes everything to the file, syncs and closes it. */
   async close(): Promise<void> {
     const closed = this.tables.store.close(); // ends compactions, before they can go on

@@ -467,3 +467,9 @@ test("after random damage every key that differs is in the report", async () => 
   await runCampaign(2, 12, outcomes);
   assert.ok(outcomes.lossless > 0 && outcomes.differences > 0, JSON.stringify(outcomes));
 });
+
+test("a member starts after a salvage whose replay up to the newest snapshot has changed nothing", async () => {
+  const outcomes = { cases: 0, lossless: 0, fromLog: 0, differences: 0 };
+  await runCampaign(798868260, 7, outcomes);
+  assert.equal(outcomes.cases, 7);
+});

@@ -5,7 +5,7 @@
  *
  * Invariant: a cause comes before its effect. What happened to a member after it had fallen silent explains nothing.
  */
-import { groupsOf, majorityOf } from "../majority.js";
+import { groupsOf } from "../majority.js";
 import { type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall } from "./causes.js";
 import { eventsOf, isStartOrEnd, type MemberEvent } from "./events.js";
 import { isWithin, overlapMs, type Records, type Span } from "./records.js";
@@ -141,7 +141,7 @@ function silenceOf(records: Records, { witness, former, lostAt, span }: Election
   return witness === former ? { at: span.at, ms: lostAt - span.at } : onsetAt(records, lostAt);
 }
 
-/** Whether the former leader had stepped down or lost its quorum before this time, by its own record. What began then explains nothing. */
+/** Whether the former leader had stepped down or lost all other members before this time, by its own record. What began then explains nothing. */
 function wasOverAt(records: Records, { former, formerTerm }: Election, time: number): boolean {
   const record = records.of(former);
   if (record === undefined) return false;
@@ -150,8 +150,9 @@ function wasOverAt(records: Records, { former, formerTerm }: Election, time: num
   const lost = eventsOf(record, "silence").filter(
     (silence) => silence.at < time - LAST_HEARD_SHARE * records.electionMs && isWithin(time, silence),
   );
-  const members = Object.keys(record.names).length;
-  return lost.length > 0 && members - lost.length < majorityOf(members);
+  // A record does not say who votes, so only the loss of all proves that of the quorum. A replaced member keeps its name.
+  const others = Object.values(record.names).filter((name) => name !== record.names[former]);
+  return others.length > 0 && others.every((name) => lost.some(({ peer }) => record.names[peer] === name));
 }
 
 const onsetAt = ({ electionMs }: Records, at: number): Span => ({ at, ms: EXPLAINED_SHARE * electionMs });

@@ -57,6 +57,16 @@ test("a stall that may have begun with another cause gives an election its membe
   assert.equal(told(...followers(), handedOver).at(-1), "election disk m3");
 });
 
+test("a stall explains an election unless the leader had lost all other members, some of which may be learners", () => {
+  const long = { at: 40_000, ms: 20_000 };
+  const former = record(3, silence(1, long), silence(4, long), stall("pause"));
+  const causeWith = (names: Record<string, string>) =>
+    incidentsOf([...followers(), { ...former, names }], 0).find(({ kind }) => kind === "election")!.cause;
+  assert.equal(causeWith({ ...former.names, 4: "learner" }), "pause");
+  assert.equal(causeWith({}), "pause");
+  assert.equal(causeWith({ ...former.names, 4: "m2" }), "unknown", "m2 has a new ID");
+});
+
 test("a follower that has just resumed does not know when its leader fell silent", () => {
   const stop = { kind: "stop", at: 50_000 };
   const former = record(3, silence(1, { at: 47_000 }), stop);

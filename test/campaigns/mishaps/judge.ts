@@ -54,6 +54,10 @@ export function errorsOfVerdict(subject: Case, report: DoctorReport, evidence: E
     return [`doctor: ${said}; the start: ${outcome.code}: ${outcome.detail}`];
   }
   if (!report.starts) return [`doctor: ${said}; the start succeeds`];
+  // Restored keys count as written at entry 0, but they too are gone if no file is left, and doctor says so.
+  const isAllLost =
+    evidence.newest === 0 && report.verdict === "lossy" && ["missing", "empty"].includes(report.db.state);
+  if (isAllLost && subject.origin.seats.length === 1) return [];
   const entries = report.lost?.entries ?? null;
   return errorsOfLoss("doctor", subject, { kind: "entries", entries }, evidence, outcome);
 }
@@ -105,8 +109,6 @@ export function errorsOfLoss(
   }
   if (entries === null || entries === undefined) {
     // What is only possibly lost is in none of the files.
-    // Restored keys count as written at entry 0, but they too are gone if no file is left.
-    if (kind === "entries" && evidence.newest === 0) return [];
     const known = revisionsAt(history, kind === "since-backup" ? evidence.backup : evidence.newest).low;
     return revision >= known ? [] : [`${who}: revision ${known} is kept; revision ${revision} is served`];
   }

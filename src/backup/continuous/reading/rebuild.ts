@@ -66,6 +66,7 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
   const reached = { at: base.snapshot.at };
   try {
     await applyFrames(timeline, base, machine, options, reached);
+    machine.saveProgress();
     await options.onEnd?.(machine);
     const { snapshot, skipped } = base;
     const { index, term, revision, tables } = machine;

@@ -1,8 +1,6 @@
 /** The rows of the bucket `key`, and ranges of their revisions. */
-import { CodedError } from "../../base/errors.js";
-import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { Page } from "../../storage/bolt/page.js";
-import { isTombstoneKey, mainOf, readStoredRevision, subOf, type Revision } from "../../storage/mvcc/index.js";
+import { isTombstoneKey, mainOf, subOf, type Revision } from "../../storage/mvcc/index.js";
 
 /**
  * How far a row can be believed. A row is never changed, so every copy of it was true once. But a compaction may have removed it since, together
@@ -82,24 +80,4 @@ export function rowsOf(leaf: Page, trust: Trust): Row[] {
   const rows: Row[] = [];
   for (let index = 0; index < leaf.count; index++) rows.push(rowOf(leaf.keyAt(index), leaf.valueAt(index), trust));
   return rows;
-}
-
-const pair = new StoredPair();
-
-/** Whether a server would accept the row. */
-export function isRow(key: Uint8Array, value: Uint8Array): boolean {
-  try {
-    readStoredRevision("", key, 0, key.length, value, 0, value.length, pair);
-    return true;
-  } catch (error) {
-    if (error instanceof CodedError) return false;
-    throw error;
-  }
-}
-
-export function hasOnlyRows(leaf: Page): boolean {
-  for (let index = 0; index < leaf.count; index++) {
-    if (leaf.isBucketAt(index) || !isRow(leaf.keyAt(index), leaf.valueAt(index))) return false;
-  }
-  return true;
 }

@@ -1,5 +1,7 @@
 /** Reads and checks one row of the bucket `key`: for a starting store, and for tools that report what it would find. */
-import type { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { CodedError } from "../../base/errors.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import type { Page } from "../bolt/page.js";
 import { corruptError, damagedError } from "./errors.js";
 import { isRevisionKey, isTombstoneKey, mainOf, subOf } from "./revision.js";
 
@@ -32,4 +34,25 @@ export function readStoredRevision(
   if (pair.modRevision === mainOf(key, start) || valueEnd === valueStart || isTombstoneKey(key, start, end)) return;
   const what = `has a value with mod revision ${pair.modRevision}`;
   throw corruptError(path, mainOf(key, start), subOf(key, start), what);
+}
+
+const checked = new StoredPair();
+
+/** Whether a server would accept the row. */
+export function isRow(key: Uint8Array, value: Uint8Array): boolean {
+  try {
+    readStoredRevision("", key, 0, key.length, value, 0, value.length, checked);
+    return true;
+  } catch (error) {
+    if (error instanceof CodedError) return false;
+    throw error;
+  }
+}
+
+/** Whether a leaf is of the bucket `key`, and whole. */
+export function hasOnlyRows(leaf: Page): boolean {
+  for (let index = 0; index < leaf.count; index++) {
+    if (leaf.isBucketAt(index) || !isRow(leaf.keyAt(index), leaf.valueAt(index))) return false;
+  }
+  return true;
 }

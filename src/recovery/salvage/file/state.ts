@@ -8,10 +8,10 @@ import { PageSet } from "../../../storage/bolt/free-list.js";
 import { Page } from "../../../storage/bolt/page.js";
 import type { DamagedFile, TreePart } from "../../../storage/bolt/salvage/damaged-file.js";
 import { META_KEYS } from "../../../storage/data-directory/index.js";
-import { BUCKETS, mainOf, type Revision } from "../../../storage/mvcc/index.js";
+import { BUCKETS, hasOnlyRows, mainOf, type Revision } from "../../../storage/mvcc/index.js";
 import { isRevisionKey } from "../../../storage/mvcc/revision.js";
 import type { Pace, SalvagePhase } from "../pace.js";
-import { after, END, FIRST, hasOnlyRows, laterOf, revisionOf, type Stretch } from "../row.js";
+import { after, END, FIRST, laterOf, revisionOf, type Stretch } from "../row.js";
 import { isTableRow, type Table } from "./table.js";
 
 /** A page that cannot be used. */

@@ -6,7 +6,7 @@ import test from "node:test";
 import type { WayOut } from "../../src/tools/doctor/directory/ways-out.js";
 import { etcd, skipReason, walnut } from "../support/binaries.js";
 import { runWalnut } from "../support/recovered.js";
-import { peerUrl, TestServers } from "../support/servers.js";
+import { peerUrl, restoreFlags, TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 
 test(
@@ -64,3 +64,38 @@ test(
     assert.equal(stdout, "new.db\n");
   },
 );
+
+/** With each of these, the newest revision of a backup does not prove that it lacks the log's last write. */
+const LAST_STEPS = {
+  "has a user": [["user", "add", "alice", "--no-password"]],
+  "is compacted at a revision with two keys": [["txn"], ["compact", "--physical", "7"]],
+};
+
+for (const [what, steps] of Object.entries(LAST_STEPS))
+  test(`a backup that ${what} is a base only if it is from after the restore`, { skip: skipReason() }, async (t) => {
+    const servers = TestServers.for(t);
+    const { etcdctl, etcdutl } = etcd("newest");
+    const config = await servers.memberConfig("default");
+    const path = (name: string): string => join(servers.folder, name);
+    const command = async (address: string, args: readonly string[]): Promise<void> => {
+      const input = args[0] === "txn" ? "\nput a 1\nput b 2\n\n\n" : "";
+      const { code, stderr } = await run(etcdctl, [`--endpoints=${address}`, ...args], { input });
+      assert.equal(code, 0, stderr);
+    };
+    const first = await servers.start(etcd("newest"), config);
+    for (let i = 0; i < 5; i++) await first.client.put(`old-${i}`, "1");
+    for (const args of [...steps, ["snapshot", "save", path("old.db")]]) await command(first.address, args);
+    await first.stop();
+    rmSync(config.dataDir, { recursive: true });
+    await run(etcdutl, ["snapshot", "restore", path("old.db"), ...restoreFlags(config)]);
+    const second = await servers.start(etcd("newest"), config);
+    for (let i = 0; i < 20; i++) await second.client.put(`new-${i}`, "1");
+    await command(second.address, ["snapshot", "save", path("new.db")]);
+    const revision = await second.client.put("after", "1");
+    await second.stop();
+
+    const recover = (base: string): Promise<Output> =>
+      runWalnut("recover", config.dataDir, "--base", path(base), "--to", "end", "-o", path(`from-${base}`));
+    assert.match((await recover("old.db")).stderr, /REPLAY_BASE_MISMATCH.*restored from a backup/);
+    assert.match((await recover("new.db")).stdout, new RegExp(`revision ${revision}\\b`));
+  });

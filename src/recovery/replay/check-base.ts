@@ -4,7 +4,7 @@
  */
 import { readEffects } from "../../server/member/start/previous-state/entry-effects.js";
 import { unlessRefused } from "../../server/member/start/previous-state/find.js";
-import { contradictsLog } from "../../server/member/start/previous-state/match-log.js";
+import { contradictsLog, showsNoLoggedWrite } from "../../server/member/start/previous-state/match-log.js";
 import { readStoredChanges } from "../../server/member/start/previous-state/stored-changes.js";
 import { withDatabaseFile } from "../../storage/data-directory/index.js";
 import { salvageHistory } from "../../storage/wal/history.js";
@@ -24,7 +24,10 @@ export async function lacksLoggedWrites(
     const effects = await readEffects(d, walFolder, consistentIndex, "applied");
     if (effects.applied.length === 0) return false;
     const stored = await withDatabaseFile(d, path, (read) => readStoredChanges(d.clock, path, read, effects));
-    return stored !== undefined && contradictsLog(stored, effects);
+    if (stored === undefined) return false;
+    if (contradictsLog(stored, effects)) return true;
+    // After a restore, a backup from before it is far more likely than a cluster that has rejected every write.
+    return showsNoLoggedWrite(stored, effects) && (await salvageHistory(d, walFolder)).history.restoredAt > 0;
   });
   return isContradicted === true;
 }

@@ -54,7 +54,7 @@ export interface StartFacts {
   readonly ownSnapshot: number;
   /** Undefined for a missing or empty file. */
   readonly db: DatabaseFacts | undefined;
-  /** Set when `db` is the state before a damaged transaction. `consistentIndex` is that of the damaged one; undefined if it is unreadable. */
+  /** Set when `db` is the state before a damaged transaction. The damaged one has applied at least `consistentIndex`; undefined if nothing shows that. */
   readonly abandoned?: { readonly consistentIndex: number | undefined } | undefined;
   /** The database that a leader sent with the newest snapshot, if it was not installed yet. */
   readonly received: (DatabaseFacts & { readonly snapshotIndex: number }) | undefined;

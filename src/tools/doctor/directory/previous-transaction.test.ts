@@ -149,18 +149,21 @@ test("an older state whose pages an interrupted commit has reused is never serve
   assert.ok(outcomes.has("lossy"));
 });
 
-test("if the log has lost an entry of the damaged transaction, the start refuses, and doctor names the entry", async () => {
-  const [before, last] = (await images()) as [Image, Image];
-  const leaf = writtenPages(before, last).find((id) => Buffer.from(pageOf(last.db, id)).includes("v".repeat(80)))!;
-  const db = zeroed(last.db, leaf);
-  const disk = withDb(before, db);
-  const { facts, verdict } = await examine(disk);
-  const index = facts.start!.log.lastIndex + 1;
-  assert.deepEqual([verdict.starts, verdict.lost?.entries], [false, { low: index, high: index }]);
-  await assert.rejects(startMember(machineOf(disk)), { code: verdict.refusal!.code });
-  assert.ok(equalBytes(disk.readAll(DB), db));
-  assert.deepEqual((await fix(disk, { facts, verdict })).done, []);
-});
+for (const [page, text] of Object.entries({ leaf: "v".repeat(80), root: "consistent_index" }))
+  test(`if the last transaction has lost its ${page} and the log its entry, the start refuses, and doctor names the entry`, async () => {
+    const [before, last] = (await images()) as [Image, Image];
+    const db = zeroed(
+      last.db,
+      writtenPages(before, last).find((id) => Buffer.from(pageOf(last.db, id)).includes(text))!,
+    );
+    const disk = withDb(before, db);
+    const { facts, verdict } = await examine(disk);
+    const index = facts.start!.log.lastIndex + 1;
+    assert.deepEqual([verdict.starts, verdict.lost?.entries], [false, { low: index, high: index }]);
+    await assert.rejects(startMember(machineOf(disk)), { code: verdict.refusal!.code });
+    assert.ok(equalBytes(disk.readAll(DB), db));
+    assert.deepEqual((await fix(disk, { facts, verdict })).done, []);
+  });
 
 test("if the log is cut off, too, the start refuses, and the loss is stated as possible", async () => {
   const [before, last] = (await images()) as [Image, Image];

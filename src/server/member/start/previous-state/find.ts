@@ -13,6 +13,7 @@ import { openBolt } from "../../../../storage/bolt/index.js";
 import { previousTxid } from "../../../../storage/bolt/open.js";
 import {
   databaseFacts,
+  databasePoint,
   loadAppliedIndex,
   loadProgress,
   tableOf,
@@ -23,8 +24,9 @@ import {
 import { readHistory, type LogHistory } from "../../../../storage/wal/history.js";
 import { gatherStartFacts } from "../start-facts.js";
 import { planStart, type StartFacts } from "../start-plan.js";
-import { readEffects } from "./entry-effects.js";
-import { matchesLog } from "./match-log.js";
+import { readEffects, type LogEffects } from "./entry-effects.js";
+import { isLoggedLater, matchesLog } from "./match-log.js";
+import { readNewestChange } from "./newest-change.js";
 import { readStoredChanges } from "./stored-changes.js";
 
 /** A state that is whole, and belongs to the log. */
@@ -95,12 +97,28 @@ export function readPreviousState(
       const newest = await unlessRefused(() =>
         withDatabaseFile(platform, dbPath, (damaged) => loadAppliedIndex(tableOf(damaged))),
       );
-      return { txid, facts, abandoned: { consistentIndex: newest?.consistentIndex } };
+      const consistentIndex =
+        newest?.consistentIndex ??
+        ((await hasUnloggedChange(platform, dbPath, databasePoint(read).revision, effects))
+          ? log.lastIndex + 1
+          : undefined);
+      return { txid, facts, abandoned: { consistentIndex } };
     } finally {
       read.end();
       await database.close();
     }
   });
+}
+
+/** Whether a page has a change after `revision` that the log cannot have made, so that the log has lost its end. */
+async function hasUnloggedChange(
+  platform: ReadPlatform,
+  path: string,
+  revision: number,
+  effects: LogEffects,
+): Promise<boolean> {
+  const newest = await readNewestChange(platform, path, revision);
+  return newest !== undefined && !isLoggedLater(newest.change, newest.revision - revision, effects);
 }
 
 /** Not so for the state before a restore, which is that of another log, nor for a part of a defragmentation. */

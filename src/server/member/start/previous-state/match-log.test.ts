@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EntryEffects } from "./entry-effects.js";
-import { contradictsLog, matchesLog } from "./match-log.js";
+import { contradictsLog, isLoggedLater, matchesLog } from "./match-log.js";
 import type { StoredChange, StoredChanges } from "./stored-changes.js";
 
 const [A, B, C] = [1, 2, 3];
@@ -61,4 +61,14 @@ test("a state contradicts the log only if a write is missing that cannot have be
   assert.equal(contradicts(put(B), put(A), update(B, 4)), false);
   assert.equal(contradicts(put(A), put(B)), true);
   assert.equal(contradicts(put(A), put(B), { puts: [], deletes: [], liftsRestriction: true }), false);
+});
+
+test("a later change needs an entry that fits it, after enough others that can have made a revision", () => {
+  const isLogged = (change: StoredChange, revisions: number, ...later: EntryEffects[]): boolean =>
+    isLoggedLater(change, revisions, { applied: [], later });
+  assert.equal(isLogged(row(B), 2, put(A), put(B)), true);
+  assert.equal(isLogged(row(B), 1, update(A, 4), put(B), update(C, 4)), true);
+  assert.equal(isLogged(DELETION, 2, put(A), lease("revoke")), true);
+  assert.equal(isLogged(row(B), 1, update(A, 4)), false);
+  assert.equal(isLogged(row(B), 2, lease("grant"), put(B), update(A, 4)), false);
 });

@@ -16,10 +16,25 @@ export function matchesLog(stored: StoredChanges, log: LogEffects): boolean {
 
 /** Whether the state certainly has another history: an applied entry has written a key, but neither it nor a later one can have made the newest revision. */
 export function contradictsLog(stored: StoredChanges, { applied }: LogEffects): boolean {
-  const newest = stored.changes.at(-1) ?? stored.atCompaction;
+  const { changes, atCompaction } = stored;
+  const newest = changes.at(-1) ?? (atCompaction?.isOnlyRow === true ? atCompaction.change : undefined);
   if (newest === undefined) return false;
   const last = applied.findLastIndex((entry) => entry.liftsRestriction === true || mayMake(entry, newest));
   return applied.slice(last + 1).some((entry) => mustHaveWritten(entry, stored, true));
+}
+
+/** Whether applied entries have put keys unless every one was rejected, and yet none can have made the newest revision. */
+export function showsNoLoggedWrite(stored: StoredChanges, { applied }: LogEffects): boolean {
+  const newest = stored.changes.at(-1) ?? stored.atCompaction?.change;
+  if (newest === undefined || applied.some((entry) => mayMake(entry, newest))) return false;
+  return applied.some((entry) => mustHaveWritten(entry, { ...stored, mayRejectWrites: false }, true));
+}
+
+/** Whether an entry after the state can have made a change that is so many revisions after it. An entry makes at most one revision. */
+export function isLoggedLater(change: StoredChange, revisions: number, { later }: LogEffects): boolean {
+  return later
+    .filter(({ puts, deletes, lease }) => puts.length + deletes.length > 0 || lease?.change === "revoke")
+    .some((entry, position) => position + 1 >= revisions && mayMake(entry, change));
 }
 
 function matchesKeys(stored: StoredChanges, { applied, later }: LogEffects): boolean {

@@ -20,17 +20,17 @@ import {
 } from "../../../../storage/mvcc/index.js";
 import { APPLIED_ENTRIES_MAX, type LogEffects } from "./entry-effects.js";
 
-/** The first change of a revision. `key` and `value` of a put are checksums. */
+/** A change of a key. `key` and `value` of a put are checksums. */
 export type StoredChange =
   | { readonly kind: "put"; readonly key: number; readonly value: number }
   | { readonly kind: "delete"; readonly key: Uint8Array };
 
 /** The end of a state's history. */
 export interface StoredChanges {
-  /** One for each of the last revisions after the compaction, in order. */
+  /** The first change of each of the last revisions after the compaction, in order. */
   readonly changes: readonly StoredChange[];
-  /** The change of the newest revision, if that is the one of the compaction and has one row: a salvage puts the keys of many entries there. */
-  readonly atCompaction?: StoredChange | undefined;
+  /** The first change of the newest revision, if that is the one of the compaction. A salvage puts the keys of many entries there. */
+  readonly atCompaction?: { readonly change: StoredChange; readonly isOnlyRow: boolean } | undefined;
   /** Whether these are all revisions that there ever were. */
   readonly isWholeHistory: boolean;
   /** Of the keys that applied entries compare, by checksum; none for a key that does not exist. */
@@ -58,10 +58,7 @@ export async function readStoredChanges(
   let rowCount = 0;
   table.forEach(BUCKETS.key, revisionBytes(Math.min(from, revision), 0), undefined, (row, stored) => {
     rowCount++;
-    if (subOf(row) > 0) return;
-    const { key, value } = decodeKeyValue(stored);
-    if (isTombstoneKey(row)) changes.push({ kind: "delete", key: Uint8Array.from(key) });
-    else changes.push({ kind: "put", key: crc32c(0, key), value: crc32c(0, value) });
+    if (subOf(row) === 0) changes.push(changeOf(row, stored));
   });
   const atCompaction = from > revision ? changes.pop() : undefined;
   const leases = new Set<bigint>();
@@ -70,12 +67,19 @@ export async function readStoredChanges(
   const hasLeasePages = leaseRoot instanceof Page && leaseRoot.id > 0;
   return {
     changes,
-    atCompaction: rowCount === 1 ? atCompaction : undefined,
+    atCompaction: atCompaction && { change: atCompaction, isOnlyRow: rowCount === 1 },
     isWholeHistory: from === 2,
     modRevisions,
     leases: hasLeasePages ? leases : undefined,
     mayRejectWrites: table.keys(BUCKETS.alarm).length > 0 || table.keys(BUCKETS.authUsers).length > 0,
   };
+}
+
+/** The change in a row of the bucket `key`. It keeps no view of the bytes. */
+export function changeOf(row: Uint8Array, stored: Uint8Array): StoredChange {
+  const { key, value } = decodeKeyValue(stored);
+  if (isTombstoneKey(row)) return { kind: "delete", key: Uint8Array.from(key) };
+  return { kind: "put", key: crc32c(0, key), value: crc32c(0, value) };
 }
 
 /** Returns the mod revisions of the keys in `compared`; undefined if a row is missing. */

@@ -1,0 +1,41 @@
+/** Finds the newest change in any page of `db`. If a transaction has lost its root, only its leaves show how far it had come. */
+import type { Platform } from "../../../../base/platform/index.js";
+import { runInSlices } from "../../../../base/platform/slices.js";
+import type { Steps } from "../../../../base/steps.js";
+import { PageSet } from "../../../../storage/bolt/free-list.js";
+import { DamagedFile } from "../../../../storage/bolt/salvage/damaged-file.js";
+import { hasOnlyRows, mainOf } from "../../../../storage/mvcc/index.js";
+import { changeOf, type StoredChange } from "./stored-changes.js";
+
+/** A change with its revision. */
+export interface NewestChange {
+  readonly revision: number;
+  readonly change: StoredChange;
+}
+
+/** Undefined if no page has a revision after `after`. @throws DiskError */
+export async function readNewestChange(
+  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  path: string,
+  after: number,
+): Promise<NewestChange | undefined> {
+  const file = await disk.open(path, "read");
+  try {
+    return await runInSlices(scan(new DamagedFile(file, path, await file.size()), after), clock);
+  } finally {
+    await file.close();
+  }
+}
+
+function* scan(file: DamagedFile, after: number): Steps<NewestChange | undefined> {
+  let newest: NewestChange | undefined;
+  for (const { page } of file.scan(new PageSet(0))) {
+    if (page?.leaf === true && page.count > 0 && hasOnlyRows(page)) {
+      const row = page.keyAt(page.count - 1);
+      if (mainOf(row) > (newest?.revision ?? after))
+        newest = { revision: mainOf(row), change: changeOf(row, page.valueAt(page.count - 1)) };
+    }
+    yield;
+  }
+  return newest;
+}

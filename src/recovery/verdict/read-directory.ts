@@ -138,8 +138,11 @@ export async function readLayout(
   const isUnopened = db.state === "damaged" && content === undefined && db.refusal.code !== "DATA_DIR_UNUSABLE";
   const remains = isUnopened ? await readRemains(disk, layout.dbPath) : undefined;
   const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
+  const startsWith = async (history: LogHistory): Promise<boolean> =>
+    db.state === "ok" &&
+    (await isStartable((await gatherStartFacts(platform, layout, history, db.content.facts)).facts));
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
-    readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? []),
+    readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? [], startsWith),
   );
   const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
   const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
@@ -182,9 +185,13 @@ async function readStart(
   } catch (error) {
     if (!isDenied(error) || content !== undefined || previous === undefined || log.state !== "ok") throw error;
     // Without the index of `db` all snapshots are read. A start from the previous transaction needs fewer; any other way out may need them all.
-    if ((await unlessRefused(() => Promise.resolve(planStart(previous.start)))) === undefined) throw error;
+    if (!(await isStartable(previous.start))) throw error;
     return { ...previous.start, db: undefined, abandoned: undefined };
   }
+}
+
+async function isStartable(start: StartFacts): Promise<boolean> {
+  return (await unlessRefused(() => Promise.resolve(planStart(start)))) !== undefined;
 }
 
 function isDenied(error: unknown): boolean {
@@ -227,15 +234,20 @@ async function readLog(
   segmentBytes: number | undefined,
   report: OnLogProgress,
   membersInDb: readonly string[],
+  startsWith: (history: LogHistory) => Promise<boolean>,
 ): Promise<LogReading> {
   const isInDb = (metadata: Uint8Array): boolean =>
     membersInDb.includes(memberIdText(decodeWalMetadata(metadata).nodeId));
   if (!(await walExists(platform.disk, folder))) return { state: "missing" };
   try {
     const history = await readHistory(platform, folder, { segmentBytes, onProgress: report });
-    const hasGap = history.segments.length < history.allSegments.length;
-    const salvage = hasGap ? (await salvageHistory(platform, folder, report, isInDb)).history : history;
-    return { state: "ok", history, salvage };
+    if (history.segments.length === history.allSegments.length) return { state: "ok", history, salvage: history };
+    const whole = await salvageHistory(platform, folder, report, isInDb).catch(async (error: unknown) => {
+      // A start does not read the segments before a gap; any other way out may need them.
+      if (isDenied(error) && (await startsWith(history))) return { history };
+      throw error;
+    });
+    return { state: "ok", history, salvage: whole.history };
   } catch (error) {
     if (!(error instanceof WalError) || error.code === "WAL_READ_IO") throw error;
     const { history, damage } = await salvageHistory(platform, folder, report, isInDb);

@@ -357,6 +357,16 @@ test("an old snapshot file that the user may not read is named, and is no reason
   assert.deepEqual([verdict.kind, facts.snapshots[0]!.state], ["healthy", "not readable by this user"]);
 });
 
+test("a denied segment before a gap stops doctor only if a start does not succeed without it", async () => {
+  const { disk } = await usedDirectory();
+  const [first, second] = await segmentsOf(disk);
+  await disk.removeFile(second!);
+  disk.fail({ kinds: ["open"], pathEnd: first!, nth: 1, times: Infinity, code: "DISK_DENIED" });
+  assert.equal((await examine(disk)).verdict.kind, "healthy");
+  await disk.removeFile(DB);
+  await assert.rejects(examine(disk), { code: "DISK_DENIED" });
+});
+
 test("a repair that needs a file which the user may not read changes nothing", async () => {
   const used = await usedDirectory();
   const oldest = (await examine(used.disk)).facts.snapshots[0]!;

@@ -151,6 +151,7 @@ export class EndpointProbe {
     const page = await this.#pageAsUser(EVENTS_PATH);
     if (!isKnown(page)) return page;
     if (page.status === 401) return { unknown: "authentication is enabled, and no user is logged in" };
+    if (page.status === 503) return { unknown: "the member has stopped serving" };
     const record = page.status === 200 ? parseEventRecord(page.text) : undefined;
     if (record === undefined) return null;
     // The member made the record while this process waited for it. Only what that does not explain is a difference of the clocks.

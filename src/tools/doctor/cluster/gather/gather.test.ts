@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import test, { type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { HANG_MS } from "../../../../base/testing/until.js";
@@ -157,6 +157,26 @@ test("it ends when a member connects and answers no call", async (t) => {
   for (const method of ["Status", "MemberList", "Range", "HashKV"]) etcd.delayCalls(method, 3_600_000);
   const report = await examine([etcd.url], BRIEF);
   assert.deepEqual([report.findings[0]!.check, report.verdict], ["quorum", "critical"]);
+});
+
+test("a member that stops serving during the check is not taken for one that records no events", async (t) => {
+  const etcd = await startEtcd();
+  t.after(() => etcd.stop());
+  const relay = createServer((socket) => {
+    socket
+      .on("error", () => undefined)
+      .once("data", (first) => {
+        if (first.includes("/walnut/events"))
+          return void socket.end("HTTP/1.1 503 Stopping\r\ncontent-length: 0\r\n\r\n");
+        const member = connect(Number(new URL(etcd.url).port), "127.0.0.1").on("error", () => socket.destroy());
+        member.write(first);
+        socket.pipe(member).pipe(socket);
+      });
+  }).listen(0, "127.0.0.1");
+  t.after(() => relay.close());
+  await once(relay, "listening");
+  const report = await examine([`http://127.0.0.1:${(relay.address() as AddressInfo).port}`]);
+  assert.match(gapsOf(report).join("\n"), /^incidents: .*the member has stopped serving/m);
 });
 
 test("an expired certificate is named, although it keeps the client from connecting", async (t) => {

@@ -72,30 +72,37 @@ const LAST_STEPS = {
 };
 
 for (const [what, steps] of Object.entries(LAST_STEPS))
-  test(`a backup that ${what} is a base only if it is from after the restore`, { skip: skipReason() }, async (t) => {
-    const servers = TestServers.for(t);
-    const { etcdctl, etcdutl } = etcd("newest");
-    const config = await servers.memberConfig("default");
-    const path = (name: string): string => join(servers.folder, name);
-    const command = async (address: string, args: readonly string[]): Promise<void> => {
-      const input = args[0] === "txn" ? "\nput a 1\nput b 2\n\n\n" : "";
-      const { code, stderr } = await run(etcdctl, [`--endpoints=${address}`, ...args], { input });
-      assert.equal(code, 0, stderr);
-    };
-    const first = await servers.start(etcd("newest"), config);
-    for (let i = 0; i < 5; i++) await first.client.put(`old-${i}`, "1");
-    for (const args of [...steps, ["snapshot", "save", path("old.db")]]) await command(first.address, args);
-    await first.stop();
-    rmSync(config.dataDir, { recursive: true });
-    await run(etcdutl, ["snapshot", "restore", path("old.db"), ...restoreFlags(config)]);
-    const second = await servers.start(etcd("newest"), config);
-    for (let i = 0; i < 20; i++) await second.client.put(`new-${i}`, "1");
-    await command(second.address, ["snapshot", "save", path("new.db")]);
-    const revision = await second.client.put("after", "1");
-    await second.stop();
+  test(
+    `recover warns of a base that ${what} only if it is from before the restore`,
+    { skip: skipReason() },
+    async (t) => {
+      const servers = TestServers.for(t);
+      const { etcdctl, etcdutl } = etcd("newest");
+      const config = await servers.memberConfig("default");
+      const path = (name: string): string => join(servers.folder, name);
+      const command = async (address: string, args: readonly string[]): Promise<void> => {
+        const input = args[0] === "txn" ? "\nput a 1\nput b 2\n\n\n" : "";
+        const { code, stderr } = await run(etcdctl, [`--endpoints=${address}`, ...args], { input });
+        assert.equal(code, 0, stderr);
+      };
+      const first = await servers.start(etcd("newest"), config);
+      for (let i = 0; i < 5; i++) await first.client.put(`old-${i}`, "1");
+      for (const args of [...steps, ["snapshot", "save", path("old.db")]]) await command(first.address, args);
+      await first.stop();
+      rmSync(config.dataDir, { recursive: true });
+      await run(etcdutl, ["snapshot", "restore", path("old.db"), ...restoreFlags(config)]);
+      const second = await servers.start(etcd("newest"), config);
+      for (let i = 0; i < 20; i++) await second.client.put(`new-${i}`, "1");
+      await command(second.address, ["snapshot", "save", path("new.db")]);
+      const revision = await second.client.put("after", "1");
+      await second.stop();
 
-    const recover = (base: string): Promise<Output> =>
-      runWalnut("recover", config.dataDir, "--base", path(base), "--to", "end", "-o", path(`from-${base}`));
-    assert.match((await recover("old.db")).stderr, /REPLAY_BASE_MISMATCH.*restored from a backup/);
-    assert.match((await recover("new.db")).stdout, new RegExp(`revision ${revision}\\b`));
-  });
+      const recover = (base: string): Promise<Output> =>
+        runWalnut("recover", config.dataDir, "--base", path(base), "--to", "end", "-o", path(`from-${base}`));
+      assert.match(
+        (await recover("old.db")).stdout,
+        /Warning: this cluster was restored.*old.db has none of the writes/,
+      );
+      assert.match((await recover("new.db")).stdout, new RegExp(`revision ${revision}\\nIncludes .*\\n\\n`));
+    },
+  );

@@ -84,7 +84,7 @@ async function recoverTo(
 }
 
 function describeRecovered(output: string, recovered: Recovered): string[] {
-  const { revision, index, term, base, keysWithoutLease, logEnd, logFault } = recovered;
+  const { revision, index, term, base, keysWithoutLease, logEnd, logFault, isBaseInDoubt } = recovered;
   const source =
     index === undefined
       ? [`The keys are from the history in ${base}. Users, roles, alarms and leases are the newest ones in that file.`]
@@ -103,6 +103,12 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
   return [
     `${output}: the database at revision ${revision}`,
     ...source,
+    ...(isBaseInDoubt === true
+      ? [
+          `Warning: this cluster was restored from a backup, and ${base} has none of the writes that were requested since.`,
+          "If that file is from before the restore, those writes are missing: use a snapshot that was taken after the restore.",
+        ]
+      : []),
     ...(logFault === undefined ? [] : [`Later entries are left out, because ${logFault}.`]),
     ...leases,
     "",

@@ -12,30 +12,38 @@ import { ReplayError } from "./errors.js";
 import type { BaseFile } from "./reach.js";
 import type { ReplayDependencies } from "./replay.js";
 
-/** Compares the newest keys of a database with the last entries that it claims to have. False also where it cannot be told. */
-export async function lacksLoggedWrites(
+/** `doubtful`: the base is from before a restore, or the restored cluster had rejected every write before it. The keys are the same in both cases. */
+export type BaseMatch = "accepted" | "doubtful" | "lacks-writes";
+
+/** Compares the newest keys of a database with the last entries that it claims to have. Accepts it also where nothing can be told. */
+export async function compareBase(
   d: ReplayDependencies,
   walFolder: string,
   path: string,
   consistentIndex: number,
-): Promise<boolean> {
+): Promise<BaseMatch> {
   // Damage is left to the replay, which reports it.
-  const isContradicted = await unlessRefused(async () => {
+  const match = await unlessRefused(async (): Promise<BaseMatch> => {
     const effects = await readEffects(d, walFolder, consistentIndex, "applied");
-    if (effects.applied.length === 0) return false;
+    if (effects.applied.length === 0) return "accepted";
     const stored = await withDatabaseFile(d, path, (read) => readStoredChanges(d.clock, path, read, effects));
-    if (stored === undefined) return false;
-    if (contradictsLog(stored, effects)) return true;
-    // After a restore, a backup from before it is far more likely than a cluster that has rejected every write.
-    return showsNoLoggedWrite(stored, effects) && (await salvageHistory(d, walFolder)).history.restoredAt > 0;
+    if (stored === undefined) return "accepted";
+    if (contradictsLog(stored, effects)) return "lacks-writes";
+    if (!showsNoLoggedWrite(stored, effects)) return "accepted";
+    return (await salvageHistory(d, walFolder)).history.restoredAt > 0 ? "doubtful" : "accepted";
   });
-  return isContradicted === true;
+  return match ?? "accepted";
 }
 
 /** @throws ReplayError `REPLAY_BASE_MISMATCH` if the base lacks writes that the log has before its index */
-export async function checkBaseKeys(d: ReplayDependencies, walFolder: string, base: BaseFile): Promise<void> {
+export async function checkBaseKeys(
+  d: ReplayDependencies,
+  walFolder: string,
+  base: BaseFile,
+): Promise<Exclude<BaseMatch, "lacks-writes">> {
   const { path, name, consistentIndex } = base;
-  if (!(await lacksLoggedWrites(d, walFolder, path, consistentIndex))) return;
+  const match = await compareBase(d, walFolder, path, consistentIndex);
+  if (match !== "lacks-writes") return match;
   throw new ReplayError(
     "REPLAY_BASE_MISMATCH",
     `${name} ends at entry ${consistentIndex}, but lacks writes that the log has before that entry: they belong to different clusters, ` +

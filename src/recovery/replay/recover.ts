@@ -44,6 +44,8 @@ export interface Recovered {
   readonly base: string | undefined;
   /** Set if the log ends before the given base, and so adds nothing to it: its last entry. */
   readonly logEnd?: number;
+  /** Set if the given base shows none of the writes between a restore and its last entry, which may all have been rejected. */
+  readonly isBaseInDoubt?: true;
   /** Set if damage or a gap has ended a replay to the end of the log: where, as a clause. */
   readonly logFault?: string;
   /** Keys whose lease does not exist in the file: they do not expire. */
@@ -81,7 +83,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     if (to === undefined && index === 0) throw notReached(to, ["the log has no committed entry"], databases);
     // Without an entry to apply, the term is that of the base, which may not have one.
     const term = recorded === 0 && index > 0 ? await maybeTermOf(d, walFolder!, index) : recorded;
-    if (given !== undefined) await checkBaseKeys(d, walFolder!, given);
+    const match = given && (await checkBaseKeys(d, walFolder!, given));
     const logEnd = given?.consistentIndex === index ? await maybeEndBefore(d, walFolder!, given) : undefined;
     return {
       index,
@@ -90,6 +92,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
       compactRevision,
       base: reached.base,
       keysWithoutLease: 0,
+      ...(match === "doubtful" ? { isBaseInDoubt: true } : {}),
       ...(logEnd === undefined ? {} : { logEnd }),
       ...(end === undefined || end.kind === "end" ? {} : { logFault: describeEnd(reached.replayed) }),
     };

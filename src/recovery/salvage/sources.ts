@@ -4,7 +4,7 @@ import type { DiskFile } from "../../base/platform/index.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { BUCKETS } from "../../storage/mvcc/index.js";
-import { lacksLoggedWrites } from "../replay/check-base.js";
+import { compareBase } from "../replay/check-base.js";
 import type { ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
 import { pageOf, readRoot, readState, type State } from "./file/state.js";
@@ -91,6 +91,6 @@ export async function findBase(
     );
   };
   for (const source of sources.filter(fits).sort((a, b) => b.index - a.index))
-    if (!(await lacksLoggedWrites(d, log.walFolder, source.file.path, source.index))) return source;
+    if ((await compareBase(d, log.walFolder, source.file.path, source.index)) === "accepted") return source;
   return undefined;
 }

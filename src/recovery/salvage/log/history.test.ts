@@ -17,7 +17,7 @@ import { META_KEYS } from "../../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes } from "../../../storage/mvcc/index.js";
 import { salvageHistory } from "../../../storage/wal/history.js";
 import { scanWal } from "../../../storage/wal/index.js";
-import { lacksLoggedWrites } from "../../replay/check-base.js";
+import { compareBase } from "../../replay/check-base.js";
 import { salvageLines, withSalvage } from "../index.js";
 import { PAGE, salvageDb } from "../testing/campaign.js";
 import { DB, OPTIONS, serve, WAL } from "../testing/origin.js";
@@ -92,7 +92,7 @@ test("a backup right after a salvage that gave many keys one revision is a base 
       db.put(BUCKETS.meta, mark, revisionBytes(40, 0));
     return Number(Buffer.from(db.get(BUCKETS.meta, META_KEYS.consistentIndex)!).readBigInt64BE());
   });
-  assert.equal(await lacksLoggedWrites(machineOf(disk).platform, WAL, DB, index), false);
+  assert.equal(await compareBase(machineOf(disk).platform, WAL, DB, index), "accepted");
 });
 
 /** As after a restore: the backup has the first keys of `db`, and an index that the log has reached only after 20 more puts. */
@@ -123,7 +123,7 @@ for (const revision of [10, 31]) {
     const { disk, consistentIndex } = await withMisplacedBackup(({ writes }) =>
       writes.compact({ revision, physical: true }),
     );
-    assert.equal(await lacksLoggedWrites(machineOf(disk).platform, WAL, BACKUP, consistentIndex), true);
+    assert.equal(await compareBase(machineOf(disk).platform, WAL, BACKUP, consistentIndex), "lacks-writes");
     assert.equal((await salvageDb(disk, { sources: [BACKUP] })).base, null);
     assert.equal((await serve(disk)).keys.size, 50);
   });

@@ -139,8 +139,9 @@ export async function readLayout(
   const remains = isUnopened ? await readRemains(disk, layout.dbPath) : undefined;
   const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
   const startsWith = async (history: LogHistory): Promise<boolean> =>
-    db.state === "ok" &&
-    (await isStartable((await gatherStartFacts(platform, layout, history, db.content.facts)).facts));
+    db.state === "ok"
+      ? isStartable((await gatherStartFacts(platform, layout, history, db.content.facts)).facts)
+      : db.state === "locked";
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
     readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? [], startsWith),
   );

@@ -454,6 +454,10 @@ export function isOnlyVoter(facts: DirectoryFacts): boolean {
 /** What a cluster of one loses if it keeps the entries up to `reach`; null for nothing. */
 export function lossAfter(facts: DirectoryFacts, reach: number): Loss | null {
   const end = lastKnownIndex(facts);
+  if (reach < end && mayBeFromBeforeRestore(facts, reach)) {
+    const reason = `pages of db have writes that the log lacks: entries after ${reach} are lost, unless those pages are from before the restore`;
+    return { entries: null, reason };
+  }
   if (reach < end) {
     const later = isEndKnown(facts) ? "" : ", and later ones are lost, too, if there were any";
     const reason = `neither db nor the log has ${reach + 1 === end ? `entry ${end}` : "all of these entries"}${later}`;
@@ -462,6 +466,12 @@ export function lossAfter(facts: DirectoryFacts, reach: number): Loss | null {
   if (isEndKnown(facts)) return null;
   const reason = `the end of the log is lost: entries after ${end} are lost, if there were any. After an orderly stop there are none`;
   return { entries: null, reason };
+}
+
+/** Whether only loose pages show entries after `reach`. A snapshot that was saved under load has later writes in its free pages, and a restore keeps them. */
+function mayBeFromBeforeRestore(facts: DirectoryFacts, reach: number): boolean {
+  const isRestored = (historyOf(facts)?.restoredAt ?? 0) > 0;
+  return isRestored && lastKnownIndex({ ...facts, salvage: undefined, previous: undefined }) <= reach;
 }
 
 /** Whether the directory shows that there were no later entries. */

@@ -13,7 +13,7 @@ import {
   stopMember,
   timePassesUntil,
 } from "../../../server/member/testing/fixture.js";
-import { isEtcdStuck } from "../../../recovery/verdict/judge.js";
+import { isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 
@@ -164,6 +164,34 @@ for (const [page, text] of Object.entries({ leaf: "v".repeat(80), root: "consist
     assert.ok(equalBytes(disk.readAll(DB), db));
     assert.deepEqual((await fix(disk, { facts, verdict })).done, []);
   });
+
+test("after a restore, writes that only loose pages have are a possible loss: they may be from the old cluster", async () => {
+  const [before, last] = (await images()) as [Image, Image];
+  const root = writtenPages(before, last).find((id) => Buffer.from(pageOf(last.db, id)).includes("consistent_index"))!;
+  const { facts } = await examine(withDb(before, zeroed(last.db, root)));
+  assert.ok(facts.log.state === "ok");
+  const { lost } = judge({ ...facts, log: { ...facts.log, salvage: { ...facts.log.salvage, restoredAt: 1 } } });
+  assert.equal(lost!.entries, null);
+  assert.match(lost!.reason, /unless those pages are from before the restore/);
+});
+
+test("a lost root and a torn large value are no sign that the log has lost an entry", async () => {
+  const running = await startMember(machineOf((await images())[0]!.disk.copy()));
+  await timePassesUntil(running, running.member.writes.put(putRequest("first", "1")));
+  await running.clock.run(200);
+  const before = Buffer.from(running.disk.readAll(DB));
+  await timePassesUntil(running, running.member.writes.put(putRequest("large", "x".repeat(3 * PAGE))));
+  await running.clock.run(200);
+  const [disk, content] = [running.disk.copy(), await contentOf(running.member)];
+  await stopMember(running);
+  const db = Buffer.from(disk.readAll(DB));
+  const written = [...Array(64).keys()].filter((id) => !equalBytes(pageOf(before, id), pageOf(db, id)));
+  const pageWith = (text: string): number => written.find((id) => Buffer.from(pageOf(db, id)).includes(text))!;
+  const [root, overflow] = [pageWith("consistent_index"), pageWith("x".repeat(PAGE))];
+  disk.writeAll(DB, zeroed(zeroed(disk.readAll(DB), root), overflow));
+  assert.equal((await examine(disk)).verdict.fallsBack, true);
+  assert.deepEqual(await served(disk), content);
+});
 
 test("if the log is cut off, too, the start refuses, and the loss is stated as possible", async () => {
   const [before, last] = (await images()) as [Image, Image];

@@ -55,7 +55,9 @@ function matchesKeys(stored: StoredChanges, { applied, later }: LogEffects): boo
 
 function mayMake({ puts, deletes, lease }: EntryEffects, change: StoredChange): boolean {
   if (change.kind === "put") {
-    return puts.some(({ key, value }) => key === change.key && (value === undefined || value === change.value));
+    const fits = (value: number | undefined): boolean =>
+      value === undefined || change.value === undefined || value === change.value;
+    return puts.some(({ key, value }) => key === change.key && fits(value));
   }
   return lease?.change === "revoke" || deletes.some((range) => contains(range, change.key));
 }

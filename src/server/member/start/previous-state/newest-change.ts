@@ -3,6 +3,7 @@ import type { Platform } from "../../../../base/platform/index.js";
 import { runInSlices } from "../../../../base/platform/slices.js";
 import type { Steps } from "../../../../base/steps.js";
 import { PageSet } from "../../../../storage/bolt/free-list.js";
+import type { Page } from "../../../../storage/bolt/page.js";
 import { DamagedFile } from "../../../../storage/bolt/salvage/damaged-file.js";
 import { hasOnlyRows, mainOf } from "../../../../storage/mvcc/index.js";
 import { changeOf, type StoredChange } from "./stored-changes.js";
@@ -30,12 +31,17 @@ export async function readNewestChange(
 function* scan(file: DamagedFile, after: number): Steps<NewestChange | undefined> {
   let newest: NewestChange | undefined;
   for (const { page } of file.scan(new PageSet(0))) {
-    if (page?.leaf === true && page.count > 0 && hasOnlyRows(page)) {
-      const row = page.keyAt(page.count - 1);
-      if (mainOf(row) > (newest?.revision ?? after))
-        newest = { revision: mainOf(row), change: changeOf(row, page.valueAt(page.count - 1)) };
-    }
+    const last = page?.leaf === true && page.count > 0 && hasOnlyRows(page) ? lastChangeOf(page) : undefined;
+    if (last !== undefined && last.revision > (newest?.revision ?? after)) newest = last;
     yield;
   }
   return newest;
+}
+
+function lastChangeOf(leaf: Page): NewestChange {
+  const row = leaf.keyAt(leaf.count - 1);
+  const change = changeOf(row, leaf.valueAt(leaf.count - 1));
+  // The fault that took the root may also have taken an overflow page.
+  const mayBeTorn = change.kind === "put" && leaf.span > 1;
+  return { revision: mainOf(row), change: mayBeTorn ? { ...change, value: undefined } : change };
 }

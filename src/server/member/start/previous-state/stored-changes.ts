@@ -20,9 +20,9 @@ import {
 } from "../../../../storage/mvcc/index.js";
 import { APPLIED_ENTRIES_MAX, type LogEffects } from "./entry-effects.js";
 
-/** A change of a key. `key` and `value` of a put are checksums. */
+/** A change of a key. `key` and `value` of a put are checksums; the value is undefined if it may be torn. */
 export type StoredChange =
-  | { readonly kind: "put"; readonly key: number; readonly value: number }
+  | { readonly kind: "put"; readonly key: number; readonly value: number | undefined }
   | { readonly kind: "delete"; readonly key: Uint8Array };
 
 /** The end of a state's history. */

@@ -363,6 +363,10 @@ test("a denied segment before a gap stops doctor only if a start does not succee
   await disk.removeFile(second!);
   disk.fail({ kinds: ["open"], pathEnd: first!, nth: 1, times: Infinity, code: "DISK_DENIED" });
   assert.equal((await examine(disk)).verdict.kind, "healthy");
+  const running = await startMember(machineOf(disk));
+  const facts = await timePassesUntil(running, readDirectory(running.platform, DATA_DIR, { segmentBytes }));
+  assert.deepEqual([facts.db.state, facts.log.state], ["locked", "ok"]);
+  await stopMember(running);
   await disk.removeFile(DB);
   await assert.rejects(examine(disk), { code: "DISK_DENIED" });
 });

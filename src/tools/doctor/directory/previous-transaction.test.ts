@@ -186,8 +186,9 @@ test("a lost root and a torn large value are no sign that the log has lost an en
   await stopMember(running);
   const db = Buffer.from(disk.readAll(DB));
   const written = [...Array(64).keys()].filter((id) => !equalBytes(pageOf(before, id), pageOf(db, id)));
-  const pageWith = (text: string): number => written.find((id) => Buffer.from(pageOf(db, id)).includes(text))!;
-  const [root, overflow] = [pageWith("consistent_index"), pageWith("x".repeat(PAGE))];
+  const pageWith = (text: string): number => written.findLast((id) => Buffer.from(pageOf(db, id)).includes(text))!;
+  // The last overflow page has the checksum. Without it, the leaf looks whole, as one of etcd does.
+  const [root, overflow] = [pageWith("consistent_index"), pageWith("x".repeat(16))];
   disk.writeAll(DB, zeroed(zeroed(disk.readAll(DB), root), overflow));
   assert.equal((await examine(disk)).verdict.fallsBack, true);
   assert.deepEqual(await served(disk), content);

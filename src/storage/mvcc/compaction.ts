@@ -26,7 +26,7 @@ import {
   SLICE_MS_MAX,
 } from "../../base/limits.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
-import type { Clock, Log } from "../../base/platform/index.js";
+import type { Clock, Log, Timer } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
@@ -82,8 +82,8 @@ const HASHES_KEPT = 10;
 const CHECK_MS = 100;
 const CHECKS_MAX = 600;
 /**
- * It waits 2 s for watchers with a full stream, which may never read on, and for responses while it is urgent. That is within the 5 s after which
- * `etcdctl compact --physical` and `etcdctl defrag` give up.
+ * It waits 2 s for watchers with a full stream, which may never read on. A defragmentation waits as long for a compaction that a response delays.
+ * That is within the 5 s after which `etcdctl compact --physical` and `etcdctl defrag` give up.
  */
 const SHORT_CHECKS_MAX = 20;
 /** With more compactions in the queue, none waits for watchers: an overloaded server must still free space. */
@@ -209,14 +209,23 @@ export class Compactor {
     this.#urgencies.delete(isUrgent);
   }
 
-  /** Gives the responses that delay the requested compactions 2 s to end. @returns whether one is still being sent */
-  async isDelayedByResponse(): Promise<boolean> {
+  /** See `Store.finishCompactionsUnlessDelayed`. */
+  finishUnlessDelayed(): Promise<boolean> {
     const revision = this.#revision;
-    for (let checks = 0; this.loans.needsBefore(revision); checks++) {
-      if (checks === SHORT_CHECKS_MAX) return true;
-      await new Promise<void>((resolve) => this.#d.clock.after(CHECK_MS, resolve, "process"));
-    }
-    return false;
+    let checksLeft = SHORT_CHECKS_MAX;
+    return new Promise((resolve) => {
+      const checkLater = (): Timer => this.#d.clock.after(CHECK_MS, check, "process");
+      const check = (): void => {
+        if (this.loans.needsBefore(revision)) checksLeft--;
+        if (checksLeft === 0) resolve(false);
+        else timer = checkLater();
+      };
+      let timer = checkLater();
+      void this.finish(() => checksLeft > 0).then(() => {
+        timer.cancel();
+        resolve(true);
+      });
+    });
   }
 
   /** The hashes of the last compactions, in the order of their revisions. */
@@ -340,10 +349,13 @@ export class Compactor {
     }
   }
 
-  /** A response that outlasts the wait goes on, and fails only if it comes to a pair that is deleted by then. */
+  /**
+   * No urgency shortens this wait, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails only
+   * if it comes to a pair that is deleted by then.
+   */
   async #waitForResponses(revision: number): Promise<void> {
     for (let checks = 0; !this.#closed && this.loans.needsBefore(revision); checks++) {
-      if (checks >= (this.#isUrgent ? SHORT_CHECKS_MAX : CHECKS_MAX)) return this.loans.endBefore(revision);
+      if (checks === CHECKS_MAX) return this.loans.endBefore(revision);
       await this.#pause(CHECK_MS);
     }
   }

@@ -503,15 +503,19 @@ export class Store implements ReadView {
   /**
    * Resolves when the compactions that were requested until now have nothing left to delete.
    *
-   * @param isUrgent while it is true, compactions make no pauses, and wait at most 2 s for a response that is being sent
+   * @param isUrgent while it is true, compactions yield to other work, but make no pauses
    */
   finishCompactions(isUrgent: () => boolean): Promise<void> {
     return this.#compactor.finish(isUrgent);
   }
 
-  /** Resolves within 2 s: whether the compactions that were requested until now still wait for a response that a client reads slowly. */
-  isCompactionDelayedByResponse(): Promise<boolean> {
-    return this.#compactor.isDelayedByResponse();
+  /**
+   * Finishes those compactions urgently, but stops waiting when a response that a client reads slowly has delayed them for 2 s.
+   *
+   * @returns whether they have ended
+   */
+  finishCompactionsUnlessDelayed(): Promise<boolean> {
+    return this.#compactor.finishUnlessDelayed();
   }
 
   /**

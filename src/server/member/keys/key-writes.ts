@@ -14,7 +14,6 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -153,8 +152,6 @@ export class KeyWrites {
     const { requests, current } = this.#d;
     const { finished } = await requests.requestOf({ compaction: request }, context);
     if (request.physical) {
-      // Without space, the writes of all clients count for more than the response that one of them reads slowly.
-      await current.tables.store.finishCompactions(() => current.tables.alarms.has(AlarmType.NOSPACE));
       await finished;
       await current.tables.backend.commitNow(); // otherwise, after a crash, hashes could include the old revisions again
     }

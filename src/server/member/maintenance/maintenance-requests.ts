@@ -150,16 +150,12 @@ export class MaintenanceRequests {
 
   /**
    * After `etcdctl compact`, the defragmented copy should not keep what is about to be deleted. But a client that reads a large response slowly may
-   * still need that history. It keeps it, unless the alarm NOSPACE is active: then the writes of all clients wait for the space.
+   * still need that history, and then the copy keeps it.
    */
   async #finishCompactions(): Promise<void> {
-    const { store, alarms } = this.#d.current.tables;
-    if (!alarms.has(AlarmType.NOSPACE) && (await store.isCompactionDelayedByResponse())) {
-      const advice = 'defragment again after "finished scheduled compaction" to free its space';
-      this.#d.log.warn("defragmenting before the compaction has ended, because a client reads slowly", { advice });
-      return;
-    }
-    await store.finishCompactions(() => true);
+    if (await this.#d.current.tables.store.finishCompactionsUnlessDelayed()) return;
+    const advice = 'defragment again after "finished scheduled compaction" to free its space';
+    this.#d.log.warn("defragmenting before the compaction has ended, because a client reads slowly", { advice });
   }
 
   async snapshot(room?: Uint8Array): Promise<DatabaseStream> {

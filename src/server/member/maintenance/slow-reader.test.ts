@@ -8,8 +8,8 @@ import { machineOf, putRequest, rangeRequest, startMember, stopMember, timePasse
 const KEYS = 16;
 const VALUE_BYTES = 200_000;
 
-/** Each key was written twice before the list began. With `isOutdated`, it was written once more afterwards. */
-async function besideSlowReader({ hasAlarm, isOutdated }: { hasAlarm: boolean; isOutdated: boolean }) {
+/** Each key is overwritten after the list has begun, so that a compaction deletes all that the list needs. */
+async function besideSlowReader(hasAlarm: boolean) {
   const running = await startMember(machineOf(new SimDisk()), { workBytes: 8 << 20, segmentBytes: 1 << 20 });
   const { member, clock } = running;
   const writeAll = async (bytes: number) => {
@@ -17,10 +17,9 @@ async function besideSlowReader({ hasAlarm, isOutdated }: { hasAlarm: boolean; i
       await timePassesUntil(running, member.writes.put(putRequest(`k${i}`, "v".repeat(bytes))));
   };
   await writeAll(VALUE_BYTES);
-  await writeAll(VALUE_BYTES);
   const list = rangeRequest("k", { rangeEnd: Uint8Array.of(0) });
   const { pairs } = await timePassesUntil(running, member.reads.readRange(list));
-  if (isOutdated) await writeAll(1);
+  await writeAll(1);
   const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE, memberID: member.memberId };
   if (hasAlarm) await timePassesUntil(running, member.maintenance.alarm(alarm));
 
@@ -31,21 +30,26 @@ async function besideSlowReader({ hasAlarm, isOutdated }: { hasAlarm: boolean; i
     readBytes += value?.length ?? 0;
     return done !== true;
   };
+  /** The client reads one part in four seconds. */
+  const readWhile = async (goesOn: (passedMs: number) => boolean) => {
+    for (let passedMs = 0; goesOn(passedMs); passedMs += 50) {
+      if (passedMs % 4000 === 0) readPart();
+      assert.ok(readBytes < pairs.bytes / 2, "the work waits for the client");
+      await settle();
+      clock.advance(50);
+    }
+  };
   return {
     member,
     running,
     compact: (physical: boolean) =>
       member.writes.compact({ revision: member.maintenance.status().header!.revision, physical }),
-    /** The client reads one part in four seconds. Fails if the work does not end before the list. */
+    readFor: (ms: number) => readWhile((passedMs) => passedMs < ms),
+    /** Fails if the work does not end before the list. */
     whileReading: async (work: Promise<unknown>) => {
-      const state = { hasEnded: false };
-      const ended = work.finally(() => (state.hasEnded = true));
-      for (let turn = 0; !state.hasEnded; turn++) {
-        if (turn % 80 === 0) readPart();
-        assert.ok(readBytes < pairs.bytes / 2, "the work waits for the client");
-        await settle();
-        clock.advance(50);
-      }
+      let hasEnded = false;
+      const ended = work.finally(() => (hasEnded = true));
+      await readWhile(() => !hasEnded);
       await ended;
     },
     readRest: () => {
@@ -55,27 +59,27 @@ async function besideSlowReader({ hasAlarm, isOutdated }: { hasAlarm: boolean; i
   };
 }
 
-test("a defragmentation does not wait for a slow reader, and leaves it the history that it needs", async () => {
-  const { member, running, compact, whileReading, readRest } = await besideSlowReader({
-    hasAlarm: false,
-    isOutdated: true,
-  });
-  await whileReading(compact(false));
-  await whileReading(member.maintenance.defragment());
-  readRest();
-  assert.ok(running.log.lines.some(({ message }) => message.includes("a client reads slowly")));
-  await stopMember(running);
-});
+for (const hasAlarm of [false, true]) {
+  const state = hasAlarm ? "during NOSPACE" : "without an alarm";
 
-for (const physical of [false, true])
-  test(`during NOSPACE, a ${physical ? "physical " : ""}compaction and a defragmentation free the space beside a slow reader`, async () => {
-    const { member, running, compact, whileReading, readRest } = await besideSlowReader({
-      hasAlarm: true,
-      isOutdated: false,
-    });
-    await whileReading(compact(physical));
+  test(`${state}, a defragmentation does not wait for a slow reader, and leaves it the history that it needs`, async () => {
+    const { member, running, compact, whileReading, readRest } = await besideSlowReader(hasAlarm);
+    await whileReading(compact(false));
     await whileReading(member.maintenance.defragment());
-    assert.ok(member.maintenance.status().dbSize < 1.5 * KEYS * VALUE_BYTES);
     readRest();
+    assert.ok(running.log.lines.some(({ message }) => message.includes("a client reads slowly")));
+
+    await timePassesUntil(running, member.maintenance.defragment());
+    assert.ok(member.maintenance.status().dbSize < VALUE_BYTES, "the next defragmentation frees the history");
     await stopMember(running);
   });
+
+  test(`${state}, a physical compaction does not cut a slow reader off`, async () => {
+    const { running, compact, readFor, readRest } = await besideSlowReader(hasAlarm);
+    const compacted = compact(true);
+    await readFor(10_000);
+    readRest();
+    await timePassesUntil(running, compacted);
+    await stopMember(running);
+  });
+}

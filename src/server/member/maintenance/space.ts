@@ -102,7 +102,7 @@ export class Space {
   /**
    * Resolves when no compaction runs, and `usedBytes` shows what they have freed.
    *
-   * @param isUrgent see `Store.finishCompactions`
+   * @param isUrgent while it is true, they make no pauses
    */
   finishCompactions(isUrgent: () => boolean): Promise<void> {
     return this.#d.current.read(async ({ store, backend }) => {
@@ -116,7 +116,7 @@ export class Space {
   /** @throws CodedError if the member stops, or `db` is damaged */
   measureHistory(query: HistoryQuery): Promise<MeasuredHistory> {
     return this.#d.current.read(async ({ store }) => {
-      while (store.isCompacting) await this.finishCompactions(() => this.hasAlarm);
+      while (store.isCompacting) await this.finishCompactions(() => false);
       const { revision, compactRevision } = store;
       const usedBytes = this.usedBytes + this.uncommittedBytes;
       return { revision, compactRevision, usedBytes, ...(await store.measureHistory(query)) };

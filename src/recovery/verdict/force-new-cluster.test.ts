@@ -33,6 +33,7 @@ const [SELF, A, B] = [7n, 1n, 9n];
 const WAL = `${DATA_DIR}/member/wal`;
 const SNAP = `${DATA_DIR}/member/snap`;
 const TERM = 2;
+const PAGE_BYTES = 4096;
 const OWN_URL = "http://m7:2380";
 const OPTIONS = { initialClusterState: "existing", initialAdvertisePeerUrls: [OWN_URL] } as const;
 const { segmentBytes } = tinyOptions;
@@ -184,6 +185,18 @@ async function withDbAhead(): Promise<SimDisk> {
 
 test("a member whose db is ahead of its log keeps what db has", async () => {
   await assertRescued(await withDbAhead(), ["kept", "only in db"]);
+});
+
+test("a write that only a damaged last transaction of db shows as committed is kept", async () => {
+  const [log, last] = [[...FOUNDED, voter(SELF)], put("acknowledged")];
+  const longer = await directoryOf([...log, last]);
+  longer.writeAll(`${SNAP}/db`, (await applied(await directoryOf(log))).readAll(`${SNAP}/db`));
+  const db = Buffer.from((await applied(longer)).readAll(`${SNAP}/db`));
+  const page = Math.floor(db.indexOf("acknowledged") / PAGE_BYTES);
+
+  const disk = await directoryOf(log, [last]);
+  disk.writeAll(`${SNAP}/db`, db.fill(0, page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
+  await assertRescued(disk, ["acknowledged", "kept"]);
 });
 
 test("a member that cannot be forced is refused before anything is changed", async () => {

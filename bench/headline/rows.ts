@@ -46,7 +46,8 @@ const HEADLINES = new Map([
     "CPU time of a secure put, at 40 a second, after five minutes",
   ],
   ["three members on a busy host, one put in flight", "1,000 puts, one at a time, on a busy host"],
-  ["secure, three members, 40 puts/s: anonymous memory", "memory of a secure member"],
+  ["secure, three members, 40 puts/s: anonymous memory", "memory of a secure member after five minutes of puts"],
+  ["secure, at rest: anonymous memory", "memory of one secure member that is still empty"],
 ]);
 
 /** In Markdown, from the row in which Walnut is furthest ahead. */

@@ -145,7 +145,9 @@ const { values, positionals } = parseArgs({
   options: { rounds: { type: "string", default: "7" } },
   allowPositionals: true,
 });
-console.log(describeMachine(PROJECT));
+// The copies start without compiled code. A cache that a busy member has written is smaller, because V8 had discarded the code of the start.
+rmSync(join(PROJECT, "dist/package/cache"), { recursive: true, force: true });
+console.log(await describeMachine(PROJECT));
 for (const { title, work, tricks } of LOADS) {
   const chosen = Object.entries(tricks).filter(([name]) => positionals.length === 0 || positionals.includes(name));
   if (chosen.length === 0) continue;

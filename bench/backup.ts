@@ -128,8 +128,8 @@ const PARTS = new Map([throughput, restore].map((part) => [part.name, part]));
 for (const name of positionals.length > 0 ? positionals : PARTS.keys()) {
   const part = PARTS.get(name);
   if (part === undefined) throw new Error(`no part "${name}": choose of ${[...PARTS.keys()].join(", ")}`);
-  const run = (site: Site): Promise<void> => {
-    console.log(`${name}: ${describeMachine(site.testServers.folder)}`);
+  const run = async (site: Site): Promise<void> => {
+    console.log(`${name}: ${await describeMachine(site.testServers.folder)}`);
     return part(site);
   };
   await Site.with(run, { isDirect: true });

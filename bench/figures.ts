@@ -5,6 +5,7 @@ import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { cpus, loadavg, release, totalmem } from "node:os";
 import { join } from "node:path";
 import { testedNodeVersion } from "../test/support/runtime.js";
+import { isMachineIdle } from "./idle-machine.js";
 
 /** Number of connections for a number of requests in flight: as many clients as etcd's own benchmark would use. */
 export const connectionsFor = (inFlight: number): number => Math.min(10, inFlight);
@@ -39,15 +40,11 @@ export function describeSpread({ median, low, high }: Spread, format = readable)
   return `${format(median)} (${format(low)} to ${format(high)})`;
 }
 
-/**
- * Describes the machine, including its load average before the run, since other processes affect the results.
- *
- * @param isIdle the caller has checked that no other program runs; the load average may still include the build
- */
-export function describeMachine(folder: string, isIdle = false): string {
+/** Describes the machine, and says if other processes use it. The load average cannot tell that, because it still includes the build. */
+export async function describeMachine(folder: string): Promise<string> {
   const [{ model } = { model: "unknown" }] = cpus();
   const [load] = loadavg();
-  const busy = !isIdle && load! > cpus().length / 4 ? " (other processes were running)" : "";
+  const busy = (await isMachineIdle()) ? "" : " (other processes were running)";
   return (
     `${new Date().toISOString().slice(0, 10)}, node v${testedNodeVersion()}, Linux ${release()}, ${cpus().length} x ${model}, ` +
     `${Math.round(totalmem() / 2 ** 30)} GiB; fdatasync: ${Math.round(syncMicroseconds(folder))} µs; ` +

@@ -22,7 +22,7 @@ const { rounds, release, tested } = parseArgs({
 }).values;
 if (!/^[1-9]\d*$/.test(rounds)) throw new Error(`--rounds must be a positive integer, not ${rounds}`);
 
-console.log(describeMachine(PROJECT));
+console.log(await describeMachine(PROJECT));
 const generator = new LoadGenerator();
 const ratios = await withBuild(tested, (newer) =>
   withBuild(release, (older) => compareBuilds(generator, [newer, older], Number(rounds))),

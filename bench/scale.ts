@@ -9,6 +9,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { VERSION } from "../packaging/release.js";
 import { PROJECT, reference } from "../test/support/binaries.js";
 import { describeMachine } from "./figures.js";
 import { placeReport } from "./report.js";
@@ -34,14 +35,14 @@ const parts = values.parts.split(",");
 if (!parts.every((part) => PARTS.includes(part)))
   throw new Error(`--parts takes ${PARTS.join(", ")}, not ${values.parts}`);
 
-const machine = describeMachine(tmpdir());
+const machine = await describeMachine(tmpdir());
 const results = await runScale(parts, fraction, (progress) =>
   console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${progress}`),
 );
 const tables = scaleTables(results, reference().name);
 console.log(`${machine}\n\n${tables}`);
 if (values.write) {
-  const report = `${machine}. One run, with \`--size ${fraction} --parts ${values.parts}\`.\n\n${tables.split("\n\n")[0]}`;
+  const report = `Walnut ${VERSION}, ${machine}. One run, with \`--size ${fraction} --parts ${values.parts}\`.\n\n${tables.split("\n\n")[0]}`;
   writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
   spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
 }

@@ -21,10 +21,10 @@ import { PACKAGES, RELEASE, X64 } from "../../packaging/release.js";
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
 import { TestServers } from "../../test/support/servers.js";
 import { describeMachine } from "../figures.js";
+import { isMachineIdle } from "../idle-machine.js";
 import { LoadGenerator } from "../load/generator.js";
 import { NotMeasured, type Setting } from "./group.js";
 import { GROUPS } from "./groups.js";
-import { isMachineIdle } from "./idle-machine.js";
 import { compareBuilds, lastRelease, tableOfRatios, withBuild } from "./last-release.js";
 import { publish, reportOf, type Result } from "./results.js";
 import { type Outcome, rowsOf } from "./rows.js";
@@ -113,7 +113,7 @@ if (values.profile !== undefined && values.executable !== undefined)
 
 await requireIdleMachine();
 const [machine, command] = await TestServers.with(
-  async ({ folder }) => [describeMachine(folder, values.write), await walnutCommand(folder)] as const,
+  async ({ folder }) => [await describeMachine(folder), await walnutCommand(folder)] as const,
 );
 const method = `${machine}. ${rounds === 1 ? "One round" : `Medians and ranges of ${rounds} rounds`}, with \`--seconds ${seconds} --pods ${pods}\`.`;
 const results: Result[] = [];

@@ -64,12 +64,12 @@ const version = (text: string): Content => ({
   type: EntryType.normal,
   data: encodeMembershipUpdate(1n, { kind: "version", version: text }, text),
 });
-const put = (key: string): Content => ({
+const put = (key: string, value = "v"): Content => ({
   type: EntryType.normal,
   data: InternalRaftRequest.encode({
     ...InternalRaftRequest.decode(EMPTY_BYTES),
     ID: 1n,
-    put: putRequest(key, "v"),
+    put: putRequest(key, value),
   }).finish(),
 });
 
@@ -187,17 +187,22 @@ test("a member whose db is ahead of its log keeps what db has", async () => {
   await assertRescued(await withDbAhead(), ["kept", "only in db"]);
 });
 
-test("a write that only a damaged last transaction of db shows as committed is kept", async () => {
-  const [log, last] = [[...FOUNDED, voter(SELF)], put("acknowledged")];
-  const longer = await directoryOf([...log, last]);
-  longer.writeAll(`${SNAP}/db`, (await applied(await directoryOf(log))).readAll(`${SNAP}/db`));
-  const db = Buffer.from((await applied(longer)).readAll(`${SNAP}/db`));
-  const page = Math.floor(db.indexOf("acknowledged") / PAGE_BYTES);
+// In a small db, the keys share their page with the consistent index.
+for (const [index, valueBytes] of [
+  ["is readable", PAGE_BYTES / 2],
+  ["is lost", 1],
+] as const)
+  test(`a write that a damaged last transaction of db had applied is kept, if its consistent index ${index}`, async () => {
+    const [log, last] = [[...FOUNDED, voter(SELF)], put("acknowledged", "v".repeat(valueBytes))];
+    const longer = await directoryOf([...log, last]);
+    longer.writeAll(`${SNAP}/db`, (await applied(await directoryOf(log))).readAll(`${SNAP}/db`));
+    const db = Buffer.from((await applied(longer)).readAll(`${SNAP}/db`));
+    const page = Math.floor(db.indexOf("acknowledged") / PAGE_BYTES);
 
-  const disk = await directoryOf(log, [last]);
-  disk.writeAll(`${SNAP}/db`, db.fill(0, page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
-  await assertRescued(disk, ["acknowledged", "kept"]);
-});
+    const disk = await directoryOf(log, [last]);
+    disk.writeAll(`${SNAP}/db`, db.fill(0, page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
+    await assertRescued(disk, ["acknowledged", "kept"]);
+  });
 
 test("a member that cannot be forced is refused before anything is changed", async () => {
   const joint = { type: EntryType.confChangeV2, data: Uint8Array.of(8, 0) };

@@ -45,9 +45,10 @@ export async function forceCluster(context: BootContext, previous?: PreviousStat
 function forcedLog({ options, hooks }: BootContext, database: WithDatabase, state: StartState): ForcedLog {
   const copy = recoverMembership(options, database, new SnapshotData(state.snapshot?.data).state(), silentLog);
   const last = state.entries.at(-1)?.index ?? 0;
-  // What a damaged last transaction had applied was committed, although the state in use is older.
-  const abandoned = Math.min(last, database.gathered.facts.abandoned?.consistentIndex ?? 0);
-  const keptIndex = Math.max(hooks.forcesWholeLog === true ? last : 0, abandoned, database.progress.consistentIndex);
+  // What a damaged last transaction had applied was committed. If its consistent index is lost too, that may be any entry.
+  const { abandoned } = database.gathered.facts;
+  const applied = abandoned === undefined ? 0 : Math.min(last, abandoned.consistentIndex ?? last);
+  const keptIndex = Math.max(hooks.forcesWholeLog === true ? last : 0, applied, database.progress.consistentIndex);
   return forceNewCluster(copy, options.initialAdvertisePeerUrls, state, keptIndex);
 }
 

@@ -246,7 +246,7 @@ export const BENCHMARKS = {
   headline: program(
     "dist/bench/headline/main.js",
     "the executable beside etcd and the last release: the ordinary load, failover, a control plane and more",
-    "over 1 h",
+    "95 min",
   ),
   backup: program("dist/bench/backup.js", "throughput with a backup, and a restore", "over 15 min"),
   release: program(

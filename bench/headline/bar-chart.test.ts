@@ -26,7 +26,7 @@ test("a row that was not measured says so, and the table says why", () => {
 
 test("the chart is well-formed and has a bar for each server in each row, cut off at the end of the scale", () => {
   const svg = drawBarChart(rows, "etcd");
-  const bars = [...svg.matchAll(/<rect x="346" y="[\d.]+" width="([\d.]+)"/g)].map((match) => Number(match[1]));
+  const bars = [...svg.matchAll(/<rect x="396" y="[\d.]+" width="([\d.]+)"/g)].map((match) => Number(match[1]));
   assert.deepEqual(
     bars.map((width) => (width / bars[0]!).toFixed(1)),
     ["1.0", "2.5", "1.0", "4.0"],

@@ -6,9 +6,9 @@
 import { describeSpread } from "../figures.js";
 import { describeRatio, type Row } from "./rows.js";
 
-const WIDTH = 1060;
+const WIDTH = 1110;
 const MARGIN = 16;
-const TITLE_WIDTH = 330;
+const TITLE_WIDTH = 380;
 const FIGURE_WIDTH = 340;
 const BAR_HEIGHT = 12;
 const ROW_GAP = 9;

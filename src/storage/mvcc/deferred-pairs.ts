@@ -35,6 +35,14 @@ export class DeferredPairs implements PackedPairs {
 
   /** @throws MvccError `MVCC_COMPACTED` or `MVCC_CLOSED` if the pairs are gone, `MVCC_CORRUPT` */
   *parts(): Generator<Uint8Array> {
+    try {
+      yield* this.#readParts();
+    } finally {
+      this.#loan.end(); // a client that has gone must not delay a compaction
+    }
+  }
+
+  *#readParts(): Generator<Uint8Array> {
     for (let from = 0, to = 0; from < this.length; from = to) {
       const end = Math.min(this.length, from + PART_PAIRS_MAX);
       let bytes = 0;

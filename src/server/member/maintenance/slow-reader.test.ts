@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settle, SimDisk } from "../../../../sim/index.js";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import { OutgoingParts } from "../../../net/grpc/outgoing-parts.js";
 import { machineOf, putRequest, rangeRequest, startMember, stopMember, timePassesUntil } from "../testing/fixture.js";
 
 const KEYS = 16;
@@ -23,17 +24,19 @@ async function besideSlowReader(hasAlarm: boolean) {
   const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE, memberID: member.memberId };
   if (hasAlarm) await timePassesUntil(running, member.maintenance.alarm(alarm));
 
-  const parts = pairs.parts()[Symbol.iterator]();
+  const ignore = (): void => undefined;
+  const parts = new OutgoingParts(
+    { size: pairs.bytes, parts: () => pairs.parts() },
+    { onStalled: ignore, onEnded: ignore },
+  );
   let readBytes = 0;
-  const readPart = (): boolean => {
-    const { done, value } = parts.next();
-    readBytes += value?.length ?? 0;
-    return done !== true;
+  const read = (bytes: number): void => {
+    for (const goal = readBytes + bytes; readBytes < goal;) readBytes += (parts.next().value as Uint8Array).length;
   };
-  /** The client reads one part in four seconds. */
+  /** The client reads one value in four seconds. */
   const readWhile = async (goesOn: (passedMs: number) => boolean) => {
     for (let passedMs = 0; goesOn(passedMs); passedMs += 50) {
-      if (passedMs % 4000 === 0) readPart();
+      if (passedMs % 4000 === 0) read(VALUE_BYTES);
       assert.ok(readBytes < pairs.bytes / 2, "the work waits for the client");
       await settle();
       clock.advance(50);
@@ -52,8 +55,9 @@ async function besideSlowReader(hasAlarm: boolean) {
       await readWhile(() => !hasEnded);
       await ended;
     },
+    disconnect: () => void parts.return(),
     readRest: () => {
-      while (readPart());
+      for (const part of parts) readBytes += part.length;
       assert.equal(readBytes, pairs.bytes);
     },
   };
@@ -83,3 +87,13 @@ for (const hasAlarm of [false, true]) {
     await stopMember(running);
   });
 }
+
+test("a defragmentation frees the history of a list whose client has gone", async () => {
+  const { member, running, compact, readFor, disconnect } = await besideSlowReader(true);
+  await readFor(50);
+  disconnect();
+  await timePassesUntil(running, compact(false));
+  await timePassesUntil(running, member.maintenance.defragment());
+  assert.ok(member.maintenance.status().dbSize < VALUE_BYTES);
+  await stopMember(running);
+});

@@ -155,7 +155,10 @@ export class MaintenanceRequests {
   async #finishCompactions(): Promise<void> {
     if (await this.#d.current.tables.store.finishCompactionsUnlessDelayed()) return;
     const advice = 'defragment again after "finished scheduled compaction" to free its space';
-    this.#d.log.warn("defragmenting before the compaction has ended, because a client reads slowly", { advice });
+    this.#d.log.warn(
+      "defragmenting before the compaction has ended, because a large response still needs that history",
+      { advice },
+    );
   }
 
   async snapshot(room?: Uint8Array): Promise<DatabaseStream> {

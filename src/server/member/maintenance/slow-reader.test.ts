@@ -71,7 +71,7 @@ for (const hasAlarm of [false, true]) {
     await whileReading(compact(false));
     await whileReading(member.maintenance.defragment());
     readRest();
-    assert.ok(running.log.lines.some(({ message }) => message.includes("a client reads slowly")));
+    assert.ok(running.log.lines.some(({ message }) => message.includes("a large response still needs that history")));
 
     await timePassesUntil(running, member.maintenance.defragment());
     assert.ok(member.maintenance.status().dbSize < VALUE_BYTES, "the next defragmentation frees the history");

@@ -145,7 +145,7 @@ const { values, positionals } = parseArgs({
   options: { rounds: { type: "string", default: "7" } },
   allowPositionals: true,
 });
-// The copies start without compiled code. A cache that a busy member has written is smaller, because V8 had discarded the code of the start.
+// The copies start without compiled code, so the package must too: the cache of an earlier run can save much less than a new one.
 rmSync(join(PROJECT, "dist/package/cache"), { recursive: true, force: true });
 console.log(await describeMachine(PROJECT));
 for (const { title, work, tricks } of LOADS) {

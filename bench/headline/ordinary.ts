@@ -20,7 +20,7 @@ const VALUE = Buffer.alloc(2_048, "x");
 /** V8 compiles most of the code in the first window. */
 const FIRST_SECONDS = 18;
 const LATER_SECONDS = 36;
-/** The secure cluster is measured once more from here on, when nothing is compiled any more. */
+/** The secure cluster is measured once more from here on, long after its warm-up. */
 const SETTLED_SECOND = 300;
 
 type Put = (key: string, value: Buffer) => Promise<unknown>;

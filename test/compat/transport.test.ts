@@ -91,8 +91,7 @@ async function send(session: http2.ClientHttp2Session, { headers, body = framed(
     type: head["content-type"],
     encoding: head["grpc-encoding"],
     grpcStatus: head["grpc-status"] ?? trailers["grpc-status"],
-    // With the status OK etcd sends an empty text, which clients treat as none.
-    text: head["grpc-message"] ?? (trailers["grpc-message"] || undefined),
+    text: head["grpc-message"] ?? trailers["grpc-message"],
     format: Buffer.concat(chunks)[0],
   };
 }

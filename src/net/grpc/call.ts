@@ -37,7 +37,8 @@ import { joinParts } from "./handler.js";
 import { OutgoingParts } from "./outgoing-parts.js";
 
 const NO_BYTES = new Uint8Array(0);
-const OK_TRAILERS = OutgoingFields.constant(["grpc-status", "0"]);
+/** gRPC makes the empty message optional, but etcd sends it, and the Erlang client `eetcd` relies on that. */
+const OK_TRAILERS = OutgoingFields.constant(["grpc-status", "0"], ["grpc-message", ""]);
 /** Reused for all prefixes: it is copied to the output or the queue before the next one is written. */
 const sharedPrefix = messagePrefix(0);
 /** Reused for a prefix with the first part of a message; if that is longer, it is joined with the second part. */

@@ -173,6 +173,18 @@ test("half-empty pages raise no alarm during a slow defragmentation, up to half 
   assert.ok(share > 1.4 && share < 1.55, `the alarm came at ${share} of the quota`);
 });
 
+test("a defragmentation that waits for a slow client is automatic, and is not begun twice", async (t) => {
+  const pilot = await Pilot.start(t, QUOTA);
+  const defragment = t.mock.method(pilot.member.maintenance, "defragment", () => new Promise(() => undefined));
+  await pilot.fill("k/");
+  await pilot.delete("k/", "k/3");
+  await pilot.pass(20_000);
+  assert.deepEqual(
+    defragment.mock.calls.map((call) => call.arguments),
+    [[{ isAutomatic: true }]],
+  );
+});
+
 test("the alarm stays after few keys are deleted, and while the disk has no room for a copy", async (t) => {
   const pilot = await Pilot.start(t, QUOTA);
   let freeBytes = 0;

@@ -25,6 +25,8 @@ export class SpacePart implements RunningPart {
   readonly #fruitless = new RecentEvents();
   readonly #misjudged = new RecentEvents();
   #claimsTurn = false;
+  /** Also true while the defragmentation still waits for a compaction. */
+  #hasBegunDefragmentation = false;
   #defragmentedAt = -Infinity;
   /** The compact revision at the last defragmentation: only a later compaction leaves pages half empty. */
   #packedAt: number | undefined;
@@ -41,12 +43,12 @@ export class SpacePart implements RunningPart {
   }
 
   report(): SpaceReport {
-    const { quotaBytes, isDefragmenting, watchedRevision } = this.#member.space;
+    const { quotaBytes, watchedRevision } = this.#member.space;
     return {
       quotaBytes: Number.isSafeInteger(quotaBytes) ? quotaBytes : undefined,
       hasRetention: this.#run.context.options.autoCompaction !== undefined,
       claimsTurn: this.#claimsTurn,
-      isDefragmenting,
+      isDefragmenting: this.#isDefragmenting,
       watchedRevision,
     };
   }
@@ -73,6 +75,10 @@ export class SpacePart implements RunningPart {
     this.#compactor.stop();
   }
 
+  get #isDefragmenting(): boolean {
+    return this.#hasBegunDefragmentation || this.#member.space.isDefragmenting;
+  }
+
   #gather(peers: readonly SpacePeer[], diskBytes: number): SpaceFacts {
     const { platform, options, timing } = this.#run.context;
     const { space, memberId } = this.#member;
@@ -93,7 +99,7 @@ export class SpacePart implements RunningPart {
       floorBytes: this.#compactor.floorBytes,
       isMakingRoom: this.#compactor.isWorking,
       diskBytes,
-      isDefragmenting: space.isDefragmenting,
+      isDefragmenting: this.#isDefragmenting,
       hasClaimed: this.#claimsTurn,
       sinceDefragmentationMs: now - this.#defragmentedAt,
       ...this.#attempts(),
@@ -168,12 +174,14 @@ export class SpacePart implements RunningPart {
     const { clock } = this.#run.context.platform;
     const { space, maintenance } = this.#member;
     const { revision, compactRevision } = space;
+    this.#hasBegunDefragmentation = true;
     try {
-      await maintenance.defragment();
+      await maintenance.defragment({ isAutomatic: true });
     } catch (error) {
       this.#fruitless.add(clock.now());
       throw error;
     } finally {
+      this.#hasBegunDefragmentation = false;
       this.#defragmentedAt = clock.now();
     }
     const halfwayBytes = (fileBytes + packedBytes) / 2;

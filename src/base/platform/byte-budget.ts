@@ -143,6 +143,7 @@ export class Room {
   #keptBytes = 0;
   #wake: (() => void) | undefined;
   #onRevoked: (() => void) | undefined;
+  #onReleased: (() => void) | undefined;
   #progressAt = 0;
   #movedBytes = 0;
 
@@ -215,6 +216,12 @@ export class Room {
     this.#onRevoked = undefined;
   }
 
+  /** Frees what else the call keeps when the room is released, or at once if it has been. It replaces an earlier listener. @internal */
+  whenReleased(listener: () => void): void {
+    if (this.#state === "released") listener();
+    else this.#onReleased = listener;
+  }
+
   /** Returns all bytes, and ends a wait. It may be called again. */
   release(): void {
     const state = this.#state;
@@ -223,6 +230,7 @@ export class Room {
     this.unwatchClient();
     if (state === "waiting") this.#budget.dequeue(this);
     this.#budget.subtract(this.#keptBytes + (state === "granted" ? this.wantedBytes : 0));
+    this.#onReleased?.();
     this.#wake?.();
   }
 

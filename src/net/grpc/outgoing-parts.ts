@@ -78,7 +78,6 @@ export class OutgoingParts implements MessageInParts, IterableIterator<Uint8Arra
 
   #end(status: number): void {
     if (this.#parts === undefined) return;
-    this.#parts.return?.(); // the source may keep history for the rest of the message
     this.#parts = undefined;
     this.#rest = NO_BYTES;
     this.#room?.unwatchClient();

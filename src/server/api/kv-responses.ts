@@ -4,6 +4,7 @@ import type { Room } from "../../base/platform/byte-budget.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.js";
 import {
+  type MessageInParts as Response,
   writeTxnMessage,
   deleteRangeMessage,
   rangeMessage,
@@ -75,6 +76,7 @@ export async function* rangeMessages(
   try {
     for await (const piece of member.reads.readRangeStream(request, contextOf(call), room)) {
       const message = rangeStreamMessage(piece);
+      discardWith(room, message);
       if (room !== undefined && lacksRoom(message, room)) await room.take(member.reads.sendingBytes(), call);
       yield room === undefined && message.size <= JOINED_BYTES_MAX ? joinParts(message) : { ...message, room };
       room?.giveBack(room.keptBytes);
@@ -86,20 +88,25 @@ export async function* rangeMessages(
 
 const roomFor = ({ memory }: MemberServices, { peer }: Call): Room | undefined => memory?.responses.roomFor(peer);
 
+/** The room is released however a call ends, so a client that has gone delays no compaction, whichever part it was reading. */
+const discardWith = (room: Room | undefined, message: Response): void => room?.whenReleased(() => message.discard?.());
+
 const lacksRoom = ({ size }: MessageInParts, { keptBytes }: Room): boolean => size - keptBytes > SMALL_RESPONSE_BYTES;
 
 /** Never rejects. */
 async function send(
   member: MemberServices,
   call: UnaryCall,
-  answer: Promise<MessageInParts>,
+  answer: Promise<Response>,
   room: Room | undefined,
 ): Promise<void> {
   try {
     const message = await answer;
+    discardWith(room, message);
     if (message.size <= (room === undefined ? JOINED_BYTES_MAX : SMALL_RESPONSE_BYTES)) {
+      const whole = joinParts(message);
       room?.release();
-      return call.answer(joinParts(message));
+      return call.answer(whole);
     }
     if (room !== undefined && lacksRoom(message, room))
       await room.take(Math.min(message.size, member.reads.sendingBytes()), call);

@@ -26,7 +26,7 @@ import {
   SLICE_MS_MAX,
 } from "../../base/limits.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
-import type { Clock, Log, Timer } from "../../base/platform/index.js";
+import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
@@ -82,7 +82,7 @@ const HASHES_KEPT = 10;
 const CHECK_MS = 100;
 const CHECKS_MAX = 600;
 /**
- * It waits 2 s for watchers with a full stream, which may never read on. A defragmentation waits as long for a compaction that a response delays.
+ * It waits 2 s for watchers with a full stream, which may never read on. It waits as long for responses once a defragmentation needs it.
  * That is within the 5 s after which `etcdctl compact --physical` and `etcdctl defrag` give up.
  */
 const SHORT_CHECKS_MAX = 20;
@@ -145,6 +145,8 @@ export class Compactor {
   #unfinished = 0;
   /** One for each caller that waits in `finish`. */
   readonly #urgencies = new Set<() => boolean>();
+  /** Compactions up to this revision no longer wait for responses. */
+  #forcedUpTo = -1;
   /** The last one of the queued index scans. A compacting scan must not overtake one that reads at a lower revision. */
   #scans: Promise<void> = Promise.resolve();
   readonly #holds = new Set<{ readonly at: number; readonly released: Promise<void> }>();
@@ -209,23 +211,15 @@ export class Compactor {
     this.#urgencies.delete(isUrgent);
   }
 
-  /** See `Store.finishCompactionsUnlessDelayed`. */
-  finishUnlessDelayed(): Promise<boolean> {
+  /** See `Store.forceCompactions`. */
+  async force(): Promise<void> {
     const revision = this.#revision;
-    let checksLeft = SHORT_CHECKS_MAX;
-    return new Promise((resolve) => {
-      const checkLater = (): Timer => this.#d.clock.after(CHECK_MS, check, "process");
-      const check = (): void => {
-        if (this.loans.needsBefore(revision)) checksLeft--;
-        if (checksLeft === 0) resolve(false);
-        else timer = checkLater();
-      };
-      let timer = checkLater();
-      void this.finish(() => checksLeft > 0).then(() => {
-        timer.cancel();
-        resolve(true);
-      });
-    });
+    const stopWaiting = (): void => {
+      this.#forcedUpTo = Math.max(this.#forcedUpTo, revision);
+    };
+    const timer = this.#d.clock.after(SHORT_CHECKS_MAX * CHECK_MS, stopWaiting, "process");
+    await this.finish(() => true);
+    timer.cancel();
   }
 
   /** The hashes of the last compactions, in the order of their revisions. */
@@ -350,12 +344,12 @@ export class Compactor {
   }
 
   /**
-   * No urgency shortens this wait, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails only
-   * if it comes to a pair that is deleted by then.
+   * Only `force` shortens this wait, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails
+   * only if it comes to a pair that is deleted by then. The next compaction waits for it again.
    */
   async #waitForResponses(revision: number): Promise<void> {
-    for (let checks = 0; !this.#closed && this.loans.needsBefore(revision); checks++) {
-      if (checks === CHECKS_MAX) return this.loans.endBefore(revision);
+    for (let left = CHECKS_MAX; left > 0 && !this.#closed; left--) {
+      if (revision <= this.#forcedUpTo || !this.loans.needsBefore(revision)) return;
       await this.#pause(CHECK_MS);
     }
   }

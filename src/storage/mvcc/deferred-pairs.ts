@@ -38,8 +38,12 @@ export class DeferredPairs implements PackedPairs {
     try {
       yield* this.#readParts();
     } finally {
-      this.#loan.end(); // a client that has gone must not delay a compaction
+      this.discard();
     }
+  }
+
+  discard(): void {
+    this.#loan.end();
   }
 
   *#readParts(): Generator<Uint8Array> {
@@ -50,7 +54,6 @@ export class DeferredPairs implements PackedPairs {
       while (to < end && bytes + this.#sizes[to]! <= SPARE_BYTES);
       const pairs = this.#loan.read(() => this.#read(from, to));
       invariant(pairs.bytes === bytes, "pairs have the same size when they are read again");
-      if (to === this.length) this.#loan.end();
       yield* pairs.parts();
     }
   }

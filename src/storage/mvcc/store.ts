@@ -510,12 +510,11 @@ export class Store implements ReadView {
   }
 
   /**
-   * Finishes those compactions urgently, but stops waiting when a response that a client reads slowly has delayed them for 2 s.
-   *
-   * @returns whether they have ended
+   * Finishes those compactions urgently, and lets them wait only 2 s for responses that clients read slowly. Such a response then fails if one of
+   * its keys has changed since it began.
    */
-  finishCompactionsUnlessDelayed(): Promise<boolean> {
-    return this.#compactor.finishUnlessDelayed();
+  forceCompactions(): Promise<void> {
+    return this.#compactor.force();
   }
 
   /**

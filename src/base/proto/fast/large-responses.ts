@@ -39,12 +39,15 @@ const PART_BYTES = 64 * 1024;
 export interface MessageInParts {
   readonly size: number;
   parts(): Iterable<Uint8Array>;
+  /** Releases the history that its unread pairs need. */
+  discard?(): void;
 }
 
 /** The fields `kvs` of a `RangeResponse`. */
 interface Pairs {
   readonly bytes: number;
   parts(): Iterable<Uint8Array>;
+  discard?(): void;
 }
 
 interface RangeFields {
@@ -64,7 +67,11 @@ interface TxnFields {
 export function rangeMessage({ header, pairs, more, count }: RangeFields): MessageInParts {
   const beginning = RangeResponse.encode({ header, kvs: [], more: false, count: 0 }).finish();
   const end = RangeResponse.encode({ header: undefined, kvs: [], more, count }).finish();
-  return { size: beginning.length + pairs.bytes + end.length, parts: () => enclosed(beginning, pairs, end) };
+  return {
+    size: beginning.length + pairs.bytes + end.length,
+    parts: () => enclosed(beginning, pairs, end),
+    discard: () => pairs.discard?.(),
+  };
 }
 
 /** Shared by all messages, because V8 makes a prototype for every generator function that is created. */
@@ -81,7 +88,11 @@ export function rangeStreamMessage(piece: RangeFields): MessageInParts {
   const prefix = new Uint8Array(1 + varintSize(range.size));
   prefix[0] = TAG_STREAM_RANGE;
   writeVarint(prefix, 1, range.size);
-  return { size: prefix.length + range.size, parts: () => enclosed(prefix, range) };
+  return {
+    size: prefix.length + range.size,
+    parts: () => enclosed(prefix, range),
+    discard: () => piece.pairs.discard?.(),
+  };
 }
 
 /** @returns a `TxnResponse` */
@@ -116,6 +127,7 @@ function joinedTxn(
   return {
     size: operations.reduce((sum, { prefix, message }) => sum + prefix.length + message.size, beginning.length),
     parts: () => partsOfTxn(beginning, operations),
+    discard: () => operations.forEach(({ message }) => message.discard?.()),
   };
 }
 
@@ -163,7 +175,11 @@ export function* deleteRangeMessage(response: DeleteRangeResponse): Steps<Messag
   const { header, deleted } = response;
   const beginning = DeleteRangeResponse.encode({ header, deleted, prevKvs: [] }).finish();
   const pairs = yield* pairsOf(TAG_PREV_KVS, response, () => response.prevKvs);
-  return { size: beginning.length + pairs.bytes, parts: () => enclosed(beginning, pairs) };
+  return {
+    size: beginning.length + pairs.bytes,
+    parts: () => enclosed(beginning, pairs),
+    discard: () => pairs.discard?.(),
+  };
 }
 
 /** @returns a `TxnResponse` */
@@ -202,7 +218,9 @@ function* changeOf(response: NonNullable<ResponseOp["response"]>): Steps<Operati
 function* pairsOf(tag: number, response: object, decoded: () => readonly KeyValue[]): Steps<Pairs> {
   const packed = packedPairsOf(response);
   if (packed !== undefined)
-    return tag === TAG_KVS ? packed : { bytes: packed.bytes, parts: () => retagged(tag, packed) };
+    return tag === TAG_KVS
+      ? packed
+      : { bytes: packed.bytes, parts: () => retagged(tag, packed), discard: () => packed.discard?.() };
   const kvs = decoded();
   let bytes = 0;
   for (let i = 0; i < kvs.length; i++) {

@@ -12,6 +12,8 @@ export interface PackedPairs {
   /** Whole fields `kvs` of a `RangeResponse`. A part is valid until the next one is requested. */
   parts(): Iterable<Uint8Array>;
   decode(): Steps<KeyValue[]>;
+  /** Releases the history that the pairs still need, when nobody is going to read them. */
+  discard?(): void;
 }
 
 const packedPairs = new WeakMap<object, PackedPairs>();

@@ -135,30 +135,22 @@ export class MaintenanceRequests {
     };
   }
 
-  async defragment(): Promise<void> {
+  /**
+   * First finishes the compactions, so that the copy does not keep what is about to be deleted. A person's request waits only briefly for clients that
+   * still read that history, because a full database stops every writer. An automatic one never cuts a client off.
+   */
+  async defragment({ isAutomatic = false } = {}): Promise<void> {
     const { clock, current, metrics } = this.#d;
     const began = clock.now();
     metrics.set("etcd_disk_defrag_inflight", 1);
     try {
-      if (current.tables.store.isCompacting) await this.#finishCompactions();
+      const { store } = current.tables;
+      if (store.isCompacting) await (isAutomatic ? store.finishCompactions(() => true) : store.forceCompactions());
       await current.tables.backend.defragment();
     } finally {
       metrics.set("etcd_disk_defrag_inflight", 0);
     }
     metrics.observe("etcd_disk_backend_defrag_duration_seconds", (clock.now() - began) / 1000);
-  }
-
-  /**
-   * After `etcdctl compact`, the defragmented copy should not keep what is about to be deleted. But a client that reads a large response slowly may
-   * still need that history, and then the copy keeps it.
-   */
-  async #finishCompactions(): Promise<void> {
-    if (await this.#d.current.tables.store.finishCompactionsUnlessDelayed()) return;
-    const advice = 'defragment again after "finished scheduled compaction" to free its space';
-    this.#d.log.warn(
-      "defragmenting before the compaction has ended, because a large response still needs that history",
-      { advice },
-    );
   }
 
   async snapshot(room?: Uint8Array): Promise<DatabaseStream> {

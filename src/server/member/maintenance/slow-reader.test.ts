@@ -3,32 +3,49 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settle, SimDisk } from "../../../../sim/index.js";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { MessageInParts, UnaryCall } from "../../../net/grpc/handler.js";
 import { OutgoingParts } from "../../../net/grpc/outgoing-parts.js";
-import { machineOf, putRequest, rangeRequest, startMember, stopMember, timePassesUntil } from "../testing/fixture.js";
+import { sendRange, sendReadTxn } from "../../api/kv-responses.js";
+import type { Member } from "../index.js";
+import {
+  machineOf,
+  putRequest,
+  rangeRequest,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  txnRequest,
+} from "../testing/fixture.js";
 
-const KEYS = 16;
+const KEYS = 40;
 const VALUE_BYTES = 200_000;
+const LIST = rangeRequest("k", { rangeEnd: Uint8Array.of(0x6c) });
+const LIST_OPERATION = { request: { $case: "requestRange", value: LIST } } as const;
 
-/** Each key is overwritten after the list has begun, so that a compaction deletes all that the list needs. */
-async function besideSlowReader(hasAlarm: boolean) {
+const oneList = (member: Member, call: UnaryCall) => sendRange(member, call, LIST);
+const twoLists = (member: Member, call: UnaryCall) =>
+  sendReadTxn(member, call, txnRequest({ success: [LIST_OPERATION, LIST_OPERATION] }));
+
+/** A member with the keys of the list, as many other keys, and a client that has been sent nothing of its response yet. */
+async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k" } = {}) {
   const running = await startMember(machineOf(new SimDisk()), { workBytes: 8 << 20, segmentBytes: 1 << 20 });
   const { member, clock } = running;
-  const writeAll = async (bytes: number) => {
-    for (let i = 0; i < KEYS; i++)
-      await timePassesUntil(running, member.writes.put(putRequest(`k${i}`, "v".repeat(bytes))));
+  const put = (key: string, bytes: number) =>
+    timePassesUntil(running, member.writes.put(putRequest(key, "v".repeat(bytes))));
+  const putAll = async (prefix: string, bytes: number) => {
+    for (let i = 0; i < KEYS; i++) await put(`${prefix}${10 + i}`, bytes);
   };
-  await writeAll(VALUE_BYTES);
-  const list = rangeRequest("k", { rangeEnd: Uint8Array.of(0) });
-  const { pairs } = await timePassesUntil(running, member.reads.readRange(list));
-  await writeAll(1);
+  for (const prefix of new Set(["k", replaced])) await putAll(prefix, VALUE_BYTES);
+  const answered = new Promise<MessageInParts>((answerInParts, fail) => {
+    const call = { peer: "10.0.0.1:1", metadata: () => undefined, answerInParts, fail };
+    ask(member, call as unknown as UnaryCall);
+  });
+  const message = await timePassesUntil(running, answered);
+  await putAll(replaced, 1);
   const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE, memberID: member.memberId };
   if (hasAlarm) await timePassesUntil(running, member.maintenance.alarm(alarm));
 
-  const ignore = (): void => undefined;
-  const parts = new OutgoingParts(
-    { size: pairs.bytes, parts: () => pairs.parts() },
-    { onStalled: ignore, onEnded: ignore },
-  );
+  const parts = new OutgoingParts(message, { onStalled: assert.fail, onEnded: () => message.room?.release() });
   let readBytes = 0;
   const read = (bytes: number): void => {
     for (const goal = readBytes + bytes; readBytes < goal;) readBytes += (parts.next().value as Uint8Array).length;
@@ -37,16 +54,19 @@ async function besideSlowReader(hasAlarm: boolean) {
   const readWhile = async (goesOn: (passedMs: number) => boolean) => {
     for (let passedMs = 0; goesOn(passedMs); passedMs += 50) {
       if (passedMs % 4000 === 0) read(VALUE_BYTES);
-      assert.ok(readBytes < pairs.bytes / 2, "the work waits for the client");
+      assert.ok(readBytes < 0.75 * message.size, "the work waits for the client");
       await settle();
       clock.advance(50);
     }
   };
+  const compact = (physical: boolean) =>
+    member.writes.compact({ revision: member.maintenance.status().header!.revision, physical });
   return {
     member,
     running,
-    compact: (physical: boolean) =>
-      member.writes.compact({ revision: member.maintenance.status().header!.revision, physical }),
+    put,
+    compact,
+    valuesInFile: () => Math.floor(member.maintenance.status().dbSize / VALUE_BYTES),
     readFor: (ms: number) => readWhile((passedMs) => passedMs < ms),
     /** Fails if the work does not end before the list. */
     whileReading: async (work: Promise<unknown>) => {
@@ -55,10 +75,16 @@ async function besideSlowReader(hasAlarm: boolean) {
       await readWhile(() => !hasEnded);
       await ended;
     },
+    /** The time that a physical compaction takes, on the simulated clock. */
+    compactionMs: async () => {
+      const began = clock.now();
+      await timePassesUntil(running, compact(true));
+      return clock.now() - began;
+    },
     disconnect: () => void parts.return(),
     readRest: () => {
       for (const part of parts) readBytes += part.length;
-      assert.equal(readBytes, pairs.bytes);
+      assert.equal(readBytes, message.size);
     },
   };
 }
@@ -66,20 +92,20 @@ async function besideSlowReader(hasAlarm: boolean) {
 for (const hasAlarm of [false, true]) {
   const state = hasAlarm ? "during NOSPACE" : "without an alarm";
 
-  test(`${state}, a defragmentation does not wait for a slow reader, and leaves it the history that it needs`, async () => {
-    const { member, running, compact, whileReading, readRest } = await besideSlowReader(hasAlarm);
+  test(`${state}, a defragmentation frees the history beside a slow list, which arrives whole`, async () => {
+    const { member, running, compact, whileReading, readRest, valuesInFile } = await besideSlowReader({
+      hasAlarm,
+      replaced: "other",
+    });
     await whileReading(compact(false));
     await whileReading(member.maintenance.defragment());
+    assert.ok(valuesInFile() < 1.2 * KEYS);
     readRest();
-    assert.ok(running.log.lines.some(({ message }) => message.includes("a large response still needs that history")));
-
-    await timePassesUntil(running, member.maintenance.defragment());
-    assert.ok(member.maintenance.status().dbSize < VALUE_BYTES, "the next defragmentation frees the history");
     await stopMember(running);
   });
 
   test(`${state}, a physical compaction does not cut a slow reader off`, async () => {
-    const { running, compact, readFor, readRest } = await besideSlowReader(hasAlarm);
+    const { running, compact, readFor, readRest } = await besideSlowReader({ hasAlarm });
     const compacted = compact(true);
     await readFor(10_000);
     readRest();
@@ -88,12 +114,54 @@ for (const hasAlarm of [false, true]) {
   });
 }
 
-test("a defragmentation frees the history of a list whose client has gone", async () => {
-  const { member, running, compact, readFor, disconnect } = await besideSlowReader(true);
-  await readFor(50);
-  disconnect();
-  await timePassesUntil(running, compact(false));
-  await timePassesUntil(running, member.maintenance.defragment());
-  assert.ok(member.maintenance.status().dbSize < VALUE_BYTES);
+test("a person's defragmentation frees the history that a slow list still needs, and that list fails", async () => {
+  const { member, running, compact, whileReading, readRest, valuesInFile } = await besideSlowReader({ hasAlarm: true });
+  await whileReading(compact(false));
+  await whileReading(member.maintenance.defragment());
+  assert.equal(valuesInFile(), 0);
+  assert.throws(readRest, { code: "MVCC_COMPACTED" });
   await stopMember(running);
 });
+
+test("an automatic defragmentation waits for a slow list, and then frees its history", async () => {
+  const { member, running, compact, whileReading, readFor, readRest, valuesInFile } = await besideSlowReader();
+  await whileReading(compact(false));
+  const defragmented = member.maintenance.defragment({ isAutomatic: true });
+  await readFor(10_000);
+  readRest();
+  await timePassesUntil(running, defragmented);
+  assert.equal(valuesInFile(), 0);
+  await stopMember(running);
+});
+
+for (const isForced of [false, true]) {
+  const first = isForced ? "a defragmentation" : "its minute";
+
+  test(`after the first compaction has stopped waiting because of ${first}, a second one waits again`, async () => {
+    const { member, running, put, compact, whileReading, readFor, readRest } = await besideSlowReader({
+      replaced: "other",
+    });
+    await whileReading(compact(!isForced));
+    if (isForced) await whileReading(member.maintenance.defragment());
+    await put(`k${10 + KEYS - 1}`, 1);
+    const compacted = compact(true);
+    await readFor(10_000);
+    readRest();
+    await timePassesUntil(running, compacted);
+    await stopMember(running);
+  });
+}
+
+for (const [when, ask, readMs] of [
+  ["before the first byte of a list", oneList, 0],
+  ["during a list", oneList, 50],
+  ["during the first of a transaction's two lists", twoLists, 50],
+] as const) {
+  test(`a client that leaves ${when} delays no compaction`, async () => {
+    const { running, readFor, disconnect, compactionMs } = await besideSlowReader({ ask });
+    await readFor(readMs);
+    disconnect();
+    assert.ok((await compactionMs()) < 2_000, "the compaction has waited as for a client that pauses");
+    await stopMember(running);
+  });
+}

@@ -257,7 +257,7 @@ test("gzip data that is invalid, or above the limit when decompressed, is reject
   bad[bad.length - 6]! ^= 1;
   let id = -1;
   for (const [bytes, status, text] of [
-    [compressed(gzipSync(Buffer.alloc(100_000))), "0", undefined],
+    [compressed(gzipSync(Buffer.alloc(100_000))), "0", ""],
     [
       compressed(gzipSync(Buffer.alloc(100_001))),
       "8",

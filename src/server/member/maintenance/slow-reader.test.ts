@@ -45,7 +45,10 @@ async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k
   const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.NOSPACE, memberID: member.memberId };
   if (hasAlarm) await timePassesUntil(running, member.maintenance.alarm(alarm));
 
-  const parts = new OutgoingParts(message, { onStalled: assert.fail, onEnded: () => message.room?.release() });
+  const parts = new OutgoingParts(message, {
+    onStalled: () => assert.fail("stalled"),
+    onEnded: () => message.room?.release(),
+  });
   let readBytes = 0;
   const read = (bytes: number): void => {
     for (const goal = readBytes + bytes; readBytes < goal;) readBytes += (parts.next().value as Uint8Array).length;

@@ -2,6 +2,7 @@
 import { chmodSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
+import { KOFFI_VERSION } from "../../src/base/platform/node/koffi-version.js";
 import { NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.js";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
@@ -109,7 +110,13 @@ async function makeApplication(assets: Tree, execArgv: readonly string[]): Promi
 
 /** A module of this folder with all that it imports. */
 async function scriptOf(module: string): Promise<string> {
-  const bundle = await rolldown({ input: join(import.meta.dirname, module), platform: "node", cwd: PROJECT });
+  const withoutManifest = {
+    name: "without-manifest", // the executable has no package.json to read
+    load: (path: string) =>
+      path.endsWith("/koffi-version.js") ? `export const KOFFI_VERSION = ${JSON.stringify(KOFFI_VERSION)};` : null,
+  };
+  const input = join(import.meta.dirname, module);
+  const bundle = await rolldown({ input, platform: "node", cwd: PROJECT, plugins: [withoutManifest] });
   const { output } = await bundle.generate({ format: "cjs", strict: true, comments: false });
   return output[0].code;
 }

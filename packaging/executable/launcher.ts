@@ -5,7 +5,9 @@
 import { createRequire } from "node:module";
 import { debuglog } from "node:util";
 import { Script } from "node:vm";
+import { noteIgnoredSignals } from "../../src/cli/start/inherited-signals.js";
 import { moduleLoader, wrapped } from "../../src/cli/start/module-loader.js";
+import { nameProcess } from "../../src/cli/start/process-name.js";
 import { roleOf, setFlagsOf } from "../../src/cli/start/role.js";
 import { compiledName } from "./assets.js";
 import { asset, FOLDER, provideFiles } from "./embedded-files.js";
@@ -21,5 +23,7 @@ function compile(file: string, filename: string): Script {
   return script;
 }
 
+nameProcess(process.argv0);
 provideFiles();
+noteIgnoredSignals(); // needs the native library among those files
 moduleLoader(FOLDER, compile, createRequire(process.execPath))("main.cjs");

@@ -1,5 +1,6 @@
 /** Walnut as a service, compared with real etcd: notification of systemd, signals that the parent ignores, kernels without OFD locks. */
 import assert from "node:assert/strict";
+import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
@@ -70,6 +71,15 @@ for (const [name, binary] of SERVERS) {
     assert.equal(await server.client.put("a", "1"), 2);
     const failure = server.log.find((line) => line.includes("failed to notify systemd for readiness"));
     assert.match(failure ?? "", /missing/);
+  });
+
+  test(`${name} has the name under which it was started, and shows its arguments`, { skip }, async (t) => {
+    const testServers = TestServers.for(t);
+    const link = join(testServers.folder, "linked-name");
+    symlinkSync(binary().command[0]!, link);
+    const { pid } = await testServers.start({ ...binary(), command: [link] }, await testServers.memberConfig());
+    assert.equal(readFileSync(`/proc/${pid}/comm`, "utf8"), "linked-name\n");
+    assert.match(readFileSync(`/proc/${pid}/cmdline`, "utf8"), /\0--data-dir/);
   });
 
   test(`${name} ignores SIGHUP if its parent does, and ends by it otherwise`, { skip }, async (t) => {

@@ -1,7 +1,7 @@
 /** `walnut check switch` beside real etcd, and the same warnings of the start and of `doctor`. The campaign `switch` has the units of systemd. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { closeSync, openSync, readFileSync, statSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, openSync, readFileSync, statSync, symlinkSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
@@ -241,6 +241,19 @@ test(
     assertProblems(await checkSwitch(`--pid=${pid}`), ["data-limit"]);
   },
 );
+
+test("the search by name finds etcd, but no Walnut that has its name", options, async (t) => {
+  const [{ pid }, servers] = await startOne(t, reference());
+  await servers.start(reference(), await servers.memberConfig("second")); // so that the error lists them
+  const link = join(servers.folder, "etcd");
+  symlinkSync(walnut().command.at(-1)!, link);
+  const command = [...walnut().command.slice(0, -1), link];
+  const switched = await servers.start({ ...walnut(), command }, await servers.memberConfig("switched"));
+  assert.equal(readFileSync(`/proc/${switched.pid}/comm`, "utf8"), "etcd\n");
+  const { stderr } = await inShell("walnut check switch", "/", command);
+  const found = /several processes are named etcd \((.*)\)/.exec(stderr)?.[1]?.split(", ").map(Number) ?? [];
+  assert.deepEqual([found.includes(pid), found.includes(switched.pid)], [true, false], stderr);
+});
 
 test("what is not a running etcd is rejected with exit code 1", options, async () => {
   for (const [flags, error] of [

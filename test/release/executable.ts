@@ -1,6 +1,16 @@
 /** The executable, alone on a machine that has the C and C++ libraries, but no Node. */
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
@@ -245,7 +255,7 @@ test("the executable on a machine without Node", async (t) => {
     const threads = readdirSync(`/proc/${member.pid}/task`).map((id) =>
       readFileSync(`/proc/${member.pid}/task/${id}/comm`, "utf8"),
     );
-    assert.ok(threads.includes("MainThread\n") && !threads.includes("SignalInspector\n"), threads.join(""));
+    assert.ok(threads.includes("V8Worker\n") && !threads.includes("SignalInspector\n"), threads.join(""));
     process.kill(member.pid, "SIGUSR1");
     const child = await root.run([WALNUT, "lock", "a", "--", "/bin/sh", "-c", 'echo "$NODE_OPTIONS"'], {
       ...AS_USER,
@@ -254,6 +264,29 @@ test("the executable on a machine without Node", async (t) => {
     assert.equal(child, `${NODE_OPTIONS}\n`, "a program that Walnut starts still gets them");
     assert.equal((await member.stop()).signal, "SIGTERM");
     assert.doesNotMatch(member.stderr, /Debugger/);
+  });
+
+  await t.test("the process has the name under which it was started, and shows its arguments", async () => {
+    symlinkSync(WALNUT, root.path("/data/etcd"));
+    const member = root.start(["/data/etcd", "--data-dir=named.etcd"], AS_USER);
+    await member.prints(READY);
+    const shown = ["comm", "cmdline"].map((file) => readFileSync(`/proc/${member.pid}/${file}`, "utf8"));
+    await member.stop();
+    assert.deepEqual(shown, ["etcd\n", "/data/etcd\0--data-dir=named.etcd\0"]);
+  });
+
+  await t.test("a member and a command ignore SIGHUP if their parent does, and end by it otherwise", async () => {
+    const ignoring = ["/bin/sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
+    const kept = root.start([...ignoring, WALNUT], AS_USER);
+    await kept.prints(READY);
+    process.kill(kept.pid, "SIGHUP");
+    const job = ["lock", "hangup", "--", "/bin/sh", "-c", "kill -HUP $PPID $$; echo alive"];
+    assert.equal(await root.run([...ignoring, WALNUT, ...job], AS_USER), "alive\n");
+    assert.equal((await kept.stop()).signal, "SIGTERM");
+
+    const ended = root.start([WALNUT], AS_USER);
+    await ended.prints(READY);
+    assert.equal((await ended.stop("SIGHUP")).signal, "SIGHUP");
   });
 
   await t.test("under a small limit of threads it serves, or names the limit", async () => {

@@ -22,21 +22,23 @@ const SA_RESTORER = 0x0400_0000;
 /** Call it before any listener for a signal is added. */
 export function noteIgnoredSignals(): void {
   if (process.platform === "win32" || VARIABLE in process.env) return;
-  if (process.platform !== "linux" || process.arch !== "x64") {
-    // `nohup` leaves no stream on the terminal. To outlive one's terminal unasked is the lesser harm.
-    if (![0, 1, 2].some((fd) => isatty(fd))) process.env[VARIABLE] = "HUP";
-    return;
-  }
+  // Without a trace: `nohup` leaves no stream on the terminal, and to outlive one's terminal unasked is the lesser harm.
+  process.env[VARIABLE] = maybeTracedSignals() ?? ([0, 1, 2].some((fd) => isatty(fd)) ? "" : "HUP");
+}
+
+/** The names of the ignored signals; undefined where no trace can be read. */
+function maybeTracedSignals(): string | undefined {
+  if (process.platform !== "linux" || process.arch !== "x64") return undefined;
   try {
     const sigaction = cLibrary().declare("int sigaction(int signal, const void *action, void *old)");
     const wasSet = (signal: number): boolean => {
       const action = Buffer.alloc(ACTION_BYTES);
       return sigaction(signal, null, action) === 0 && (action.readUInt32LE(FLAGS_OFFSET) & SA_RESTORER) !== 0;
     };
-    if (wasSet(SIGSYS)) return; // this Node sets all actions
+    if (wasSet(SIGSYS)) return undefined; // this Node sets all actions
     // Node always sets that of SIGINT. A shell ignores it together with SIGQUIT.
-    process.env[VARIABLE] = `${wasSet(SIGHUP) ? "HUP" : ""} ${wasSet(SIGQUIT) ? "INT" : ""}`;
+    return `${wasSet(SIGHUP) ? "HUP" : ""} ${wasSet(SIGQUIT) ? "INT" : ""}`;
   } catch {
-    // Without the native package, `nohup` is detected as on other systems.
+    return undefined; // the native package cannot be loaded
   }
 }

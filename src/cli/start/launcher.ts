@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 import { IS_NODE } from "../../base/platform/node/runtime.js";
 import { CachedLoader } from "./cached-loader.js";
 import { noteIgnoredSignals } from "./inherited-signals.js";
+import { nameProcess } from "./process-name.js";
 import { restartWithFlags } from "./restart.js";
 import { roleOf, setFlagsOf } from "./role.js";
 
@@ -12,6 +13,7 @@ const load = createRequire(import.meta.url);
 if (IS_NODE) {
   noteIgnoredSignals();
   restartWithFlags();
+  nameProcess(process.argv[1]!);
   const role = roleOf(process.argv.slice(2));
   setFlagsOf(role);
   // Compiled code is valid only for the flags that it was made with.

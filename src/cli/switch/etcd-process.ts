@@ -25,7 +25,7 @@ export function findEtcd({ pid, unit }: SwitchFlags): EtcdProcess {
   const service = unit?.replace(/(\.service)?$/, ".service");
   const found = readdirSync("/proc")
     .map(Number)
-    .filter((each) => each > 0 && maybeRead(`/proc/${each}/comm`) === "etcd\n")
+    .filter((each) => each > 0 && isNamedEtcd(each))
     .filter((each) => service === undefined || maybeUnitOf(each) === service);
   if (found.length > 1) fail(`several processes are named etcd (${found.join(", ")}): choose one with --pid or --unit`);
   if (found.length === 1) return readProcess(found[0]!);
@@ -33,6 +33,17 @@ export function findEtcd({ pid, unit }: SwitchFlags): EtcdProcess {
   return fail(
     `no process named etcd runs ${where}: run this command beside a running etcd, or name it with --pid. After the switch, use \`walnut doctor --endpoints\``,
   );
+}
+
+/** Walnut, this command too, has that name if it was started through a link. But unlike Go, it has threads with other names. */
+function isNamedEtcd(pid: number): boolean {
+  if (maybeRead(`/proc/${pid}/comm`) !== "etcd\n") return false;
+  try {
+    const names = readdirSync(`/proc/${pid}/task`).flatMap((id) => maybeRead(`/proc/${pid}/task/${id}/comm`) ?? []);
+    return names.every((name) => name === "etcd\n");
+  } catch {
+    return false; // it has ended meanwhile
+  }
 }
 
 /** The service in whose control group a process is. */

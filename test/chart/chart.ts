@@ -205,7 +205,8 @@ test("the values of an older release, as --reuse-values passes them, give the sa
 });
 
 test("null removes each default that is not required, whether or not Helm has removed it already", async (t) => {
-  const required = /^(image(.repository)?|replicas|clusterDomain|storage(.size)?|auth.jwt.(signMethod|ttl))$/;
+  const required =
+    /^(image(.repository)?|replicas|clusterDomain|storage(.size)?|tls(.client|.peer)?|auth(.jwt(.signMethod|.ttl)?)?|backup)$/;
   const pathsIn = (value: unknown): string[][] =>
     Object.entries(isObject(value) ? value : {}).flatMap(([key, inner]) => [
       [key],
@@ -233,6 +234,40 @@ test("null removes each default that is not required, whether or not Helm has re
       /-urls=https|"secretName":""/,
       "a removed Secret does not turn TLS on",
     );
+  }
+});
+
+test("a null section of TLS, authentication or the backup is rejected, with the values that switch it off", async (t) => {
+  const client = "tls.client.secretName=null,tls.client.issuerRef=null,tls.client.clientCertAuth=null";
+  const peer = "tls.peer.secretName=null,tls.peer.issuerRef=null";
+  const cases = [
+    [
+      "tls",
+      `tls.mutual=null,tls.authoritiesSecretName=null,tls.extraHosts=null,${client},${peer}`,
+      /--(peer-)?cert-file/,
+    ],
+    ["tls.client", client, /--cert-file/],
+    ["tls.peer", peer, /--peer-cert-file/],
+    ["auth", "auth.rootPasswordSecretName=null,auth.jwt.secretName=null", /--initial-root-password-file|--auth-token/],
+    ["auth.jwt", "auth.jwt.secretName=null", /--auth-token/],
+    [
+      "backup",
+      "backup.url=null,backup.credentialsSecretName=null,backup.recipients=null,backup.identitySecretName=null",
+      /--backup-url/,
+    ],
+  ] as const;
+  // With --reuse-values, the defaults may lack the section, and Helm then passes its null on.
+  const bare = join(TestServers.for(t).folder, "walnut");
+  cpSync(CHART, bare, { recursive: true });
+  const { tls: _tls, auth: _auth, backup: _backup, ...others } = readYaml("values.yaml");
+  writeFileSync(join(bare, "values.yaml"), JSON.stringify(others));
+  const values = { ...SECURED, auth: { ...SECURED.auth, jwt: { ...SECURED.auth.jwt, ttl: "10m" } } };
+  const secured = JSON.stringify(await render(values));
+  for (const [section, off, flag] of cases) {
+    const error = new RegExp(`: ${section} is null, .* To switch it off, set ${off.split("=")[0]}\\b`);
+    for (const chart of [CHART, bare]) await assert.rejects(render(values, [`--set=${section}=null`], chart), error);
+    assert.match(secured, flag);
+    assert.doesNotMatch(JSON.stringify(await render(values, [`--set=${off}`])), flag);
   }
 });
 
@@ -370,7 +405,7 @@ test("a real API server", async (t) => {
           podSecurityContext: { runAsUser: null },
           podLabels: { tier: "a" },
           prefixQuotas: { "/shop/": "1MiB" },
-          backup: null,
+          backup: { retention: null },
         });
         const installed = await read();
         assert.match(installed, /"limits":\{"memory":"1Gi"\}/);

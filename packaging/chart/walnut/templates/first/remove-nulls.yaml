@@ -23,8 +23,27 @@ Renders nothing, and runs before the templates of the folder above. Helm removes
 {{- end -}}
 {{- end -}}
 
+{{- /*
+YAML reads a heading without fields as null, which would silently undo what an earlier file of values has set to protect the data.
+Each row has such a section, and the values that switch it off.
+*/ -}}
+{{- range list
+  (list "tls" `tls.mutual, tls.authoritiesSecretName, tls.extraHosts and each field of tls.client and tls.peer to null`)
+  (list "tls.client" `tls.client.secretName, tls.client.issuerRef and tls.client.clientCertAuth to null`)
+  (list "tls.peer" `tls.peer.secretName and tls.peer.issuerRef to null`)
+  (list "auth" `auth.rootPasswordSecretName and auth.jwt.secretName to null (a cluster that has authentication keeps it until "walnut auth disable")`)
+  (list "auth.jwt" `auth.jwt.secretName to null`)
+  (list "backup" `backup.url, backup.credentialsSecretName, backup.recipients and backup.identitySecretName to null`)
+-}}
+{{- $section := $.Values -}}
+{{- range $key := splitList "." (first .) }}{{ $section = get $section $key }}{{ end -}}
+{{- if not (kindIs "map" $section) -}}
+{{- fail (printf "%s is null, or a heading without fields: remove it from your values. To switch it off, set %s" (first .) (last .)) -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* The templates read fields of these sections, so one that was removed counts as empty. */ -}}
-{{- range $path := list "tls.client" "tls.peer" "auth.jwt" "backup" "podMonitor.labels" "alerts.labels" "dashboard.labels" -}}
+{{- range $path := list "podMonitor.labels" "alerts.labels" "dashboard.labels" -}}
 {{- $section := $.Values -}}
 {{- range $key := splitList "." $path -}}
 {{- if not (hasKey $section $key) }}{{ $_ := set $section $key dict }}{{ end -}}

@@ -143,6 +143,18 @@ test(
   },
 );
 
+test("without --data-dir, the directory is NAME.etcd, as with etcdctl", { skip: skipReason() }, async (t) => {
+  const { file } = await snapshot();
+  const name = join(TestServers.for(t).folder, "m1");
+  const args = ["snapshot", "restore", file, `--name=${name}`, `--initial-cluster=${name}=http://localhost:2380`];
+  for (const program of [() => run(reference().etcdctl, args), () => runInProcess({ args })]) {
+    const { code, stderr } = await program();
+    assert.equal(code, 0, stderr);
+    assert.ok(existsSync(`${name}.etcd/member/snap/db`));
+    rmSync(`${name}.etcd`, { recursive: true });
+  }
+});
+
 test("three members restored from one snapshot form a cluster", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
   const { file, ...source } = await snapshot();
@@ -184,7 +196,6 @@ test(
     writeFileSync(at("full/file"), "");
     const into = `--data-dir=${none}`;
     const invalid: readonly (readonly string[])[] = [
-      [file],
       [into],
       [file, file, into],
       [at("nowhere"), into],

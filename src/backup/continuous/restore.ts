@@ -16,6 +16,7 @@ import {
   accessOf,
   checkRestore,
   makeTemporaryFolder,
+  maybeMoved,
   restoreSnapshot,
   type Access,
   type Restored,
@@ -80,6 +81,7 @@ export async function restoreBackup(
     const restored = await restoreSnapshot(d, {
       ...options,
       dataDir: staged,
+      walDir: walDir && (maybeMoved(walDir, final, partOf(staged)) ?? walDir),
       initialClusterToken: [options.initialClusterToken, ...state].join(" "),
       snapshot: database,
       copyOf: options.copyOf && (await withSource(options.copyOf, d.store.url, catalog)),

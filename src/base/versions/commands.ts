@@ -50,8 +50,6 @@ export interface CommandBehaviour {
   readonly snapshotShowsVersion: boolean;
   /** What `snapshot status` counts as keys: the rows of all buckets, or the keys that a client would get. */
   readonly snapshotCounts: "rows" | "keys";
-  /** Whether `snapshot restore` requires `--data-dir`. Otherwise the default is `NAME.etcd`. */
-  readonly restoreNeedsDataDir: boolean;
   /** Default of `--timeout` for `defrag --data-dir`: how long it waits for a member to close the file; 0 for no limit. */
   readonly defragLockTimeoutMs: number;
   /** The newest storage version that `migrate` converts from and to without `--force`. */
@@ -82,7 +80,6 @@ const V3_5: CommandBehaviour = {
   snapshotSaveUsage: "snapshot save expects one argument",
   snapshotShowsVersion: false,
   snapshotCounts: "rows",
-  restoreNeedsDataDir: true,
   defragLockTimeoutMs: 0,
   // etcdutl 3.5 has no `migrate` that would set a limit.
   newestStorageVersion: "3.7.0",
@@ -108,7 +105,6 @@ const V3_6: CommandBehaviour = {
   snapshotSaveUsage: "snapshot save expects one argument <filename>",
   snapshotShowsVersion: true,
   snapshotCounts: "keys",
-  restoreNeedsDataDir: false,
   newestStorageVersion: "3.6.0",
 };
 

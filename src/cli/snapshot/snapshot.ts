@@ -10,7 +10,7 @@ import { restoreSnapshot, snapshotStatus, snapshotHashKv } from "../../recovery/
 import { withRemovalAtExit } from "../temporary-folders.js";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import type { Run } from "../command-line/command.js";
-import { CommandFailure, ExitCode, localPath, requiredFlags } from "../command-line/failure.js";
+import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
 import { parseUnsigned, quoteText } from "../command-line/go-text.js";
 import { findDatabaseFile, withPlainErrors, whenUnlocked, type TimeoutFlag } from "../sources/file-access.js";
 import { emulatedVersion } from "../emulated-version.js";
@@ -24,7 +24,6 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     const quoted = quoteText(flags.bumpRevision);
     throw new CommandFailure(ExitCode.error, `invalid argument ${quoted} for "--bump-revision" flag: ${bumpRevision}`);
   }
-  if (globals.behaviour.restoreNeedsDataDir) requiredFlags({ "data-dir": flags.dataDir });
   const clusterDir = maybeClusterDir(globals.clusterDirFlag, io.env);
   const [given = clusterDir === undefined ? undefined : OWN_BACKUP] = args;
   if (given === undefined || args.length > 1) {

@@ -6,6 +6,7 @@ export { migrateStorage, type MigrateOptions } from "./migrate.js";
 export {
   checkRestore,
   makeTemporaryFolder,
+  maybeMoved,
   restoreSnapshot,
   UNFINISHED,
   type Restored,

@@ -153,6 +153,27 @@ test("a separate WAL directory is created", async (t) => {
   assert.equal(disk.exists(`${DATA_DIR}/member/wal`), false);
 });
 
+test("the WAL directory may be inside the data directory, whether or not that exists", async (t) => {
+  for (const exists of [false, true]) {
+    for (const walDir of ["/wal", "/logs/deep", "/member/wal", "/member/log", "-wal"].map((end) => DATA_DIR + end)) {
+      const disk = await diskWithSnapshot(t);
+      if (exists) await disk.makeFolder(DATA_DIR);
+      await restoreOn(disk, { walDir });
+      await assertComplete(disk, walDir);
+      const names = [...(await disk.list("/data")), ...(await disk.list(DATA_DIR))].map(({ name }) => name);
+      assert.doesNotMatch(names.join(), /restoring/);
+    }
+  }
+});
+
+test("a WAL directory that would contain the database is rejected before anything is written", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  for (const walDir of ["/data/new", "/data/new/m1", "/data/new/m1/member", "/data/new/m1/member/snap"]) {
+    await assert.rejects(restoreOn(disk, { dataDir: "/data/new/m1", walDir }), /would contain the database/);
+    assert.deepEqual(await disk.list("/data"), []);
+  }
+});
+
 test("raising the revision adds a row without a value and schedules a compaction at it", async (t) => {
   const disk = await diskWithSnapshot(t);
   await restoreOn(disk, { bumpRevision: 1000 });
@@ -163,7 +184,7 @@ test("raising the revision adds a row without a value and schedules a compaction
 });
 
 test("after a power failure at any operation the data directory is complete or does not exist", async (t) => {
-  for (const walDir of [undefined, "/data/wal"]) {
+  for (const walDir of [undefined, "/data/wal", `${DATA_DIR}/logs/wal`]) {
     const disk = await diskWithSnapshot(t);
     const from = disk.journal.length;
     await restoreOn(disk, { walDir });

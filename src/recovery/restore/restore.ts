@@ -11,7 +11,7 @@
  *
  * Invariants:
  * - everything is written to a temporary folder, which is renamed last: a data directory is complete or does not exist. In one that exists,
- *   the same holds for `member`. A separate WAL directory is renamed before, because a member would start a new log without one;
+ *   the same holds for `member`. A WAL directory outside that folder is renamed before, because a member would start a new log without one;
  * - no existing file is overwritten.
  */
 import { writeUint64BE } from "../../base/bytes.js";
@@ -40,6 +40,7 @@ import {
 import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { BUCKETS, mainOf, revisionBytes } from "../../storage/mvcc/index.js";
 import { joinPath, parentPath, type Clock, type Disk, type Log, type Network } from "../../base/platform/index.js";
+import { baseName } from "../../base/platform/disk.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
 import { foundingEntries } from "../../base/proto/founding-entries.js";
 import type { ConfState } from "../../base/proto/raft.js";
@@ -109,20 +110,21 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
   const made: string[] = [];
   try {
     const dataDir = await makeTemporaryFolder(d.disk, partOf(options.dataDir), made);
-    const walFolder =
-      options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
-    for (const folder of made) options.onFolder?.(folder);
     const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
+    const innerLog =
+      options.walDir === undefined ? walDir : maybeMoved(options.walDir, partOf(options.dataDir), partOf(dataDir));
+    const log = innerLog ?? joinPath(await makeTemporaryFolder(d.disk, options.walDir!, made), PART_NAMES.wal);
+    for (const folder of made) options.onFolder?.(folder);
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
     const formerUrls = await makeDatabase(d, dbPath, cluster, options);
     if (copyOf !== undefined)
       await writeOrigin(d.disk, dataDir, { ...copyOf, peerUrls: [...new Set([...copyOf.peerUrls, ...formerUrls])] });
-    const log = walFolder === undefined ? walDir : joinPath(walFolder, PART_NAMES.wal);
+    await makeFolders(d.disk, parentPath(log));
     await makeLog(d, log, snapDir, cluster, options);
     for (const folder of [snapDir, memberDir, dataDir]) await d.disk.syncFolder(folder);
-    if (options.walDir !== undefined) {
-      await publish(d.disk, log, options.walDir, made);
-      await d.disk.removeTree(walFolder!);
+    if (innerLog === undefined) {
+      await publish(d.disk, log, options.walDir!, made);
+      await d.disk.removeTree(parentPath(log));
     }
     await publish(d.disk, partOf(dataDir), partOf(options.dataDir), made);
     if (exists) await d.disk.removeTree(dataDir);
@@ -154,6 +156,20 @@ async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: Targets): Pro
   if (walDir !== undefined && (await disk.stat(walDir)) !== undefined) {
     throw new RestoreError("RESTORE_OCCUPIED", `wal-dir "${walDir}" exists`);
   }
+  if (walDir !== undefined && maybeMoved(layoutOf(dataDir).snapDir, walDir, walDir) !== undefined) {
+    throw new RestoreError(
+      "RESTORE_OCCUPIED",
+      `wal-dir "${walDir}" would contain the database of data-dir "${dataDir}": give the log a folder of its own`,
+    );
+  }
+}
+
+/** Where `path` is once the folder `from` is called `to`; undefined if it is outside that folder. */
+export function maybeMoved(path: string, from: string, to: string): string | undefined {
+  if (path === from) return to;
+  const parent = parentPath(path);
+  const moved = parent === path ? undefined : maybeMoved(parent, from, to);
+  return moved === undefined ? undefined : joinPath(moved, baseName(path));
 }
 
 /** Creates the temporary folder for `final`, and its parent folders. @param made gets its path @throws RestoreError if it exists */

@@ -366,3 +366,11 @@ test("the oldest timeline stays for the time to keep although its record is lost
   assert.deepEqual(oldest(), []);
   await f.stop();
 });
+
+test("a backup is restored with its WAL directory inside or beside a new data directory", async () => {
+  for (const walDir of [`${DATA_DIR}/wal`, `${DATA_DIR}/member/wal`, `${DATA_DIR}-wal`]) {
+    const outcome = await restore(own.objects, { walDir });
+    assert.ok(!(outcome instanceof BackupError));
+    assert.ok(outcome.machine.disk.exists(`${walDir}/0000000000000000-0000000000000000.wal`), walDir);
+  }
+});

@@ -101,7 +101,8 @@ test("without .snap files, a member of 3.7 whose log begins at a snapshot starts
     await member.stop();
     const folder = join(dataDir, "member", "snap");
     for (const name of readdirSync(folder)) if (name.endsWith(".snap")) rmSync(join(folder, name));
-    assert.match(await output(...walnut.command, "doctor", dataDir), /snapshots +none[^]*Healthy/);
+    const report = JSON.parse(await output(...walnut.command, "doctor", dataDir, "--json")) as Record<string, unknown>;
+    assert.deepEqual([report["snapshots"], report["starts"], report["verdict"]], [[], true, "healthy"]);
     await cluster.restart(member, binary);
     if (binary === walnut) assert.ok(member.server.log.some((line) => line.includes("reading the members from db")));
     await cluster.moveLeader(member);

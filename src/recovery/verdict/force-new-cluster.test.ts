@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { CRASH_MODES, SimDisk } from "../../../sim/index.js";
+import { CRASH_MODES, recordingLog, SimDisk } from "../../../sim/index.js";
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { encodeChangeContext, encodeMember, type Member } from "../../storage/membership/member.js";
 import { readMembership } from "../../storage/membership/stored-members.js";
@@ -229,5 +229,31 @@ test("after a power loss at any moment of a forced start, the next forced start 
       const mode = CRASH_MODES[at % CRASH_MODES.length]!;
       await assertAlone(disk.platterAt(at, mode, new SeededRandom(at)), { forceNewCluster: true }, [...keys]);
     }
+  }
+});
+
+test("a forced start logs how many entries beyond the commit index it has kept or dropped", async () => {
+  const ofTwo = [...FOUNDED, voter(SELF)];
+  const unsure = [put("a"), put("b")];
+  const fields = { "commit-index-from-wal": ofTwo.length };
+  const cases = [
+    [true, unsure, [["keeping WAL entries that may be uncommitted", { ...fields, "number-of-kept-entries": 2 }]]],
+    [false, unsure, [["discarding uncommitted WAL entries", { ...fields, "number-of-discarded-entries": 2 }]]],
+    [true, [], []],
+  ] as const;
+  for (const [forcesWholeLog, uncommitted, expected] of cases) {
+    const machine = machineOf(await directoryOf(ofTwo, uncommitted));
+    const log = recordingLog();
+    const options = { ...tinyOptions, ...OPTIONS, forceNewCluster: true };
+    const hooks = { forcesWholeLog, onFailure: assert.ifError };
+    const starting = Server.start({ platform: { ...machine.platform, log } }, options, hooks);
+    const member = await timePassesUntil(machine, starting);
+    assert.equal((await contentOf(member)).has("b"), forcesWholeLog && uncommitted.length > 0);
+    await timePassesUntil(machine, member.stop());
+    const lines = log.lines.filter(({ message }) => message.includes("uncommitted"));
+    assert.deepEqual(
+      lines.map((line) => [line.message, line.fields]),
+      expected,
+    );
   }
 });

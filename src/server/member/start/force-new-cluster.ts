@@ -1,7 +1,7 @@
 /**
  * `--force-new-cluster`: turns the data of a former cluster member into a cluster with all committed entries, of which it is the only voter.
  *
- * Uncommitted entries are dropped. Configuration changes are appended and count as committed at once, because the majority that would have to agree
+ * Uncommitted entries are dropped, unless the caller wants the whole log. Configuration changes are appended and count as committed at once, because the majority that would have to agree
  * no longer exists. The first one makes this member a voter if it is none, so that there always is one; the others remove all other members.
  *
  * This file only decides. A crash while the entries are written leaves them uncommitted, and the next forced start decides again.
@@ -29,22 +29,27 @@ export interface ForcedLog extends StartState {
   /** The last of `entries`, which must be written first. */
   readonly appended: readonly Entry[];
   readonly discarded: number;
+  /** How many entries were kept although nothing shows that they were committed. */
+  readonly keptUncommitted: number;
 }
 
 /**
  * @param membership a copy of that in the snapshot; the entries are applied to it
  * @param peerUrls of this member, if the log does not have it
- * @param keptIndex entries up to here are kept even if the hard state's commit index is lower, such as those that `db` has applied
+ * @param appliedIndex entries up to here were committed, even if the hard state's commit index is lower
  * @throws MemberError `OPTIONS_INVALID` if the member has no data, `ENTRY_UNKNOWN` if it could not apply its log
  */
 export function forceNewCluster(
   membership: Membership,
   peerUrls: readonly string[],
   { snapshot, entries, hardState }: StartState,
-  keptIndex: number,
+  appliedIndex: number,
+  keepsWholeLog = false,
 ): ForcedLog {
   const { localId } = membership;
-  let commit = Math.max(hardState.commit, keptIndex);
+  const last = entries.at(-1)?.index ?? 0;
+  const committed = Math.max(hardState.commit, appliedIndex);
+  let commit = keepsWholeLog ? Math.max(committed, last) : committed;
   if (commit === 0) {
     throw new MemberError(
       "OPTIONS_INVALID",
@@ -56,7 +61,7 @@ export function forceNewCluster(
   if (past.isOnlyVoter) {
     // It has acknowledged these writes, although the commit index in the log may not show it yet.
     past.apply(entries.filter(({ index }) => index > commit));
-    commit = Math.max(commit, entries.at(-1)?.index ?? 0);
+    commit = Math.max(commit, last);
   }
   const kept = entries.filter(({ index }) => index <= commit);
   const known = [...memberIds(snapshot?.metadata.confState, kept), ...membership.members().map(({ id }) => id)];
@@ -76,6 +81,7 @@ export function forceNewCluster(
     appended,
     hardState: { ...hardState, commit: commit + appended.length },
     discarded: entries.length - kept.length,
+    keptUncommitted: commit - committed,
   };
 }
 

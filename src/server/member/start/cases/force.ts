@@ -48,8 +48,8 @@ function forcedLog({ options, hooks }: BootContext, database: WithDatabase, stat
   // What a damaged last transaction had applied was committed. If its consistent index is lost too, that may be any entry.
   const { abandoned } = database.gathered.facts;
   const applied = abandoned === undefined ? 0 : Math.min(last, abandoned.consistentIndex ?? last);
-  const keptIndex = Math.max(hooks.forcesWholeLog === true ? last : 0, applied, database.progress.consistentIndex);
-  return forceNewCluster(copy, options.initialAdvertisePeerUrls, state, keptIndex);
+  const appliedIndex = Math.max(applied, database.progress.consistentIndex);
+  return forceNewCluster(copy, options.initialAdvertisePeerUrls, state, appliedIndex, hooks.forcesWholeLog);
 }
 
 /** Whether `db` has entries that the log has lost. A follower of etcd applies entries before its log is synced. */
@@ -89,13 +89,19 @@ async function writeForced(
     log,
   }: { readonly wal: WalWriter; readonly snapshots: SnapshotStore; readonly log: Platform["log"] },
   logged: HardState,
-  { snapshot, hardState, appended, discarded }: ForcedLog,
+  { snapshot, hardState, appended, discarded, keptUncommitted }: ForcedLog,
   isSnapshotNew: boolean,
 ): Promise<void> {
   if (discarded > 0) {
     log.info("discarding uncommitted WAL entries", {
       "commit-index-from-wal": logged.commit,
       "number-of-discarded-entries": discarded,
+    });
+  }
+  if (keptUncommitted > 0) {
+    log.info("keeping WAL entries that may be uncommitted", {
+      "commit-index-from-wal": logged.commit,
+      "number-of-kept-entries": keptUncommitted,
     });
   }
   if (isSnapshotNew && snapshot !== undefined) {

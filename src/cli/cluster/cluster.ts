@@ -9,6 +9,7 @@ import {
   DowngradeRequest_DowngradeAction,
   DowngradeResponse,
   MaintenanceDefinition,
+  type MemberPromoteResponse,
 } from "../../base/proto/index.js";
 import { type Client, RpcError } from "../../client/index.js";
 import type { CommandContext, Run } from "../command-line/command.js";
@@ -77,10 +78,44 @@ export const memberUpdate: Run<Pick<MemberUrlOptions, "peerUrls">> = async (
 };
 
 /** `member promote` */
-export const memberPromote: Run<object> = async ({ client, printer }, args) => {
+export const memberPromote: Run<object> = async (context, args) => {
   const id = memberIdOf(args);
-  printer.memberPromote(id, await client.memberPromote(id));
+  context.printer.memberPromote(id, await promote(context, id));
 };
+
+/** A follower forwards a token to the leader, but cannot forward a client's certificate. Such a client must ask the leader itself. */
+async function promote({ globals, client }: CommandContext, id: bigint): Promise<MemberPromoteResponse> {
+  try {
+    return await client.memberPromote(id);
+  } catch (error) {
+    const isAnonymous = error instanceof RpcError && error.text === "etcdserver: user name is empty";
+    if (!isAnonymous || globals.client.tls?.cert === undefined) throw error;
+    const { header, members } = await client.memberList(false);
+    const endpoints = [...globals.endpoints, ...members.flatMap(({ clientURLs }) => clientURLs)];
+    const leader = await maybeLeaderAmong(client, endpoints, header?.clusterId);
+    if (leader === undefined) {
+      const advice =
+        "only the leader accepts a certificate for this command, and it was not reached: add it to --endpoints";
+      throw new CommandFailure(ExitCode.error, error.message, { cause: error, advice });
+    }
+    const atLeader = openClient(globals, [leader]);
+    return atLeader.memberPromote(id).finally(() => atLeader.close());
+  }
+}
+
+/** Asks all endpoints at once, so that a member that is down delays nothing. */
+function maybeLeaderAmong(
+  client: Client,
+  endpoints: readonly string[],
+  clusterId: bigint | undefined,
+): Promise<string | undefined> {
+  const leaders = endpoints.map(async (endpoint) => {
+    const { header, leader } = await client.status(endpoint);
+    if (leader !== header?.memberId || header.clusterId !== clusterId) throw new Error(`${endpoint} is not the leader`);
+    return endpoint;
+  });
+  return Promise.any(leaders).catch(() => undefined); // the way out is the same for every reason
+}
 
 function memberIdOf(args: readonly string[]): bigint {
   const [text] = args;

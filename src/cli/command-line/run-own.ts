@@ -9,6 +9,7 @@ import { withoutPasswords } from "../given-passwords.js";
 import { note } from "../print/print.js";
 import { flagsOf, type OwnCommand, type OwnContext, takesPath } from "./command.js";
 import { commandAt, entryOf } from "./command-names.js";
+import { folderAsFileFault } from "./output-file.js";
 import { addEntry, emptyProgram, emulateOption } from "./parser.js";
 import { writeError } from "../output.js";
 import { offlinePlatform } from "../sources/source.js";
@@ -52,11 +53,12 @@ async function run(command: OwnCommand, parser: Parser): Promise<number | void> 
       if (fault !== undefined) context.reject(`${where}: ${fault}`);
     },
   };
-  for (const { long } of flagsOf(command).filter(takesPath)) {
+  for (const { long, value } of flagsOf(command).filter(takesPath)) {
     const option = given.find((each) => each.long === long);
     if (option === undefined) continue;
     const path = String(flags[option.attributeName()]);
-    const fault = urlAsPathFault(path);
+    const isOutputFile = long === "--output" && value === "file";
+    const fault = urlAsPathFault(path) ?? (isOutputFile ? folderAsFileFault(path) : undefined);
     const hint = long === "--base" && isBackupUrl(path) ? `. ${SNAPSHOT_OF_BACKUP}` : "";
     if (fault !== undefined) context.reject(`${long}: ${fault}${hint}`);
   }

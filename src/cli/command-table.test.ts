@@ -80,3 +80,10 @@ test("no switch of a command takes a value for the server, whose command line is
     [],
   );
 });
+
+test("every command adds up a repeated --endpoints", () => {
+  for (const [path, command] of allCommands()) {
+    const flag = flagsOf(command).find(({ long }) => long === "--endpoints");
+    if (flag !== undefined) assert.equal(flag.parse?.("c:1", "a:1,b:1" as never), "a:1,b:1,c:1", path);
+  }
+});

@@ -8,7 +8,7 @@ import { IDENTITY_VARIABLE, PEER_URL_DEFAULT, PORTS, SECRETS } from "./cluster-d
 import { asFlags, type Entry, type Flag, type Flags } from "./command-line/command.js";
 import type { WithMatchingFlags } from "./command-line/flag-types.js";
 import { POINT_HELP, RECOVERY_POINT_HELP } from "./command-line/flag-values.js";
-import { CONNECTION_FLAGS, GLOBAL_FLAGS } from "./connection/global-flag-table.js";
+import { addEndpoints, CONNECTION_FLAGS, GLOBAL_FLAGS } from "./connection/global-flag-table.js";
 import * as values from "./command-line/flag-values.js";
 
 // ---- texts and flags that several commands share --------------------------------------------------------------------
@@ -29,6 +29,7 @@ const CHECK_EXIT_CODES = `  1  the command failed
   4  a critical problem`;
 /** For a revision or a count. */
 const integer = (help: string, usual = 0) => ({ help, parse: values.parseInteger, default: usual }) satisfies Flag;
+const endpoints = (help: string) => ({ help, parse: addEndpoints }) satisfies Flag;
 const SERVER_HEADING = "Flags for a running server:";
 
 const CLUSTER_DIR = {
@@ -38,7 +39,7 @@ const CLUSTER_DIR = {
 const CONNECTION = { ...asFlags(CONNECTION_FLAGS, SERVER_HEADING), ...CLUSTER_DIR } satisfies Flags;
 const NO_DESCRIPTIONS = { "--no-descriptions": "omit the descriptions of the candidates" } satisfies Flags;
 const OWN_ENDPOINTS = {
-  "--endpoints <urls>": "comma-separated URLs of the cluster; by default those of --cluster-dir",
+  "--endpoints <urls>": endpoints("comma-separated URLs of the cluster; by default those of --cluster-dir"),
 } satisfies Flags;
 const LOAD_CLEAN_UP = {
   "--auto-compact": "compact the history after the keys are deleted",
@@ -498,7 +499,7 @@ const TABLE = {
       arguments: { "[path]": SOURCE.any },
       withoutSource: "all members",
       flags: {
-        "--endpoints <url>": "open this running server instead",
+        "--endpoints <url>": endpoints("open this running server instead"),
         "--wal-dir <dir>": "the separate directory of the write-ahead log, if the server has one",
         "--port <port>": {
           help: "port of 127.0.0.1 to listen on; 0 for any free one",
@@ -516,7 +517,7 @@ const TABLE = {
       examples: ["walnut top --endpoints=http://127.0.0.1:2379 --cluster"],
       arguments: {},
       flags: {
-        "--endpoints <urls>": "comma-separated URLs of the members to ask (default 127.0.0.1:2379)",
+        "--endpoints <urls>": endpoints("comma-separated URLs of the members to ask (default 127.0.0.1:2379)"),
         "--cluster": "also ask all other members; each member counts only its own clients",
         "--seconds <number>": {
           help: "number of seconds over which the rates are averaged, 1 to 60",
@@ -542,6 +543,7 @@ const TABLE = {
         ...FURTHER_SOURCES,
         "--endpoints <urls>": {
           help: "check the running cluster of these comma-separated URLs instead",
+          parse: addEndpoints,
           conflicts: ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"],
           heading: SERVER_HEADING,
         },
@@ -601,7 +603,7 @@ ${CHECK_EXIT_CODES}`,
       arguments: { "[path]": SOURCE.any },
       withoutSource: "one member",
       flags: {
-        "--endpoints <url>": "read the database of this running server instead",
+        "--endpoints <url>": endpoints("read the database of this running server instead"),
         "--prefix <prefix>": "list only keys that begin with it",
         "--depth <number>": {
           help: "group keys by this many levels of their path; by default the levels are chosen by size",
@@ -875,7 +877,7 @@ ${CHECK_EXIT_CODES}`,
               help: "the backup's URL: s3://bucket/prefix or file:///path. A path without file:// selects the older archive format, which is not encrypted and which autopilot cannot restore",
               isRequired: true,
             },
-            "--endpoints <urls>": "comma-separated endpoints of the server (default 127.0.0.1:2379)",
+            "--endpoints <urls>": endpoints("comma-separated endpoints of the server (default 127.0.0.1:2379)"),
             "--snapshot-interval <time>": {
               help: "time between two snapshots (default 24h; 1h in the older format)",
               parse: values.checkTime,
@@ -976,7 +978,7 @@ ${CHECK_EXIT_CODES}`,
       arguments: { "[path]": SOURCE.any },
       withoutSource: "one member",
       flags: {
-        "--endpoints <url>": "read the keys of this running server instead",
+        "--endpoints <url>": endpoints("read the keys of this running server instead"),
         "--prefix <prefix>": "export only keys that begin with it",
         "--revision <number>": { help: "export the keys as they were at this revision", parse: values.parseRevision },
         "--format <format>": { help: "JSON lines or YAML", default: "jsonl", choices: ["jsonl", "yaml"] },
@@ -1045,7 +1047,7 @@ ${CHECK_EXIT_CODES}`,
           help: "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
           parse: values.parseNamespace,
         },
-        "--endpoints <urls>": "put the old values back into this cluster; without it nothing is written",
+        "--endpoints <urls>": endpoints("put the old values back into this cluster; without it nothing is written"),
         "--force": "overwrite keys that were changed again later, too",
         "--skip-expired": "leave out keys whose lease is gone, instead of restoring them without it",
         "--show-values": "include the old values, which may be secrets, in the JSON output",

@@ -93,6 +93,33 @@ test("endpoints are written with a scheme or without", () => {
   assert.equal(parseEndpoint("unix:///tmp/x").target, "unix:/tmp/x");
 });
 
+test("endpoints have the spellings of etcd's client", () => {
+  for (const [text, target, secure] of [
+    [":2379", "127.0.0.1:2379", undefined],
+    ["https://:2379/", "127.0.0.1:2379", true],
+    ["::1", "::1", undefined],
+    ["http://[::1]:1/v3", "[::1]:1", false],
+    ["HTTPS://a:1?b=c", "a:1", true],
+    ["http://me:secret@a:1#b@c", "a:1", false],
+    ["dns:///a:1", "dns:///a:1", undefined],
+    ["unix:s:1", "unix:s:1", undefined],
+    ["unix://s:1", "unix:s:1", undefined],
+    ["unixs:a/b#c?d", "unix:a/b#c?d", true],
+  ] as const) {
+    assert.deepEqual(parseEndpoint(text), { text, target, secure });
+  }
+});
+
+test("a call without an address to try fails without a timeout", { timeout: HANG_MS }, async (t) => {
+  const request = RangeRequest.create({ key });
+  for (const endpoints of [[""], ["http://", "unix://"]]) {
+    const client = connect(t, endpoints, { callTimeoutMs: Infinity });
+    await assert.rejects(client.range(request), { reason: /the endpoint has no address/ });
+  }
+  const server = await serve(t, { [RANGE]: answer });
+  assert.equal((await connect(t, ["", server.address]).range(request)).count, 7);
+});
+
 test("an endpoint that cannot be reached is skipped", async (t) => {
   const server = await serve(t, { [RANGE]: answer });
   const client = connect(t, ["127.0.0.1:1", server.address]);

@@ -48,9 +48,9 @@ const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: 
   ],
 };
 
-/** No endpoint was reached in time, or all have rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
+/** No endpoint was reached in time, or each has no address or has rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
 export class UnreachableError extends UnsentError {
-  /** Whether TLS is certainly set up wrongly, so that waiting does not help. @internal */
+  /** Whether TLS or the endpoints are certainly set up wrongly, so that waiting does not help. @internal */
   isRejected = false;
   override readonly name = "UnreachableError";
   /**

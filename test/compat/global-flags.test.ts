@@ -89,6 +89,26 @@ test("commands can be abbreviated to a unique prefix, and --debug prints the eff
   assert.deepEqual(our.stdout.split("\n").slice(0, 2), their.stdout.split("\n").slice(0, 2));
 });
 
+test("endpoints and repeated flags are read as by etcdctl", { skip }, async (t) => {
+  const testServers = TestServers.for(t);
+  const { address } = await testServers.start(underTest(), await testServers.memberConfig());
+  const port = address.split(":")[1]!;
+  await compare(`put ab 1 --endpoints=${address}`);
+  for (const line of [
+    `get ab --endpoints=:${port}`,
+    `get ab --endpoints=[::]:${port}`,
+    `get ab --endpoints=HTTP://me:secret@:${port}/v3?a#b`,
+    `get ab --endpoints="127.0.0.1:1","${address}"`,
+    `get ab --endpoints=${address} --endpoints=127.0.0.1:1 --endpoints=`,
+    "get ab --endpoints=",
+    `get a --endpoints=${address} --prefix --prefix=false`,
+    `get a --endpoints=${address} --prefix=false --prefix -w json -w simple`,
+  ]) {
+    await compare(line);
+  }
+  await compare("get ab", { ETCDCTL_ENDPOINTS: `":${port}"` });
+});
+
 test(
   "a command fails as in etcdctl if no endpoint is reachable, and otherwise uses another endpoint",
   { skip },

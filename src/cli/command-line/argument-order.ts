@@ -101,7 +101,7 @@ function nameOf(flag: string): string {
 
 /**
  * Moves the command's words to the front, before its flags. The parser knows no switches with a value: `--prefix=true` becomes `--prefix`, and
- * `--prefix=false` is removed.
+ * `--prefix=false` is removed. Of a repeated switch, the last one counts.
  */
 export function arrangeArguments(args: readonly string[]): string[] {
   const first = commandPosition(args);
@@ -134,12 +134,17 @@ function plainSwitches(args: readonly string[], entry: Entry | undefined): strin
     if (flag === undefined || isOn === undefined || SWITCH_FLAGS.has(name)) return [word];
     return isOn ? [name] : flag.isOnByDefault === true ? [name.replace("--", "--not-")] : [];
   };
-  const words: string[] = [];
+  const groups: string[][] = [];
   for (let at = 0; at < args.length; at++) {
     const word = args[at]!;
-    if (word === "--") return [...words, ...args.slice(at)];
-    if (lengthOfFlag(word, takesValue) === 2) words.push(...args.slice(at, ++at + 1));
-    else words.push(...plain(word));
+    if (word === "--") return [...groups.flat(), ...args.slice(at)];
+    const group = lengthOfFlag(word, takesValue) === 2 ? args.slice(at, ++at + 1) : plain(word);
+    const flag = switches.find(({ long, short }) => nameOf(word) === long || word === short);
+    if (flag !== undefined) {
+      const forms = [flag.long, flag.short, flag.long.replace("--", "--not-")];
+      groups.findLast((earlier) => earlier.length === 1 && forms.includes(earlier[0]))?.pop();
+    }
+    groups.push(group);
   }
-  return words;
+  return groups.flat();
 }

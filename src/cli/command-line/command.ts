@@ -151,9 +151,13 @@ export function takesPath({ value = "" }: NamedFlag): boolean {
 /** Global flags in the form of the table. They get no default here, because their variables come before it. */
 export function asFlags(flags: readonly GlobalFlag[], heading: string): Flags {
   return Object.fromEntries(
-    flags.map(({ name, short, kind, initial, help }) => [
+    flags.map(({ name, short, kind, initial, help, parse }) => [
       `${short === undefined ? "" : `-${short}, `}--${name} ${kind === "switch" ? "[boolean]" : "<value>"}`,
-      { help: initial === "" || initial === "false" ? help : `${help} (default ${initial})`, heading },
+      {
+        help: initial === "" || initial === "false" ? help : `${help} (default ${initial})`,
+        heading,
+        ...(parse && { parse }),
+      },
     ]),
   );
 }

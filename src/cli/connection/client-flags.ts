@@ -73,7 +73,7 @@ export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promi
 export function parseEndpoints(text: string): string[] {
   const endpoints = text.split(",").flatMap((endpoint) => endpoint.trim() || []);
   if (endpoints.length === 0) throw new CommandFailure(ExitCode.error, "--endpoints needs the URL of a member");
-  if (endpoints.some((endpoint) => /^(https?:\/\/)?[^/]*@/.test(endpoint))) {
+  if (endpoints.some((endpoint) => /^(https?:\/\/)?[^/]*@/i.test(endpoint))) {
     throw new CommandFailure(ExitCode.error, "--endpoints cannot have a user or a password: use --user");
   }
   return endpoints;

@@ -7,11 +7,25 @@ export interface GlobalFlag {
   readonly help: string;
   /** Set for a flag that etcdctl does not have, instead of an `ETCDCTL_*` variable. The flag overrides it. */
   readonly variable?: string;
+  /** Set for a flag that adds up when it is repeated. Of the others, the last value counts. */
+  readonly parse?: typeof addEndpoints;
+}
+
+/** Adds a value of `--endpoints` to the earlier ones. etcdctl reads each as a line of CSV, so an endpoint may be in quotes. */
+export function addEndpoints(text: string, before = ""): string {
+  const added = text.replaceAll(/(?<=^|,)"|"(?=,|$)/g, "");
+  return [before, added].filter((list) => list !== "").join(",");
 }
 
 /** In the order of the help. */
 export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
-  { name: "endpoints", kind: "text", initial: "127.0.0.1:2379", help: "comma-separated endpoints of the cluster" },
+  {
+    name: "endpoints",
+    kind: "text",
+    initial: "127.0.0.1:2379",
+    help: "comma-separated endpoints of the cluster; can be repeated",
+    parse: addEndpoints,
+  },
   {
     name: "write-out",
     short: "w",

@@ -12,7 +12,7 @@ import { type CommandIo, rawLines } from "../command-line/command-io.js";
 import { commandVersion } from "../emulated-version.js";
 import { discoverEndpoints } from "./discovery.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { GLOBAL_FLAGS } from "./global-flag-table.js";
+import { addEndpoints, GLOBAL_FLAGS } from "./global-flag-table.js";
 import { quoteAscii, quoteText, clampInteger, goInteger } from "../command-line/go-text.js";
 import { readTls } from "./tls-files.js";
 
@@ -83,10 +83,14 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
   const insecureDiscovery = toggle("insecure-discovery");
   const discovered =
     domain === "" ? [] : await discoverEndpoints(domain, text("discovery-srv-name"), insecureDiscovery, io);
-  const named = text("endpoints")
+  const named = addEndpoints(text("endpoints"))
     .split(",")
     .map((endpoint) => maskEndpoint(endpoint.trim())); // no connection uses a password in a URL
   const endpoints = discovered.length > 0 ? discovered : named;
+  if (endpoints.every((endpoint) => endpoint === "")) {
+    const advice = "--endpoints is empty: give the address of a member, such as 127.0.0.1:2379";
+    throw new CommandFailure(ExitCode.badConnection, "etcdclient: no available endpoints", { advice });
+  }
   const anyServer = toggle("insecure-skip-tls-verify");
   const tls = await readTls({
     files: { cert: text("cert"), key: text("key"), cacert: text("cacert") },

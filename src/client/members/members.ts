@@ -42,7 +42,7 @@ export class Members {
 
   /**
    * Waits until one of the members is connected. All are tried at once, so that an unreachable one delays nothing.
-   * The wait ends early if all reject the client's TLS settings, with the error that the deadline would bring.
+   * The wait ends early if each has no address or rejects the client's TLS settings, with the error that the deadline would bring.
    *
    * @param deadline the call's, or an earlier one from `connectDeadline`
    * @throws UnreachableError at the call's deadline; RpcError at an earlier one, or if the client is closed; Error if the

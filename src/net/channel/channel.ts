@@ -21,7 +21,7 @@ import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
 import { RequestHeads } from "./request-heads.js";
 import { StreamCall, type StreamRequest } from "./stream-call.js";
-import { authorityOf, parseTarget, type Target } from "./target.js";
+import { authorityOf, isEmptyTarget, parseTarget, type Target } from "./target.js";
 import { deadlineExceeded, UnaryCall, type UnaryRequest } from "./unary-call.js";
 
 export interface ChannelOptions {
@@ -103,10 +103,11 @@ export class Channel {
   }
 
   /**
-   * Whether TLS or a certificate is certainly set up wrongly. Never true after a connection has worked: a server whose
-   * certificates are being replaced is worth waiting for.
+   * Whether the target is empty, or TLS or a certificate is certainly set up wrongly. Never true after a connection has
+   * worked: a server whose certificates are being replaced is worth waiting for.
    */
   get isRejected(): boolean {
+    if (this.#failure !== undefined && isEmptyTarget(this.#target)) return true;
     return !this.#wasReady && this.#failure instanceof HandshakeError && this.#failure.isCertain;
   }
 

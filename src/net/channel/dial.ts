@@ -15,7 +15,7 @@ import {
 } from "./handshake-error.js";
 import { connectThrough, type Proxy } from "./proxy.js";
 import { realClock, startTimer, stopTimer, withNextTick } from "./real-time.js";
-import type { Target } from "./target.js";
+import { isEmptyTarget, type Target } from "./target.js";
 
 /** How long a port that has closed a connection may take to show whether it uses TLS. */
 const PROBE_MS_MAX = 1_000;
@@ -47,6 +47,7 @@ export async function dial(
   security: Security | undefined,
   signal: AbortSignal,
 ): Promise<Socket> {
+  if (isEmptyTarget(target)) throw new Error("the endpoint has no address");
   const socket = await openSocket(target, proxy, signal);
   const onAbort = (): void => void socket.destroy(signal.reason as Error);
   signal.addEventListener("abort", onAbort, { once: true });

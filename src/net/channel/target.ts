@@ -16,6 +16,11 @@ export function parseTarget(text: string): Target {
   return { kind: "tcp", host: bracketed ?? plain ?? address, port: port === undefined ? DEFAULT_PORT : Number(port) };
 }
 
+/** Whether a target names nothing to connect to, as `http://` or an empty variable does. */
+export function isEmptyTarget(target: Target): boolean {
+  return (target.kind === "tcp" ? target.host : target.path) === "";
+}
+
 /** The name that the server's certificate must be for, and that is sent as `:authority`. */
 export function authorityOf(text: string): string {
   return text.startsWith("unix:") ? "localhost" : text.replace(/^dns:(\/\/[^/]*\/)?/, "");

@@ -96,3 +96,7 @@ test("an aborted attempt leaves no socket open", async (t) => {
   await assert.rejects(connecting, /aborted/);
   assert.ok(addresses.sockets.every(({ destroyed }) => destroyed));
 });
+
+test("a name without addresses fails", async (t) => {
+  await assert.rejects((await Addresses.for(t)).connect(), /no address to connect to/);
+});

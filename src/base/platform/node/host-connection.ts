@@ -32,6 +32,8 @@ export async function connectToHost(
   // Name resolution may take long and cannot be canceled.
   const addresses = isIP(host) === 0 ? alternateFamilies(await Promise.race([resolve(host), aborted(signal)])) : [host];
   signal.throwIfAborted();
+  if (addresses.length === 0) throw new Error("no address to connect to");
+  if (host === "::") addresses.push("0.0.0.0"); // as in Go, it means this machine in both families
   return new Promise((settle, reject) => {
     const attempts = new Set<Socket>();
     const failures: Error[] = [];

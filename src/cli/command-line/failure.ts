@@ -51,7 +51,7 @@ export function localPath(where: string, text: string): string {
 
 /** By the texts of etcd's API and of gRPC. A failure of the command itself has its own `advice`. */
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
-  [/has been compacted$/, "this part of the history was deleted: use a newer --rev, or omit it"],
+  [/has been compacted$/, "this part of the history is already deleted: use a newer revision"],
   [/is a future revision$/, "`walnut endpoint status -w fields` shows the current revision"],
   [
     /database space exceeded$/,
@@ -121,6 +121,7 @@ function adviceOf(error: unknown): string | undefined {
     return "the lease could not be renewed in time, so another client may hold the lock or lead now. Check the members with `walnut endpoint health`";
   const unreachable = unreachableIn(error);
   if (unreachable?.tlsAdvice !== undefined) return `no connection to ${unreachable.tlsAdvice}`;
+  if (unreachable?.isRejected === true) return `check --endpoints (${unreachable.reason})`;
   const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
   if (!/^(.*\()?context deadline exceeded\)?$/.test(sentenceOf(error))) return nextStep(sentenceOf(error));
   return `no response in time${reason}. Check with \`walnut endpoint health\` that a member is running at --endpoints; --command-timeout allows more time`;

@@ -82,11 +82,9 @@ const REPLACED = {
 /** Native parts of `ws`, which it can do without. As they are, each bundler of a program would report them as missing. */
 const LEFT_OUT = ["bufferutil", "utf-8-validate"];
 
-/** Parts of packages that Walnut does not use: pino's logs in other threads, and prom-client's gateway, clusters, summaries and exemplars. */
+/** Parts of packages that Walnut does not use: prom-client's gateway, clusters, summaries and exemplars. */
 const UNUSED =
-  without === "unused"
-    ? []
-    : ["thread-stream", "./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
+  without === "unused" ? [] : ["./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
 
 /** Passes the compiler's source maps on, and replaces the modules of the lists above. */
 const sources = {

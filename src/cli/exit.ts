@@ -1,10 +1,8 @@
 /** Ends the process without waiting for lookups of names, which cannot be canceled and last up to minutes if no name server responds. */
-import { constants } from "node:fs";
 import { cLibrary } from "../base/platform/node/libc.js";
 import { hasPendingLookups } from "../base/platform/node/pending-lookups.js";
 
 const CHECK_INTERVAL_MS = 50;
-const [F_GETFL, F_SETFL] = [3, 4];
 
 /** Even `process.exit` waits for the threads of Node's pool. Call this once, before a worker thread is started. */
 export function skipLookupsAtExit(): void {
@@ -35,13 +33,7 @@ export function exitDespiteLookups(): void {
 function maybeImmediateExit(): ((code: number) => void) | undefined {
   if (process.platform !== "linux") return undefined;
   try {
-    const { declare } = cLibrary();
-    const [fcntl, exit] = [declare("int fcntl(int fd, int command, ...)"), declare("void _exit(int code)")];
-    return (code) => {
-      // Node would undo this at its exit: the next program of a script may use the same pipes.
-      for (const fd of [0, 1, 2]) fcntl(fd, F_SETFL, "int", fcntl(fd, F_GETFL, "int", 0) & ~constants.O_NONBLOCK);
-      exit(code);
-    };
+    return cLibrary().declare("void _exit(int code)");
   } catch {
     return undefined;
   }

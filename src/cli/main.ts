@@ -19,6 +19,7 @@ import { rawArguments } from "./raw-text.js";
 import { parseArguments } from "./server/arguments.js";
 import { EXIT_BUG, exitCodeOfFailedStart } from "./server/exit-codes.js";
 import { isFlagName, flagDescription } from "./server/flags.js";
+import { keepModesOfStandardStreams } from "./standard-streams.js";
 
 async function main(args: readonly string[]): Promise<void> {
   const mayBeCommand = !isPlainVersion(args) && (standsInFor() === "client" || !hasOnlyServerFlags(args));
@@ -59,6 +60,7 @@ function unfinished(): void {
   );
   process.exit(EXIT_BUG);
 }
+keepModesOfStandardStreams();
 process.once("beforeExit", unfinished);
 skipLookupsAtExit();
 endFirstProcessOnSignals();

@@ -52,6 +52,7 @@ export function endOnOutputFailure(exitCode: number): void {
 
 /** Writes to standard output; false when the caller should wait for `drain`. */
 export function writeOutput(data: string | Uint8Array): boolean {
+  if (hasFailed) return true;
   // When the disk becomes full, Node takes a partial write to a file for a complete one.
   isFile ??= fstatSync(STDOUT).isFile();
   if (!isFile) {
@@ -59,7 +60,6 @@ export function writeOutput(data: string | Uint8Array): boolean {
     hasReader ||= !process.stdout.isTTY && !fstatSync(STDOUT).isCharacterDevice();
     return process.stdout.write(data);
   }
-  if (hasFailed) return true;
   const bytes = typeof data === "string" ? Buffer.from(data) : data;
   try {
     writeToFile(bytes);

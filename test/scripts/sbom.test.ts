@@ -14,7 +14,7 @@ test("the SBOM is valid, and has the bundled and the native packages", () =>
   checkSbom(text, ["pkg:npm/@koromix/koffi-linux-x64@", "pkg:npm/@node-rs/bcrypt-linux-arm64-gnu@"]));
 
 test("an SBOM that lacks a bundled package or breaks the schema is rejected", async () => {
-  for (const name of ["commander", "sonic-boom", "client-s3"]) {
+  for (const name of ["commander", "string-width", "client-s3"]) {
     const components = sbom.components.filter((component) => component.name !== name);
     await assert.rejects(checkSbom(JSON.stringify({ ...sbom, components })), new RegExp(`lacks \\S*${name}@`));
   }

@@ -33,18 +33,11 @@ const COMPILER_FLAGS = [
  */
 export const POOL_THREADS = 12;
 
-/** Node's modules that every server loads. After a change of V8's flags, Node would compile them instead of using its cache: 30 ms. */
-const SERVER_BUILTINS = [
-  "assert",
-  "cluster",
-  "crypto",
-  "dns",
-  "fs/promises",
-  "net",
-  "os",
-  "perf_hooks",
-  "worker_threads",
-];
+/**
+ * Node's modules that every server loads. After a change of V8's flags, Node would compile them instead of using its cache: 30 ms.
+ * None of them may use a standard stream, as `assert` does (`standard-streams.ts`).
+ */
+const SERVER_BUILTINS = ["cluster", "crypto", "dns", "fs/promises", "net", "os", "perf_hooks", "worker_threads"];
 const TLS_BUILTINS = ["https", "tls"];
 
 /** The role that these arguments most likely ask for. */

@@ -103,11 +103,9 @@ for (const [when, end] of [
   ["at its exit", "process.exit(0)"],
 ] as const) {
   test(`a full pipe does not stop the process, and the reader gets the waiting lines ${when}`, async (t) => {
-    // Like a server, the script uses `process.stderr`, which makes the pipe non-blocking.
     const script = `
       import { writeSync } from "node:fs";
       import { nodeLog } from ${JSON.stringify(new URL("log.js", import.meta.url).href)};
-      process.stderr.on("error", () => {});
       const log = nodeLog();
       for (let n = 0; n < 500; n++) log.info("line", { n, padding: "x".repeat(1000) });
       writeSync(1, "logged");

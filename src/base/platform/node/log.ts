@@ -1,19 +1,17 @@
 /**
  * Writes log lines like etcd's: JSON with `level`, `ts`, `caller`, `msg` and then the fields, or the same parts separated by tabs with
  * `--log-format console`. `caller` is the source position of the call, unless the log or the line has a field with this name.
- *
- * pino's sink writes the lines: synchronously while the output takes them, and it never reopens a file. The line itself is built here,
- * because its fields must have etcd's order.
  */
 import { existsSync, openSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { destination } from "pino";
 import { escapeLine } from "../../control-characters.js";
 import type { Log, LogFields, LogLevel } from "../log.js";
+import { BufferedSink } from "./buffered-sink.js";
 import { isStderrJournal, JOURNAL_OUTPUT, PRIORITY_PREFIXES } from "./journal.js";
 import type { LineSink } from "./line-sink.js";
-import { monotonicNow, setTimeout, TIME_ORIGIN, wallNow } from "./real-time.js";
+import { monotonicNow, TIME_ORIGIN, wallNow } from "./real-time.js";
 import { type LogRotation, RotatingFile } from "./rotating-file.js";
+import { maybeSharedDescriptor, type SharedDescriptor, writeUnlessFull } from "./shared-descriptor.js";
 import { positionInSource } from "./source-positions.js";
 
 /** Where and how a log is written. */
@@ -153,38 +151,20 @@ function destinationOf(output: string): number | string {
   }
 }
 
-/** Limit of the buffered bytes for a blocked output; further lines are dropped. */
-const WAITING_BYTES_MAX = 1024 * 1024;
-/** The pause before a full pipe is tried again. */
-const RETRY_MS = 20;
-/** How often an exit waits for a full pipe, so that a slow reader gets the last error. pino's sink sleeps 100 ms each time. */
-const EXIT_WAITS_MAX = 20;
-
 /** @throws the system's error when a file cannot be opened */
 function openSink(dest: number | string): LineSink {
   // Opened here, so that an invalid path is an error at startup, not at the first line.
   const fd = typeof dest === "number" ? dest : openSync(dest, "a");
-  let waitsLeft = 0;
-  let isRetryDue = false;
-  // To wait for a full pipe would stop the whole member, with its heartbeats. The lines stay in the sink instead.
-  const sink = destination({ dest: fd, sync: true, maxLength: WAITING_BYTES_MAX, retryEAGAIN: () => waitsLeft-- > 0 });
-  const flushAtExit = (): void => {
-    waitsLeft = EXIT_WAITS_MAX;
-    sink.write("");
-  };
-  const retry = (): void => {
-    isRetryDue = false;
-    process.off("exit", flushAtExit);
-    sink.write("");
-  };
-  // A closed pipe or a full disk must not stop a member: the lines are lost, and the member continues.
-  sink.on("error", ({ code }: NodeJS.ErrnoException) => {
-    if (code !== "EAGAIN" || isRetryDue) return;
-    isRetryDue = true;
-    process.once("exit", flushAtExit);
-    setTimeout(retry, RETRY_MS).unref();
-  });
-  return sink;
+  const shared = typeof dest === "number" ? sharedDescriptorOf(dest) : undefined;
+  return new BufferedSink((bytes) => shared?.write(bytes) ?? writeUnlessFull(fd, bytes));
+}
+
+/** A program may start any number of members, and each of these may open a descriptor. */
+const sharedDescriptors = new Map<number, SharedDescriptor | undefined>();
+
+function sharedDescriptorOf(fd: number): SharedDescriptor | undefined {
+  if (!sharedDescriptors.has(fd)) sharedDescriptors.set(fd, maybeSharedDescriptor(fd));
+  return sharedDescriptors.get(fd);
 }
 
 /** Stack frames: `write`, the log's method that called it, and the position of that call. */

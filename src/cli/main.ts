@@ -13,6 +13,7 @@ import { cleanEnvironment } from "./environment.js";
 import { skipLookupsAtExit } from "./exit.js";
 import { endFirstProcessOnSignals } from "./first-process.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
+import { noteInheritedDescriptors } from "./job-descriptors.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
 import { standsInFor } from "./program-name.js";
 import { rawArguments } from "./raw-text.js";
@@ -60,6 +61,7 @@ function unfinished(): void {
   );
   process.exit(EXIT_BUG);
 }
+noteInheritedDescriptors();
 keepModesOfStandardStreams();
 process.once("beforeExit", unfinished);
 skipLookupsAtExit();

@@ -38,16 +38,15 @@ export function ignoreOutputFailures(): void {
 }
 
 /**
- * For a command: errors end it, or are reported.
+ * For a command: errors of standard output end it, or are reported.
  *
  * @param exitCode of a command that succeeded but could not write its output. etcdctl's commands exit with 0, since the request was carried out
  */
 export function endOnOutputFailure(exitCode: number): void {
   policy = { exitCode };
   process.stdout.on("error", failed);
-  process.stderr.on("error", (error: NodeJS.ErrnoException) => {
-    if (policy !== "ignore" && error.code === "EPIPE") endByBrokenPipe();
-  });
+  // A remark that nobody reads must not end the command: `lock` would leave its job running without the lock.
+  process.stderr.on("error", () => undefined);
 }
 
 /** Writes to standard output; false when the caller should wait for `drain`. */

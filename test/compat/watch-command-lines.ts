@@ -49,6 +49,7 @@ export const WATCH_LINES: readonly CommandRun[] = [
     keepInputOpen: true,
     until: /x"end"\n/,
   },
+  { args: ["watch", "-i"], input: ["watch a", "progress"], keepInputOpen: true, until: /progress notify: \d+\n/ },
   { args: ["watch", "-i"], input: ["", "get a", "watch", "watch a b --prefix"] },
   { args: ["watch", "-i"], input: ["watch a --nuts"] },
   { args: ["watch", "-i"], input: ["watch a --"] },

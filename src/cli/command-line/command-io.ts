@@ -7,6 +7,7 @@ import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { setEcho, standardInput } from "../hidden-input.js";
 import { isHangupIgnored } from "../ignored-signals.js";
+import { stdioOfJob } from "../job-descriptors.js";
 import { mustWriteOutput, writeOutput, writeError } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
 
@@ -23,7 +24,7 @@ export interface CommandIo {
   /** The bytes of an argument, which need not be UTF-8. */
   readonly argumentBytes: (argument: string) => Uint8Array;
   /**
-   * Runs a command with additional variables; it inherits stdout and stderr. Undefined where it succeeded.
+   * Runs a command with additional variables; it inherits all descriptors but stdin. Undefined where it succeeded.
    *
    * @param interrupted process 1 then sends SIGTERM to the command: the signal that stops a container reaches no other process
    */
@@ -124,7 +125,7 @@ function runCommand(
   if (process.platform === "win32" && /\.(?:bat|cmd)$/i.test(command)) {
     return Promise.resolve({ message: `exec: ${JSON.stringify(command)}: ${BATCH_FILES}`, exitCode: 1 });
   }
-  const child = spawn(command, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...process.env, ...env } });
+  const child = spawn(command, args, { stdio: stdioOfJob(), env: { ...process.env, ...env } });
   if (IS_FIRST_PROCESS) interrupted?.addEventListener("abort", () => child.kill("SIGTERM"));
   return new Promise((resolve) => {
     child.once("error", (error: NodeJS.ErrnoException) =>

@@ -45,10 +45,13 @@ export const watch: Run<WatchFlags> = async (context, words, flags) => {
 };
 
 /** A watch waits for members that are down. It would wait for ever, and without a word, if TLS is set up wrongly. */
-function startWatch({ client }: CommandContext, request: WatchCreateRequest): Watch {
+function startWatch({ client }: CommandContext, request: WatchCreateRequest, onConfirmed?: () => void): Watch {
   let hasConnected = false;
   return client.watch(request, {
-    connected: () => (hasConnected = true),
+    connected: () => {
+      hasConnected = true;
+      onConfirmed?.();
+    },
     disconnected: (cause) => {
       if (!hasConnected && tlsAdviceOf(cause) !== undefined)
         throw new CommandFailure(ExitCode.error, cause.message, { cause });
@@ -83,9 +86,13 @@ async function watchInteractively(context: CommandContext, fromEnvironment: read
         io.err(`Invalid command ${line} (${error.message})\n`);
         continue;
       }
-      const started = startWatch(context, request);
-      watches.push(started);
-      show(context, started, parsed.execWords ?? []).catch(fail);
+      // As in etcdctl, the next line waits until the server has confirmed or rejected this watch.
+      const answered = new Promise<void>((resolve) => {
+        const started = startWatch(context, request, resolve);
+        watches.push(started);
+        show(context, started, parsed.execWords ?? []).then(resolve, fail);
+      });
+      await Promise.race([answered, failed]);
     }
   }
 }

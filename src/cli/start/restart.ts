@@ -2,8 +2,8 @@
  * Gives Node its flags. The command's first line cannot have any: package managers make their launchers for Windows from it, and BusyBox's `env`
  * takes one word. V8 reads the size of the heap only at its start, so the process replaces itself with Node and the flags, and keeps its ID.
  */
-import { fstatSync, readdirSync } from "node:fs";
 import { cLibrary } from "../../base/platform/node/libc.js";
+import { inheritedDescriptors } from "./inherited-descriptors.js";
 import { NODE_FLAGS, roleOf } from "./role.js";
 
 /** First arguments of commands whose heap stays small. A second start of Node would be a third of their time. */
@@ -65,26 +65,9 @@ export function restartWithFlags(): void {
   try {
     const { declare } = cLibrary();
     const fcntl = declare("int fcntl(int fd, int command, ...)");
-    for (const fd of inheritedDescriptors()) fcntl(fd, F_SETFD, "int", 0); // Node has marked them to be closed
+    for (const fd of [0, 1, 2, ...inheritedDescriptors()]) fcntl(fd, F_SETFD, "int", 0); // Node has marked them to be closed
     declare("int execv(const char *path, const char **argv)")(execPath, [argv0, ...flags, ...argv.slice(1), null]);
   } catch {
     // Node's own sizes work, too.
   }
-}
-
-/** The standard streams, and others such as `3<key.pem`. Node's own are event queues, and pipes of which it has both ends. */
-function inheritedDescriptors(): number[] {
-  const open = readdirSync("/dev/fd").flatMap((name) => {
-    try {
-      return [{ fd: Number(name), stats: fstatSync(Number(name)) }];
-    } catch {
-      return []; // that of the listing itself
-    }
-  });
-  const others = open.filter(({ fd }) => fd > 2);
-  const isInherited = ({ stats }: (typeof open)[number]): boolean =>
-    stats.isFIFO()
-      ? others.filter((other) => other.stats.isFIFO() && other.stats.ino === stats.ino).length === 1
-      : stats.isFile() || stats.isDirectory() || stats.isSocket() || stats.isCharacterDevice();
-  return [0, 1, 2, ...others.filter(isInherited).map(({ fd }) => fd)];
 }

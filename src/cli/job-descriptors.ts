@@ -1,0 +1,16 @@
+/** The descriptors of a program that `lock` or `watch` runs. As under etcdctl, it has no input, and all others that the command was started with. */
+import { IS_NODE } from "../base/platform/node/runtime.js";
+import { inheritedDescriptors } from "./start/inherited-descriptors.js";
+
+let inherited: readonly number[] = [];
+
+/** Call it before anything is opened. Only on Linux can Node's own descriptors be told from the others. */
+export function noteInheritedDescriptors(): void {
+  if (IS_NODE && process.platform === "linux") inherited = inheritedDescriptors();
+}
+
+/** The option `stdio` of `spawn`. */
+export function stdioOfJob(): (number | "ignore")[] {
+  const passed = new Set([1, 2, ...inherited]);
+  return Array.from({ length: Math.max(...passed) + 1 }, (_, fd) => (passed.has(fd) ? fd : "ignore"));
+}

@@ -1,0 +1,60 @@
+/** What `lock` and `watch` give to the programs that they run, and the order of the lines of `watch -i`. */
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { walnut } from "../support/binaries.js";
+import { type Server, TestServers } from "../support/servers.js";
+import { type Output, run } from "../support/tools.js";
+
+/** Starts a member, and returns a function that runs a script in which `"$@"` is the command. */
+async function setUp(t: TestContext): Promise<{ server: Server; bash: (script: string) => Promise<Output> }> {
+  const servers = TestServers.for(t);
+  const server = await servers.start(walnut(), await servers.memberConfig());
+  // Without Node's flags, as users start it: `watch` then restarts Node.
+  const command = [walnut().command[0]!, walnut().command.at(-1)!];
+  const options = { cwd: servers.folder, env: { ETCDCTL_ENDPOINTS: server.address } };
+  return { server, bash: (script) => run("bash", ["-c", script, "bash", ...command], options) };
+}
+
+/** Prints the shell's descriptors, and what each is. */
+const LIST = `sh -c 'find /proc/$$/fd -mindepth 1 -printf "%f %l\\n"; exit 9'`;
+
+for (const [kind, setUpDescriptors] of Object.entries({
+  "no others": ":",
+  "files and a folder": "echo text >file; exec 3<file 5>>file 9<. 40<file",
+  "copies of its outputs": "exec 3>&1 4>&2",
+  "two copies of one pipe": "exec 8> >(cat) 9>&8",
+  "both ends of a pipe, as from make": "exec 3< <(:) 4>/dev/fd/3",
+})) {
+  test(`a job gets the command's outputs and descriptors, and no input: ${kind}`, async (t) => {
+    const { server, bash } = await setUp(t);
+    await server.client.put("a", "1");
+    const jobs = [`${LIST} </dev/null`, `"$@" lock l -- ${LIST}`, `"$@" watch a --rev=1 -- ${LIST}`];
+    const { stdout } = await bash(`${setUpDescriptors}; ${jobs.join("; echo next; ")}`);
+    const [direct, underLock, underWatch] = stdout.split("next\n");
+    assert.match(direct!, /^0 \/dev\/null\n1 /);
+    assert.equal(underLock, direct);
+    assert.equal(underWatch, `PUT\na\n1\n${direct}`);
+  });
+}
+
+test("lock waits for its job and has its exit code, even if standard error is closed or has no reader", async (t) => {
+  const { bash } = await setUp(t);
+  // The command has two things to report: the loss of the lock, and then the failure of the job.
+  const job = `sh -c '"$@" del "$ETCD_LOCK_KEY"; "$@" put a 1; exit 7' sh "$@"`;
+  for (const redirect of ["2>&-", "2>&3"]) {
+    const { stdout } = await bash(`exec 3> >(:); wait $!; "$@" lock l -- ${job} ${redirect}; echo "exit $?"`);
+    assert.equal(stdout, "1\nOK\nexit 7\n", redirect);
+  }
+});
+
+test("the lines of watch -i take effect in their order, even if they arrive together", async (t) => {
+  const { server, bash } = await setUp(t);
+  await server.client.put("a", "1");
+  // The server rejects the watch of an empty range. The input ends when the reader of the output has seen enough.
+  const lines = String.raw`progress\nwatch b a\nwatch a\nwatch b\nprogress\n`;
+  const { stdout, stderr } = await bash(
+    `mkfifo seen; { printf '${lines}'; cat seen; } | "$@" watch -i | { grep -m2 progress; : >seen; cat; }`,
+  );
+  assert.equal(stdout, "progress notify: 2\n".repeat(2));
+  assert.match(stderr, /^watch was canceled .*\nError: error reading watch request line: EOF\n/);
+});

@@ -7,6 +7,7 @@
  */
 import { escapeLines } from "../base/control-characters.js";
 import { describeFailure } from "../base/errors.js";
+import { asErrorLines } from "../base/platform/node/journal.js";
 import { withoutPasswords } from "./given-passwords.js";
 import { commandVersion, clientVersions, serverVersions } from "./emulated-version.js";
 import { cleanEnvironment } from "./environment.js";
@@ -71,7 +72,7 @@ keepIgnoredSignals();
 main(rawArguments()).then(
   () => process.off("beforeExit", unfinished),
   (error: unknown) => {
-    process.stderr.write(`walnut: ${escapeLines(withoutPasswords(describeFailure(error)))}\n`);
+    process.stderr.write(asErrorLines(`walnut: ${escapeLines(withoutPasswords(describeFailure(error)))}\n`));
     process.exit(exitCodeOfFailedStart(error));
   },
 );

@@ -48,3 +48,33 @@ test("the default output has no priorities, as in etcd", OPTIONS, async (t) => {
   const lines = await linesOfStart(t, "default", "journal");
   assert.deepEqual(beginningsOf(lines), new Set(['{"level":"warn"', '{"level":"info"']));
 });
+
+/** The standard error of a start that fails. No journal runs here, but its variable is all that a failure looks at. */
+function linesOfFailure(t: TestContext, flags: readonly string[], stderr: "journal" | "redirected"): string[] {
+  const { folder } = TestServers.for(t);
+  const path = join(folder, "stderr");
+  writeFileSync(path, "");
+  const { dev, ino } = statSync(stderr === "journal" ? path : folder, { bigint: true });
+  const env = { ...process.env, JOURNAL_STREAM: `${dev}:${ino}` };
+  const words = ["-c", 'exec "$@" 2>>"$0"', path, ...walnut().command, ...flags];
+  assert.notEqual(spawnSync("sh", words, { cwd: folder, env }).status, 0);
+  return readFileSync(path, "utf8").split("\n").slice(0, -1);
+}
+
+for (const [cause, flags] of Object.entries({
+  "an unknown flag": ["--log-outputs=systemd/journal", "--nonsense"],
+  "a missing cluster directory": ["--log-outputs=systemd/journal", "--cluster-dir=missing", "--name=m1"],
+  "a configuration file that cannot be read": ["--config-file=missing"],
+  "a data directory that cannot be made, with the log in a file": [
+    "--log-outputs=log",
+    "--data-dir=/dev/null/data",
+    "--listen-client-urls=unix://client:0",
+    "--advertise-client-urls=unix://client:0",
+    "--listen-peer-urls=unix://peer:0",
+  ],
+})) {
+  test(`a start that fails has the priority of an error, and only in the journal: ${cause}`, (t) => {
+    assert.match(linesOfFailure(t, flags, "journal").join("\n"), /^<3>(walnut: |\{"level":"error").*$/);
+    assert.match(linesOfFailure(t, flags, "redirected").join("\n"), /^(walnut: |\{"level":"error").*$/);
+  });
+}

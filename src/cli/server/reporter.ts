@@ -9,7 +9,8 @@ import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { shellWord } from "../../base/shell-word.js";
 import type { Log } from "../../base/platform/log.js";
-import { nodeLog } from "../../base/platform/node/log.js";
+import { asErrorLines } from "../../base/platform/node/journal.js";
+import { earlyLog } from "../../base/platform/node/log.js";
 import { writeOutput } from "../output.js";
 import { standsInFor } from "../program-name.js";
 import { isLogOnStream } from "./log-settings.js";
@@ -64,8 +65,8 @@ export class Reporter {
     const sentence = withoutPasswords(describeError(error));
     const stack = isBug ? { stacktrace: withoutPasswords(error.stack ?? sentence) } : {};
     if ((this.#log !== undefined && !this.#isLogForPerson) || stderr === undefined) {
-      (this.#log ?? nodeLog()).error(message, { error: sentence, ...stack });
+      (this.#log ?? earlyLog()).error(message, { error: sentence, ...stack });
     }
-    stderr?.write(escapeLines(`walnut: ${stack.stacktrace ?? sentence}\n`));
+    stderr?.write(asErrorLines(escapeLines(`walnut: ${stack.stacktrace ?? sentence}\n`)));
   }
 }

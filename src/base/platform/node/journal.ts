@@ -1,5 +1,6 @@
 /** Logging to systemd's journal through standard error. The journal reads the priority of each line from a prefix, and removes the prefix. */
 import { fstatSync } from "node:fs";
+import { unicodeEscape } from "../../control-characters.js";
 import type { LogLevel } from "../log.js";
 
 /** The name of the journal in `--log-outputs`. */
@@ -19,4 +20,17 @@ export function isStderrJournal(): boolean {
   if (stream === undefined) return false;
   const { dev, ino } = fstatSync(2, { bigint: true });
   return stream === `${dev}:${ino}`;
+}
+
+/**
+ * Escapes what looks like a priority, in a way that keeps the meaning of JSON. The journal cuts a long line, at a length that its administrator
+ * chooses, and reads a priority from each part. So a client's `<0>` could become an emergency, which is shown on every terminal.
+ */
+export function withoutPriorities(text: string): string {
+  return text.replace(/<(?=\d{1,3}>)/g, unicodeEscape);
+}
+
+/** The lines of a failure for standard error, each with its priority if that is the journal. */
+export function asErrorLines(text: string): string {
+  return isStderrJournal() ? withoutPriorities(text).replace(/^(?=.)/gm, PRIORITY_PREFIXES.error) : text;
 }

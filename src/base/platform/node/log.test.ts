@@ -121,6 +121,16 @@ for (const [when, end] of [
   });
 }
 
+test("no part of a line begins with a priority of the journal, wherever it is cut, and JSON keeps its meaning", () => {
+  const key = String.raw`<0> <<3> \<7> <000> a<b <12`;
+  for (const format of ["json", "console"] as const) {
+    const [line] = logged({ format }, (log) => log.warn(key, { key }));
+    assert.doesNotMatch(line!, /<\d+>/);
+    assert.match(line!, / a<b <12/);
+    assert.equal((JSON.parse(line!.slice(line!.indexOf("{"))) as { key: string }).key, key);
+  }
+});
+
 test("a line contains the source position of the call, unless it has a field `caller`", () => {
   const callers = logged({}, (log) => {
     log.info("a");

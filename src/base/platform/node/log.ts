@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { escapeLine } from "../../control-characters.js";
 import type { Log, LogFields, LogLevel } from "../log.js";
 import { BufferedSink } from "./buffered-sink.js";
-import { isStderrJournal, JOURNAL_OUTPUT, PRIORITY_PREFIXES } from "./journal.js";
+import { isStderrJournal, JOURNAL_OUTPUT, PRIORITY_PREFIXES, withoutPriorities } from "./journal.js";
 import type { LineSink } from "./line-sink.js";
 import { monotonicNow, TIME_ORIGIN, wallNow } from "./real-time.js";
 import { type LogRotation, RotatingFile } from "./rotating-file.js";
@@ -68,8 +68,8 @@ export class LineWriter {
 
   #textOf(level: LogLevel, caller: unknown, message: string, fields: LogFields): string | undefined {
     if (this.#format === "json")
-      return escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...fields }));
-    if (this.#format === "console") return consoleText(level, caller, message, fields);
+      return withoutPriorities(escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...fields })));
+    if (this.#format === "console") return withoutPriorities(consoleText(level, caller, message, fields));
     const text = this.#format({ time: wallNow(), level, message, fields: JSON.parse(jsonText(fields)) as LogFields });
     return text === undefined ? undefined : escapeLine(text);
   }
@@ -120,6 +120,12 @@ export class NodeLog implements Log {
 /** Creates a log with the outputs in the options. */
 export function nodeLog(options: LogOptions = {}, ownFormat?: LineFormat): NodeLog {
   return new NodeLog(new LineWriter(options, openSinks(options.outputs ?? ["stderr"], options.rotation), ownFormat));
+}
+
+/** The log of a start that has failed before its own was open. `--log-outputs` may be unknown then, so the journal always gets priorities. */
+export function earlyLog(): NodeLog {
+  const sink = openSink(2);
+  return new NodeLog(new LineWriter({}, [isStderrJournal() ? withPriorities(sink) : sink]));
 }
 
 function openSinks(outputs: readonly string[], rotation: LogRotation | undefined): LineSink[] {

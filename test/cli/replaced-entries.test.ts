@@ -10,7 +10,7 @@ import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb
 import type { Entry } from "../../src/base/proto/raft.js";
 import { readCommitted } from "../../src/recovery/replay/committed-entries.js";
 import { replayTo } from "../../src/recovery/replay/reach.js";
-import { readEffects } from "../../src/server/member/start/previous-state/entry-effects.js";
+import { readEffects } from "../../src/server/member/start/keys-against-log/entry-effects.js";
 import { bytesOf, machineOf, putRequest, timePassesUntil } from "../../src/server/member/testing/fixture.js";
 import { readHistory, salvageHistory } from "../../src/storage/wal/history.js";
 import { scanWal } from "../../src/storage/wal/index.js";

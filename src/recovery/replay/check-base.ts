@@ -2,14 +2,14 @@
  * Whether a backup that the user has named is of the same history as the log. A restore begins again with entry 1 and term 2, and often with the
  * same IDs, so the position of a backup from before it means nothing in the log after it.
  */
-import { readEffects } from "../../server/member/start/previous-state/entry-effects.js";
-import { unlessRefused } from "../../server/member/start/previous-state/find.js";
+import { readEffects } from "../../server/member/start/keys-against-log/entry-effects.js";
+import { unlessRefused } from "../../server/member/start/unless-refused.js";
 import {
   contradictsLog,
   mayChangeKeys,
   showsNoLoggedWrite,
-} from "../../server/member/start/previous-state/match-log.js";
-import { readStoredChanges } from "../../server/member/start/previous-state/stored-changes.js";
+} from "../../server/member/start/keys-against-log/match-log.js";
+import { readStoredChanges } from "../../server/member/start/keys-against-log/stored-changes.js";
 import { withDatabaseFile } from "../../storage/data-directory/index.js";
 import { salvageHistory } from "../../storage/wal/history.js";
 import { ReplayError } from "./errors.js";

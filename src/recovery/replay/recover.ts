@@ -12,23 +12,13 @@ import { Backend } from "../../storage/mvcc/index.js";
 import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
 import { WalError } from "../../storage/wal/index.js";
 import { type LogHistory, readHistory } from "../../storage/wal/history.js";
-import { compareWithLog } from "../../server/member/start/previous-state/newest-state.js";
 import { copyBase } from "./base.js";
 import { checkBaseKeys, maybeEndBefore } from "./check-base.js";
 import { maybeTermOf } from "./entry-term.js";
 import { ReplayError } from "./errors.js";
 import { withHeldLog } from "./held-log.js";
 import { cutHistory } from "./history-cut.js";
-import {
-  describeEnd,
-  findDatabases,
-  liveCopyOf,
-  notReached,
-  replayTo,
-  type BaseFile,
-  type Databases,
-  type Sources,
-} from "./reach.js";
+import { describeEnd, findDatabases, liveCopyOf, notReached, replayTo, type BaseFile, type Sources } from "./reach.js";
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
 import { SCRATCH_ENGINE, StateMachine } from "./state-machine.js";
 
@@ -91,10 +81,8 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
 
 async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
   const { to, walFolder } = options;
-  const all = await findDatabases(d, options, liveCopyOf(database));
+  const databases = await findDatabases(d, options, liveCopyOf(database));
   const log = options.isOfMember === true && walFolder !== undefined ? await maybeHistory(d, walFolder) : undefined;
-  const databases =
-    log === undefined || options.base !== undefined ? all : await withoutContradicted(d, all, walFolder!, log);
   const given = options.base === undefined || walFolder === undefined ? undefined : databases.found[0]!;
   const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
   if (reached.replayed !== undefined) {
@@ -135,23 +123,6 @@ async function maybeHistory(d: RecoverDependencies, walFolder: string): Promise<
     if (error instanceof WalError) return undefined; // the replay reports the damage if it needs that part
     throw error;
   }
-}
-
-/** A `db` that a start would not continue is no base either. */
-async function withoutContradicted(
-  d: RecoverDependencies,
-  databases: Databases,
-  walDir: string,
-  log: LogHistory,
-): Promise<Databases> {
-  const found: BaseFile[] = [];
-  const unusable = [...databases.unusable];
-  for (const base of databases.found) {
-    const comparison = await compareWithLog(d, { dbPath: base.path, walDir }, log, "applied");
-    if (comparison.kind === "contradicted") unusable.push(`${base.name} cannot be used: ${comparison.error.detail}`);
-    else found.push(base);
-  }
-  return { found, unusable };
 }
 
 async function cutOut(

@@ -40,7 +40,7 @@ const KEYS_PER_TURN_MAX = 10_000;
 const UNSORTED_KEYS_MAX = 500_000;
 
 /** A storage engine for files that are synced only when they are closed. */
-export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES });
+export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES, pageSum: "check" });
 
 /** Tokens are not replayed: nobody logs in. */
 export const NO_TOKENS: Tokens = {

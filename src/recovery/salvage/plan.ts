@@ -55,6 +55,11 @@ const LAST_TRANSACTION: TableLoss = {
   text: "The last transaction may be lost, with its changes of keys, leases, users and roles.",
 };
 
+const UNKNOWN_PAGE: TableLoss = {
+  bucket: BUCKETS.meta,
+  text: "The disk has lost a write, and nothing shows of which page: any key, lease, user or role may be missing or out of date.",
+};
+
 const noCounts = (): Record<Fate, number> => Object.fromEntries(FATES.map((fate) => [fate, 0])) as Record<Fate, number>;
 
 /** Adds the loss of a last transaction that was passed over. It casts no doubt on the state before it. */
@@ -92,6 +97,7 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   if (tables.isWhole(BUCKETS.lease)) dropExpired(ledger, tables);
   tables.mend(facts, ledger.leases.values(), input.cluster);
   if (found.age === "unproven" && !input.isContinued) tables.losses.push(LAST_TRANSACTION);
+  if (found.hasUnknownPage) tables.losses.push(UNKNOWN_PAGE);
   const isExact = ledger.inexactUntil === 0 && tables.losses.length === 0 && ledger.losses().next().done === true;
   if (!isExact && log !== undefined) {
     const pending = new PendingEntries(ledger, tables.losses.length === 0);

@@ -1,7 +1,8 @@
 /** Makes a new database from a damaged one. The damaged file and all sources are only read. */
 import { utf8FromText } from "../../base/text.js";
-import { parentPath, type DiskFile } from "../../base/platform/index.js";
+import { DiskError, parentPath, type DiskFile } from "../../base/platform/index.js";
 import { publishFile } from "../../base/platform/publish.js";
+import { findWrongSum } from "../../storage/bolt/offline.js";
 import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
@@ -115,7 +116,15 @@ async function surveyFile(
   { path, log }: SalvageOptions,
   pace: Pace,
 ): Promise<Survey> {
-  const found = await survey(new DamagedFile(file, path, await file.size()), pace, logWitness(d, path, log, pace));
+  const damaged = new DamagedFile(file, path, await file.size());
+  const [meta] = damaged.metas;
+  const wrongSum =
+    meta &&
+    (await findWrongSum({ file, path, clock: d.clock, meta }).catch((error: unknown) => {
+      if (error instanceof DiskError) return undefined; // the survey reports a page that cannot be read as damage
+      throw error;
+    }));
+  const found = await survey(damaged, pace, logWitness(d, path, log, pace), wrongSum?.detail);
   if (log === undefined) return found;
   const isBeforeLog = found.age === "outdated" && found.state.index + 1 < (log.history.ranges.at(-1)?.low ?? 0);
   if (hasTree(found.state) && !isBeforeLog) return found;

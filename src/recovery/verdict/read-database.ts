@@ -55,6 +55,8 @@ export interface DatabaseContent {
   readonly firstGap?: number | undefined;
   /** Whether every page has a checksum. etcd writes none, and earlier releases of Walnut did not record whether etcd had written to the file. */
   readonly hasAllChecksums: boolean;
+  /** Since when the sum of those checksums rules out a lost write to a page; see `TreeSum`. */
+  readonly pageSum: "original" | "adopted" | "none";
 }
 
 /** The state of the file `db`. `bytes` is its size. */
@@ -91,6 +93,7 @@ export async function readDatabase(
     await (await platform.disk.open(path, "write")).close();
     const database = await openBolt(platform, path, {
       readOnly: true,
+      pageSum: "check",
       cacheBytes: CACHE_BYTES,
       ...(txid === undefined ? {} : { txid }),
     });
@@ -123,6 +126,7 @@ export async function readDatabase(
 
 function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent {
   const facts = databaseFacts(table); // as in a start: only these can make it fail before it reads the log
+  const { treeSum } = read.state.meta;
   return {
     facts,
     members: withPromotions(
@@ -135,6 +139,7 @@ function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent 
     compactRevision: 0,
     alarms: [],
     hasAllChecksums: read.state.meta.isAllSealed === true,
+    pageSum: treeSum === undefined ? "none" : treeSum.isAdopted ? "adopted" : "original",
   };
 }
 

@@ -11,14 +11,12 @@ import { memberIds } from "../../server/member/start/force-new-cluster.js";
 import { layoutOf, maybeDataDirAround, type Layout } from "../../storage/data-directory/index.js";
 import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { compareMembers, loggedMemberIds, planStart, type StartFacts } from "../../server/member/start/start-plan.js";
-import type { LogComparison } from "../../server/member/start/previous-state/compare-with-log.js";
-import { compareWithLog } from "../../server/member/start/previous-state/newest-state.js";
+import { unlessRefused } from "../../server/member/start/unless-refused.js";
 import {
   isDatabaseDamage,
   readPreviousState,
   startFactsWith,
-  unlessRefused,
-} from "../../server/member/start/previous-state/find.js";
+} from "../../server/member/start/previous-transaction/read-previous.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import type { MemberLocation } from "./other-location.js";
@@ -58,7 +56,6 @@ export interface SnapshotReading {
 export interface PreviousReading {
   readonly txid: number;
   readonly content: DatabaseContent;
-  readonly comparison: LogComparison;
   /** What a start from it decides with. */
   readonly start: StartFacts;
 }
@@ -75,8 +72,6 @@ export interface DirectoryFacts {
   readonly hasLogFolder: boolean;
   readonly snapshots: readonly SnapshotReading[];
   readonly db: DatabaseReading;
-  /** Of the newest state of `db` with the log; undefined if a start does not get that far. If it fails, `db` counts as damaged. */
-  readonly comparison: LogComparison | undefined;
   readonly previous: PreviousReading | undefined;
   /** The alarms that are active after the last entry of the log. */
   readonly alarms: readonly AlarmMember[];
@@ -143,7 +138,7 @@ export async function readLayout(
   { walDir, onProgress, segmentBytes }: ReadDirectoryOptions = {},
 ): Promise<DirectoryFacts> {
   const platform = { disk, clock, log: silentLog };
-  let db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
+  const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
   const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   const isUnopened = db.state === "damaged" && content === undefined && db.refusal.code !== "DATA_DIR_UNUSABLE";
   const remains = isUnopened ? await readRemains(disk, layout.dbPath) : undefined;
@@ -155,9 +150,6 @@ export async function readLayout(
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
     readLog(held, layout.walDir, segmentBytes, report, (content?.facts ?? remains)?.members ?? [], startsWith),
   );
-  const comparison = await compareIfKept(platform, layout, log, content);
-  if (comparison?.kind === "contradicted")
-    db = { state: "damaged", bytes: db.bytes, refusal: refusalOf(comparison.error), content };
   const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
   const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
   const start = log.state === "missing" ? undefined : await readStart(platform, layout, log, content, previous);
@@ -174,7 +166,6 @@ export async function readLayout(
     hasLogFolder: (await disk.stat(layout.walDir)) !== undefined,
     snapshots: await readSnapshots(platform, layout.snapDir, log.state === "missing" ? undefined : log.history),
     db,
-    comparison,
     remains,
     previous,
     alarms:
@@ -186,20 +177,6 @@ export async function readLayout(
     start,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
-}
-
-/** As in a start, which compares only a `db` that it is about to continue. */
-async function compareIfKept(
-  platform: Pick<Platform, "disk" | "clock" | "log">,
-  layout: Layout,
-  log: LogReading,
-  content: DatabaseContent | undefined,
-): Promise<LogComparison | undefined> {
-  if (log.state !== "ok" || content === undefined) return undefined;
-  const plan = await unlessRefused(async () =>
-    planStart((await gatherStartFacts(platform, layout, log.history, content.facts)).facts),
-  );
-  return plan?.database === "keep" ? compareWithLog(platform, layout, log.history, "all") : undefined;
 }
 
 async function readStart(
@@ -239,7 +216,6 @@ async function readPrevious(
   return {
     txid: state.txid,
     content: db.content,
-    comparison: state.comparison,
     start: await startFactsWith(platform, layout, log, state),
   };
 }

@@ -14,7 +14,7 @@ export interface Unchecked {
 export function findUnchecked(facts: DirectoryFacts, verdict: Verdict): Unchecked[] {
   if (facts.db.state === "locked") return [{ check: "db", text: "whether db is intact: a server has locked it" }];
   if (facts.elsewhere !== undefined) return [];
-  const found = [ofLastWrites(facts, verdict), ofComparison(facts), ofGap(facts), ofValues(facts, verdict)];
+  const found = [ofLastWrites(facts, verdict), ofPages(facts), ofGap(facts), ofValues(facts, verdict)];
   return found.filter((each) => each !== undefined);
 }
 
@@ -37,15 +37,14 @@ function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): Unchecked | unde
   return { check: "log-end", text: `whether writes after entry ${lastIndex} were acknowledged: ${why}` };
 }
 
-function ofComparison(facts: DirectoryFacts): Unchecked | undefined {
-  const { comparison } = facts.previous ?? facts;
-  if (comparison?.kind === "confirmed") {
-    const text =
-      "whether the disk has lost a write to a page of leases, users or older keys: the log confirms only the last changes of keys";
-    return { check: "older-pages", text };
-  }
-  if (comparison?.kind !== "not checked") return undefined;
-  return { check: "db-against-log", text: `whether db has the last writes of the log: ${comparison.why}` };
+function ofPages(facts: DirectoryFacts): Unchecked | undefined {
+  const pageSum = contentOf(facts)?.pageSum;
+  if (pageSum === undefined || pageSum === "original") return undefined;
+  const text =
+    pageSum === "none"
+      ? "whether the disk has lost a write to a page of db: etcd and earlier releases store no sum of its pages"
+      : "whether the disk lost a write to a page of db before it got a sum of its pages";
+  return { check: "older-pages", text };
 }
 
 function ofGap({ db }: DirectoryFacts): Unchecked | undefined {

@@ -32,6 +32,7 @@ import { damage, Page, parsePage, type PageOrigin, type PairVisitor, type TreePa
 import { attempt, isInAttempt, PageMiss, untilRead, withoutMisses } from "./page-miss.js";
 import type { PageStore } from "./page-store.js";
 import { ownChild, rootAbove, rebalanceRoot, type RebalanceContext } from "./tree.js";
+import type { PageChecksum } from "./tree-sum.js";
 
 /** bbolt's default fill percentage of pages after a split; etcd uses 0.9 for ascending keys. */
 export const FILL_PERCENT_DEFAULT = 0.5;
@@ -49,12 +50,19 @@ export interface BucketOwner {
   /** Allocates a buffer of this size that is kept in the same way. */
   take(size: number): Uint8Array;
   /** Marks pages as unused after this transaction. */
-  release(id: number, span: number): void;
+  release(id: number, span: number, checksum: PageChecksum): void;
+}
+
+/** A page of a deleted bucket. */
+export interface ReleasedPage {
+  readonly id: number;
+  readonly span: number;
+  readonly checksum: PageChecksum;
 }
 
 /** The part of a commit that a bucket uses. */
 export interface PageAllocator {
-  free(id: number, span: number): void;
+  free(id: number, span: number, checksum: PageChecksum): void;
   /** Assigns pages to the node, which is written later. */
   place(node: Node): void;
 }
@@ -542,21 +550,21 @@ export class Bucket implements CursorTarget {
       if (this.has(name)) throw this.#error("BOLT_INCOMPATIBLE_VALUE", `${quote(name)} is a key with a value`);
       throw this.#error("BOLT_BUCKET_NOT_FOUND", `no bucket ${quote(name)}`);
     }
-    const runs: { id: number; span: number }[] = [];
+    const runs: ReleasedPage[] = [];
     nested.#collectPages(runs);
-    for (const run of runs) this.#owner.release(run.id, run.span);
+    for (const run of runs) this.#owner.release(run.id, run.span, run.checksum);
     nested.#delete();
     this.#nested.delete(latin1FromBytes(name));
     this.#remove(name);
   }
 
   /** Collects all pages of this tree's committed version, including those of nested buckets. */
-  #collectPages(runs: { id: number; span: number }[]): void {
+  #collectPages(runs: ReleasedPage[]): void {
     const visit = (page: TreePage, id: number, depth: number): void => {
       this.pages.checkDepth(depth, page);
       if (page instanceof Node && page.id === 0) {
-        if (page.originId !== 0) runs.push({ id: page.originId, span: page.originSpan });
-      } else if (id !== 0) runs.push({ id, span: page.span });
+        if (page.originId !== 0) runs.push({ id: page.originId, span: page.originSpan, checksum: page.originChecksum });
+      } else if (id !== 0) runs.push({ id, span: page.span, checksum: page.checksum });
       for (let index = 0; index < page.count; index++) {
         if (!page.leaf) {
           const child = page.childAt(index);
@@ -691,7 +699,7 @@ export class Bucket implements CursorTarget {
     const context: RebalanceContext = {
       pageSize: pages.pageSize,
       fill: this.#fillPercent,
-      free: (id, span) => allocator.free(id, span),
+      free: (id, span, checksum) => allocator.free(id, span, checksum),
       childOf: (parent, index) =>
         this.#neighbours?.get(parent.childAt(index) as number) ?? pages.childOf(parent, index),
       waitsForLeaves: pages.isSmallBucket === undefined,
@@ -706,7 +714,7 @@ export class Bucket implements CursorTarget {
     this.#rebalance(allocator);
     const tree = this.#ownTree;
     if (tree !== undefined && this.#isInlineable(tree)) {
-      if (tree.originId !== 0) allocator.free(tree.originId, tree.originSpan);
+      if (tree.originId !== 0) allocator.free(tree.originId, tree.originSpan, tree.originChecksum);
       return inlineValue(tree, this.#sequence);
     }
     if (tree === undefined && this.#rootId === 0) return this.#rewriteInline();
@@ -732,7 +740,7 @@ export class Bucket implements CursorTarget {
       this.#place(child, allocator, isResident && (this.#isSmall || index === children.length - 1));
       children[index] = child.id;
     }
-    if (node.originId !== 0) allocator.free(node.originId, node.originSpan);
+    if (node.originId !== 0) allocator.free(node.originId, node.originSpan, node.originChecksum);
     allocator.place(node);
     if (isResident) this.pages.makeResident(node.id);
   }

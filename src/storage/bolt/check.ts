@@ -2,7 +2,7 @@
  * Checks a whole file: every page is read from the disk, not from the cache.
  *
  * It checks that each reachable page is well-formed (`page.ts`), that its keys are within the range given by the branches above it,
- * that no page is used twice, that the free list is well-formed and contains no page in use, and that each page below the high water
+ * that no page is used twice, that the pages have the stored sum (`tree-sum.ts`), that the free list is well-formed and contains no page in use, and that each page below the high water
  * mark is either in use or free. The work is split into slices, so that the event loop is not blocked.
  */
 import { compareBytes } from "../../base/bytes.js";
@@ -18,6 +18,7 @@ import { PageSet, parseFreeList } from "./free-list.js";
 import { checkSeal, damage, Page, parseHeader, parsePage, type PageOrigin, type TreePage } from "./page.js";
 import { attempt, PageMiss, whenRead } from "./page-miss.js";
 import { ReadAhead } from "./read-ahead.js";
+import { checksumOf, maybeWrongSum } from "./tree-sum.js";
 import { fetchWhole } from "./whole-page.js";
 
 /** An inconsistency in a file. `page` and `offset` are set when it has a single position. */
@@ -53,6 +54,10 @@ export interface CheckedFile {
   readonly buckets: readonly BucketFigures[];
   readonly freePages: number;
   readonly used: PageSet;
+  /** The sum of the checksums of the tree; undefined if one of its pages is damaged. */
+  readonly sum: number | undefined;
+  /** The errors behind `problems`. */
+  readonly errors: readonly BoltError[];
 }
 
 export interface CheckSource {
@@ -76,7 +81,7 @@ export function checkFile(source: CheckSource, onProgress?: OnProgress): Promise
 class Walk {
   readonly #source: CheckSource;
   readonly #onProgress: OnProgress | undefined;
-  readonly #problems: BoltProblem[] = [];
+  readonly #problems: BoltError[] = [];
   readonly #buckets: BucketFigures[] = [];
   readonly #used: PageSet;
   readonly #fetched: FetchedPages;
@@ -84,6 +89,7 @@ class Walk {
   /** Buffer for a page that was not read ahead. */
   readonly #room: Uint8Array;
   #read = 0;
+  #sum = 0;
   /** The clock is read again when this number of pages was read. */
   #nextLook = 0;
   #sliceBegan: number;
@@ -101,10 +107,15 @@ class Walk {
   async run(): Promise<CheckedFile> {
     const { meta } = this.#source;
     await this.#bucket([], meta.root);
+    const sum = this.#problems.length === 0 ? this.#sum : undefined;
+    const wrongSum = sum === undefined ? undefined : maybeWrongSum(this.#source.path, meta.treeSum, sum);
+    if (wrongSum !== undefined) this.#problems.push(wrongSum);
     const free = await this.#freeList();
     if (free !== undefined) this.#account(free);
     const freePages = free?.count ?? meta.highWater - 2 - this.#used.count;
-    return { problems: this.#problems, buckets: this.#buckets, freePages, used: this.#used };
+    const errors = this.#problems;
+    const problems = errors.map(({ code, detail, page, offset }) => ({ code, detail, page, offset }));
+    return { problems, buckets: this.#buckets, freePages, used: this.#used, sum, errors };
   }
 
   async #bucket(path: readonly string[], root: number): Promise<void> {
@@ -195,6 +206,7 @@ class Walk {
       }
     }
     this.#read += page.span;
+    this.#sum = (this.#sum + checksumOf(bytes, page.id)) | 0;
     return isPlainLeaf(page) ? page : new Page(bytes.slice(), page.id, page.span);
   }
 
@@ -224,7 +236,7 @@ class Walk {
       const used = this.#used.has(id);
       if (used !== free.has(id)) continue;
       const detail = used ? "the page is in use and in the free list" : "the page is neither in use nor free";
-      this.#report(damage(this.#origin(id), used ? "BOLT_PAGE_SHARED" : "BOLT_PAGE_LOST", 0, detail));
+      this.#problems.push(damage(this.#origin(id), used ? "BOLT_PAGE_SHARED" : "BOLT_PAGE_LOST", 0, detail));
     }
   }
 
@@ -233,13 +245,9 @@ class Walk {
       return run();
     } catch (error) {
       if (!(error instanceof BoltError)) throw error;
-      this.#report(error);
+      this.#problems.push(error);
       return undefined;
     }
-  }
-
-  #report(error: BoltError): void {
-    this.#problems.push({ code: error.code, detail: error.detail, page: error.page, offset: error.offset });
   }
 
   #origin(id: number): PageOrigin {

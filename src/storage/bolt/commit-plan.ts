@@ -3,10 +3,12 @@ import type { PageAllocator } from "./bucket.js";
 import type { FreeList, PageSet } from "./free-list.js";
 import type { Node } from "./node.js";
 import type { State } from "./transaction.js";
+import type { PageChecksum } from "./tree-sum.js";
 
 export class CommitPlan implements PageAllocator {
   readonly txid: number;
   readonly nodes: Node[] = [];
+  readonly freed: PageChecksum[] = [];
   readonly #freeList: FreeList;
   readonly #pageSize: number;
   #highWater: number;
@@ -22,7 +24,8 @@ export class CommitPlan implements PageAllocator {
     return this.#highWater;
   }
 
-  free(id: number, span: number): void {
+  free(id: number, span: number, checksum: PageChecksum): void {
+    this.freed.push(checksum);
     this.#freeList.add(id, span, this.txid);
   }
 
@@ -48,6 +51,8 @@ export interface PlannedCommit {
   readonly state: State;
   /** Ordered by page id. */
   readonly nodes: readonly Node[];
+  /** Of the pages that leave the tree. */
+  readonly freed: readonly PageChecksum[];
   /** The free and pending pages for the free list in the file; undefined when this commit writes none. */
   readonly listed: PageSet | undefined;
   readonly resolve: () => void;

@@ -22,6 +22,7 @@ import { PageAppender } from "./page-appender.js";
 import { untilRead } from "./page-miss.js";
 import type { ReadTransaction } from "./transaction.js";
 import { TreeBuilder } from "./tree-builder.js";
+import { addUp, maybeWrongSum, type PageChecksum } from "./tree-sum.js";
 
 /** Limits of one slice of the work. Its pages are in memory until they are written. */
 const SLICE_MS = 2;
@@ -74,8 +75,13 @@ export async function compactBolt(
           "another process has the target file open; stop it first",
         );
       }
-      const root = await copyInSlices(source, pages, dependencies.clock, options);
-      await finishFile(file, pages, root, options);
+      const copy = new Copy(pages);
+      const root = await copyInSlices(copy, source, pages, dependencies.clock, options);
+      // The copy gets a sum of its own, which would hide a wrong page of the source for ever.
+      const stored = await source.treeSum();
+      const wrongSum = maybeWrongSum(source.pages.path, stored, copy.sourceSum);
+      if (wrongSum !== undefined) throw wrongSum;
+      await finishFile(file, pages, { root, isAdopted: stored?.isAdopted ?? true }, options);
     } finally {
       await pages.idle();
       await file.close();
@@ -88,12 +94,12 @@ export async function compactBolt(
 
 /** Returns the id of the root page. */
 async function copyInSlices(
+  copy: Copy,
   source: ReadTransaction,
   pages: PageAppender,
   clock: Clock,
   options: CompactOptions,
 ): Promise<number> {
-  const copy = new Copy(pages);
   const steps = copy.run(source, options.appended);
   const pacer = new BackgroundPacer(clock, { writes: options.writes });
   for (;;) {
@@ -113,13 +119,14 @@ async function copyInSlices(
   }
 }
 
-/** Writes an empty free list and the meta pages, and makes the file durable. */
+/** Writes an empty free list and the meta pages, and makes the file durable. `isAdopted` is that of `TreeSum`. */
 export async function finishFile(
   file: DiskFile,
   pages: PageAppender,
-  root: number,
+  { root, isAdopted }: { readonly root: number; readonly isAdopted: boolean },
   { initialMapBytes = 0 }: CompactOptions,
 ): Promise<void> {
+  const tree = { root, sequence: SEQUENCE_ZERO, isAllSealed: true, treeSum: { value: pages.sum, isAdopted } };
   const freeList = pages.append(PAGE_HEADER_BYTES, (bytes, id, span) =>
     writePageHeader(bytes, { id, kind: PageKind.freeList, count: 0, span }),
   );
@@ -129,7 +136,7 @@ export async function finishFile(
   await file.truncate(grownBytes(highWater * pageSize, needed, mapBytes(Math.max(needed, initialMapBytes))));
   for (const txid of [0, 1]) {
     const bytes = new Uint8Array(pageSize);
-    encodeMeta(bytes, txid, { pageSize, root, sequence: SEQUENCE_ZERO, freeList, highWater, txid, isAllSealed: true });
+    encodeMeta(bytes, txid, { ...tree, pageSize, freeList, highWater, txid });
     await file.write([bytes], txid * pageSize);
   }
   await file.sync();
@@ -140,13 +147,30 @@ class Copy {
   readonly #pages: PageAppender;
   /** Keys copied so far. */
   keys = 0;
+  /** Of the pages read so far, apart from those that were not encoded yet. */
+  #sum = 0;
+  readonly #unencoded: PageChecksum[] = [];
 
   constructor(pages: PageAppender) {
     this.#pages = pages;
   }
 
+  /** The sum of the source's pages, once they are all copied and durable. */
+  get sourceSum(): number {
+    return (this.#sum + addUp(this.#unencoded)) | 0;
+  }
+
+  readonly #count = ({ checksum }: TreePage): void => {
+    if (checksum.value === undefined) this.#unencoded.push(checksum);
+    else this.#sum = (this.#sum + checksum.value) | 0;
+  };
+
   /** Returns the id of the root page. */
   *run(source: ReadTransaction, appended: AppendedKeys | undefined): Steps<number> {
+    // The list of the buckets is not copied by its leaves, but its pages belong to the sum.
+    for (const leaf of lentLeaves(source.root, source.root.rootPage(), 0, this.#count)) {
+      if (leaf instanceof Promise) yield leaf;
+    }
     const tree = new TreeBuilder(this.#pages);
     for (const name of source.buckets()) {
       const own = appended !== undefined && compareBytes(name, appended.bucket) === 0 ? appended : undefined;
@@ -159,7 +183,7 @@ class Copy {
   *#bucket(from: Bucket, appended?: AppendedKeys): Steps<Uint8Array> {
     const tree = new TreeBuilder(this.#pages);
     let lastKey: Uint8Array | undefined;
-    for (const leaf of lentLeaves(from, from.rootPage(), 0)) {
+    for (const leaf of lentLeaves(from, from.rootPage(), 0, this.#count)) {
       if (leaf === undefined || leaf instanceof Promise) {
         yield leaf;
         continue;
@@ -205,7 +229,9 @@ function* lentLeaves(
   bucket: Bucket,
   page: TreePage,
   depth: number,
+  onPage: (page: TreePage) => void,
 ): Generator<TreePage | Promise<void> | void, void, void> {
+  onPage(page);
   if (page.leaf) {
     if (page.count > 0) yield page;
     return;
@@ -217,7 +243,7 @@ function* lentLeaves(
       bucket.rootPage();
       return bucket.pages.lendChildOf(page, index);
     });
-    yield* lentLeaves(bucket, child, depth + 1);
+    yield* lentLeaves(bucket, child, depth + 1, onPage);
   }
 }
 

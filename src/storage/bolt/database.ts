@@ -6,7 +6,7 @@
  *      from here on, transactions see the new state;
  *   2. the file grows and is synced, if it is too short                      - a lost file size must not cut off pages;
  *   3. the pages are written, the free list if it is kept, then fdatasync    - the meta page must never point to missing pages;
- *   4. the meta page is written over the older of the two, then fdatasync    - the newer one stays intact;
+ *   4. the meta page, with the new sum, replaces the older one; fdatasync    - the newer one stays intact;
  *   5. the state is durable: its promise resolves, and pages that only older states used may be reused.
  * Commits pass through steps 2 to 5 one after another. When a step fails, the database is poisoned: nothing more is written.
  *
@@ -17,7 +17,7 @@ import { mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
-import type { Bucket } from "./bucket.js";
+import type { Bucket, ReleasedPage } from "./bucket.js";
 import { checkFile, type BoltProblem, type OnProgress } from "./check.js";
 import { CommitPlan, type PlannedCommit } from "./commit-plan.js";
 import { BoltError } from "./errors.js";
@@ -34,6 +34,7 @@ import {
   type State,
   type TransactionHost,
 } from "./transaction.js";
+import { checksumOf, NO_CHECKSUM, sumAfter } from "./tree-sum.js";
 
 /**
  * Limit of a write of several data pages. Linux caches the bytes of one write as one unit and counts all of it as written when a single
@@ -71,6 +72,8 @@ export interface OpenedFile {
   readonly damagedMeta: BoltError | undefined;
   /** Whether the other meta page has a newer transaction than `state`. */
   readonly hasNewerMeta: boolean;
+  /** The error of a wrong sum that was replaced. */
+  readonly replacedSum: BoltError | undefined;
 }
 
 export interface DatabaseSettings {
@@ -110,6 +113,8 @@ export class BoltDatabase implements TransactionHost {
   readonly pages: PageStore;
   /** The meta page that was damaged when the file was opened, if any: the state may then lack the last commit. */
   readonly damagedMeta: BoltError | undefined;
+  /** @internal With `pageSum: "replace"`, the error that the stored sum would have caused. */
+  readonly replacedSum: BoltError | undefined;
   readonly #file: DiskFile;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -142,6 +147,7 @@ export class BoltDatabase implements TransactionHost {
     this.path = opened.path;
     this.pageSize = opened.state.meta.pageSize;
     this.damagedMeta = opened.damagedMeta;
+    this.replacedSum = opened.replacedSum;
     this.#file = opened.file;
     this.#clock = dependencies.clock;
     this.#log = dependencies.log;
@@ -273,7 +279,7 @@ export class BoltDatabase implements TransactionHost {
   commit(
     transaction: WriteTransaction,
     root: Bucket,
-    released: readonly number[],
+    released: readonly ReleasedPage[],
     { freeList = this.#settings.syncFreeList }: CommitOptions,
   ): Promise<void> {
     if (this.#failed !== undefined) {
@@ -292,14 +298,14 @@ export class BoltDatabase implements TransactionHost {
   }
 
   /** Step 1: decides everything and writes nothing. */
-  #plan(root: Bucket, released: readonly number[], writesFreeList: boolean): Promise<void> {
+  #plan(root: Bucket, released: readonly ReleasedPage[], writesFreeList: boolean): Promise<void> {
     const before = this.#current;
     const readers = [...new Set([...this.#readers].map((reader) => reader.id))];
     this.#freeList.release(this.#durable.meta.txid, readers, (id) => this.pages.forget(id));
     const plan = new CommitPlan(this.#freeList, before);
-    for (let i = 0; i < released.length; i += 2) plan.free(released[i]!, released[i + 1]!);
+    for (const { id, span, checksum } of released) plan.free(id, span, checksum);
     const header = root.commit(plan);
-    if (before.meta.freeList !== undefined) plan.free(before.meta.freeList, before.freeListSpan);
+    if (before.meta.freeList !== undefined) plan.free(before.meta.freeList, before.freeListSpan, NO_CHECKSUM);
     const freeListSpan = writesFreeList ? Math.floor(this.#freeList.encodedBytes / this.pageSize) + 1 : 0;
     const freeListId = writesFreeList ? plan.take(freeListSpan) : undefined;
     const meta: Meta = {
@@ -310,6 +316,7 @@ export class BoltDatabase implements TransactionHost {
       highWater: plan.highWater,
       txid: plan.txid,
       isAllSealed: before.meta.isAllSealed,
+      treeSum: undefined,
     };
     const nodes = plan.nodes.sort((a, b) => a.id - b.id);
     this.pages.highWater = plan.highWater;
@@ -317,13 +324,13 @@ export class BoltDatabase implements TransactionHost {
     this.#current = { meta, freeListSpan };
     const listed = writesFreeList ? this.#freeList.snapshot() : undefined;
     return new Promise((resolve, reject) => {
-      this.#queue.push({ state: this.#current, nodes, listed, resolve, reject });
+      this.#queue.push({ state: this.#current, nodes, freed: plan.freed, listed, resolve, reject });
       this.#writing ??= this.#writeQueue();
     });
   }
 
   /**
-   * Writes the newest meta page again, with the same bytes, and syncs it, once. If an earlier process failed to sync that page, the
+   * Writes the newest meta page again, with the sum that it may have adopted, and syncs it, once. If an earlier process failed to sync that page, the
    * system's cache may treat it as clean, and no other sync would write it: the state would be readable now, but the disk would have an
    * older one, whose pages the next commits overwrite. The pages that it refers to were synced before it was first written. The first
    * commit calls this; a caller that depends on what it read before then must call it earlier.
@@ -349,6 +356,8 @@ export class BoltDatabase implements TransactionHost {
       for (let commit = this.#queue[0]; commit !== undefined; commit = this.#queue[0]) {
         await this.#grow(commit.state.meta.highWater);
         await this.#writePages(commit);
+        const written = commit.nodes.map(({ checksum }) => checksum);
+        commit.state.meta.treeSum = sumAfter(this.#durable.meta.treeSum, written, commit.freed);
         if (this.#settings.sync) await this.#file.datasync();
         this.#completedWrites++;
         await this.#writeMeta(commit.state.meta);
@@ -443,6 +452,7 @@ export class BoltDatabase implements TransactionHost {
     encodeNode(node, bytes);
     bytes.fill(0, node.size);
     sealPage(bytes, node.id);
+    node.checksum.value = checksumOf(bytes, node.id);
     if (!node.leaf || this.pages.isResident(node.id))
       this.pages.replace(node.id, node, new Page(bytes.slice(), node.id, node.span));
   }
@@ -470,8 +480,8 @@ export class BoltDatabase implements TransactionHost {
     for (const wake of waiting) wake();
   }
 
-  /** Resolves when the state is durable. */
-  async #untilDurable(txid: number): Promise<void> {
+  /** @internal Resolves when the state is durable. */
+  async untilDurable(txid: number): Promise<void> {
     while (this.#durable.meta.txid < txid) {
       if (this.#failed !== undefined) throw this.#failed;
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -479,7 +489,7 @@ export class BoltDatabase implements TransactionHost {
   }
 
   async *copyOf(state: State, room?: Uint8Array): AsyncGenerator<Uint8Array> {
-    await this.#untilDurable(state.meta.txid);
+    await this.untilDurable(state.meta.txid);
     const metas = new Uint8Array(2 * this.pageSize);
     encodeMeta(metas.subarray(0, this.pageSize), 0, state.meta);
     encodeMeta(metas.subarray(this.pageSize), 1, { ...state.meta, txid: Math.max(state.meta.txid - 1, 0) });

@@ -26,6 +26,7 @@ export type BoltErrorCode =
   | "BOLT_PAGE_ORDER"
   | "BOLT_PAGE_SHARED"
   | "BOLT_PAGE_LOST"
+  | "BOLT_PAGE_SUM"
   | "BOLT_FREE_LIST"
   | "BOLT_READ_ONLY"
   | "BOLT_KEY_EMPTY"

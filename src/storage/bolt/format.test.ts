@@ -7,6 +7,7 @@ import { decodeMeta, encodeMeta, readSeal, sealPage, sequenceFromNumber, sequenc
 import { encodeFreeList, FreeList, PageSet, parseFreeList } from "./free-list.js";
 import { grownBytes, mapBytes } from "./file-growth.js";
 import { parsePage } from "./page.js";
+import { checksumOf } from "./tree-sum.js";
 import { bytesOf } from "./testing/model-bucket.js";
 
 const PAGE_BYTES = 1024;
@@ -43,11 +44,12 @@ test("the meta page in docs/internals/formats/bolt.md is decoded as documented, 
     highWater: 6,
     txid: 2,
     isAllSealed: true,
+    treeSum: { value: checksumOf(pageOf("leaf", true), 4), isAdopted: false },
   };
   assert.deepEqual(decoded, { kind: "meta", meta });
   const page = new Uint8Array(PAGE_BYTES);
   encodeMeta(page, 0, meta);
-  assert.deepEqual(page.subarray(0, 88), example("meta"));
+  assert.deepEqual(page.subarray(0, 100), example("meta"));
 });
 
 test("the leaf page in docs/internals/formats/bolt.md is decoded as documented, and its seal is valid", () => {

@@ -15,6 +15,8 @@ export const VERSION = 2;
 
 /** Bytes before a page's contents: id (8), kind (2), count (2), overflow (4). */
 export const PAGE_HEADER_BYTES = 16;
+/** Position of the number of overflow pages in that header. */
+export const OVERFLOW_AT = 12;
 /** Size of one element of a branch page (position, key size, child) and of a leaf page (flags, position, key and value size). */
 export const ELEMENT_BYTES = 16;
 /** Size of a bucket's header, which is the value of its key: root page (8), sequence (8). */
@@ -23,9 +25,13 @@ export const BUCKET_HEADER_BYTES = 16;
 const META_CHECKED_BYTES = 56;
 const META_AT = PAGE_HEADER_BYTES;
 /** End of the bytes of a meta page that bbolt's format defines. */
-const META_OF_BBOLT_END = META_AT + META_CHECKED_BYTES + 8;
-/** End of the used bytes of a meta page, with the mark for `Meta.isAllSealed`. */
-export const META_END = META_OF_BBOLT_END + 8;
+export const META_OF_BBOLT_END = META_AT + META_CHECKED_BYTES + 8;
+/** End of the mark for `Meta.isAllSealed`, and position of `Meta.treeSum`. */
+const SUM_AT = META_OF_BBOLT_END + 8;
+/** End of the used bytes of a meta page: the sum (4) is followed by a seal (8) of all bytes before, which ties it to this transaction. */
+export const META_END = SUM_AT + 12;
+/** That seal is made as for a page with one of these ids, and so tells the two kinds of sums apart. */
+const SUM_SEAL_ID = { original: 1, adopted: 2 } as const;
 
 /**
  * The seal: the last 8 bytes of each page that Walnut writes (overflow pages included), after everything that the format defines. It
@@ -96,7 +102,7 @@ export function writePageHeader(
   writeWide(bytes, 0, header.id);
   writeUint16LE(bytes, 8, header.kind);
   writeUint16LE(bytes, 10, header.count);
-  writeUint32LE(bytes, 12, header.span - 1);
+  writeUint32LE(bytes, OVERFLOW_AT, header.span - 1);
 }
 
 function sealMark(id: number): number {
@@ -110,10 +116,15 @@ export function sealPage(bytes: Uint8Array, id: number): void {
   writeUint32LE(bytes, at + 4, crc32c(0, bytes.subarray(0, at + 4)));
 }
 
+/** Whether a page has a seal, whole or not. `bytes` may be only the end of the page. */
+export function hasSealMark(bytes: Uint8Array, id: number): boolean {
+  return readUint32LE(bytes, bytes.length - SEAL_BYTES) === sealMark(id);
+}
+
 /** Whether a page has a seal, and whether its bytes are unchanged. */
 export function readSeal(bytes: Uint8Array, id: number): "none" | "whole" | "broken" {
   const at = bytes.length - SEAL_BYTES;
-  if (readUint32LE(bytes, at) !== sealMark(id)) return "none";
+  if (!hasSealMark(bytes, id)) return "none";
   return readUint32LE(bytes, at + 4) === crc32c(0, bytes.subarray(0, at + 4)) ? "whole" : "broken";
 }
 
@@ -139,6 +150,14 @@ export function sequenceFromNumber(value: number): Sequence {
   return { low: value >>> 0, high: Math.floor(value / TWO_32) };
 }
 
+/** The sum of the checksums of a state's branches and leaves; see `tree-sum.ts`. */
+export interface TreeSum {
+  /** As a signed 32-bit integer. */
+  readonly value: number;
+  /** Whether it began with pages that were found in a file, which may have lost a write before. Otherwise it covers all writes since the file was empty. */
+  readonly isAdopted: boolean;
+}
+
 /** A committed state of the database: the contents of a meta page. */
 export interface Meta {
   readonly pageSize: number;
@@ -156,6 +175,8 @@ export interface Meta {
    * bbolt writes zeros there with each commit, which is exactly when pages without a seal appear.
    */
   readonly isAllSealed?: boolean | undefined;
+  /** bbolt and releases before 0.7.0 erase it with each commit. A commit sets it once it has encoded its pages, so only a durable state is sure to have it. */
+  treeSum?: TreeSum | undefined;
 }
 
 export type DecodedMeta =
@@ -184,10 +205,18 @@ export function decodeMeta(bytes: Uint8Array): DecodedMeta {
     freeList: isNone(bytes, META_AT + 32) ? undefined : readWide(bytes, META_AT + 32),
     highWater: readWide(bytes, META_AT + 40),
     txid: readWide(bytes, META_AT + 48),
-    isAllSealed: readSeal(bytes.subarray(META_AT, META_END), 0) === "whole",
+    isAllSealed: readSeal(bytes.subarray(META_AT, SUM_AT), 0) === "whole",
+    treeSum: decodeTreeSum(bytes),
   };
   const why = impossible(meta);
   return why === undefined ? { kind: "meta", meta } : damaged("BOLT_INVALID_META", why);
+}
+
+function decodeTreeSum(bytes: Uint8Array): TreeSum | undefined {
+  const isSealedAs = (id: number): boolean => readSeal(bytes.subarray(META_AT, META_END), id) === "whole";
+  const isAdopted = isSealedAs(SUM_SEAL_ID.adopted);
+  if (!isAdopted && !isSealedAs(SUM_SEAL_ID.original)) return undefined;
+  return { value: readUint32LE(bytes, SUM_AT) | 0, isAdopted };
 }
 
 function impossible(meta: Meta): string | undefined {
@@ -222,7 +251,10 @@ export function encodeMeta(bytes: Uint8Array, id: number, meta: Meta): void {
   const sum = checksum(bytes, META_AT, META_AT + META_CHECKED_BYTES);
   writeUint32LE(bytes, META_AT + META_CHECKED_BYTES, sum.low);
   writeUint32LE(bytes, META_AT + META_CHECKED_BYTES + 4, sum.high);
-  if (meta.isAllSealed === true) sealPage(bytes.subarray(META_AT, META_END), 0);
+  if (meta.isAllSealed === true) sealPage(bytes.subarray(META_AT, SUM_AT), 0);
+  if (meta.treeSum === undefined) return;
+  writeUint32LE(bytes, SUM_AT, meta.treeSum.value >>> 0);
+  sealPage(bytes.subarray(META_AT, META_END), meta.treeSum.isAdopted ? SUM_SEAL_ID.adopted : SUM_SEAL_ID.original);
 }
 
 /**

@@ -21,6 +21,7 @@ import {
   writeWide,
 } from "./format.js";
 import { nextSerial, type TreePage } from "./page.js";
+import { NO_CHECKSUM, type PageChecksum } from "./tree-sum.js";
 
 /**
  * Limit of the pages of a leaf with large elements (more than a quarter of a page on average). With one element per leaf, much of
@@ -51,9 +52,13 @@ export class Node implements TreePage {
   /** The first page that this node replaces, and their number; 0 for none. */
   originId = 0;
   originSpan = 0;
+  /** @internal */
+  originChecksum: PageChecksum = NO_CHECKSUM;
   /** The node's page in the file, once the commit has assigned one. */
   id = 0;
   span = 0;
+  /** @internal */
+  readonly checksum: PageChecksum = { value: undefined };
   /** Whether an element was removed: the commit then checks if the node should be merged with a neighbour. */
   shrunk = false;
 
@@ -78,6 +83,7 @@ export class Node implements TreePage {
     const node = page instanceof Node ? copyOf(page) : readFrom(page);
     node.originId = originId;
     node.originSpan = originId === 0 ? 0 : page.span;
+    if (originId !== 0) node.originChecksum = page.checksum;
     return node;
   }
 

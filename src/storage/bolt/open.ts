@@ -2,7 +2,6 @@
 import { silentLog, type Log } from "../../base/platform/log.js";
 import { parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import { claimFile } from "../../base/platform/publish.js";
-import { checkFile, freeListOf } from "./check.js";
 import { BoltDatabase, CACHE_BYTES_DEFAULT, type BoltDependencies, type OpenedFile } from "./database.js";
 import { BoltError } from "./errors.js";
 import {
@@ -20,10 +19,9 @@ import {
   type Meta,
 } from "./format.js";
 import { HEAD_BYTES, maybePackedFault } from "./packed-file.js";
-import { FreeList, freePagesBeside, PageSet } from "./free-list.js";
-import type { PageOrigin } from "./page.js";
-import type { State } from "./transaction.js";
-import { fetchWhole, readSoon } from "./whole-page.js";
+import { loadState, type PageSumRule } from "./load-state.js";
+import { checksumOf } from "./tree-sum.js";
+import { readSoon } from "./whole-page.js";
 
 /** Options of `openBolt`. Sizes are in bytes. */
 export interface BoltOptions {
@@ -51,8 +49,8 @@ export interface BoltOptions {
    * the first commit, or by `makeDurable`. A commit that followed it may have reused pages of this state, so check its content first.
    */
   readonly txid?: number | undefined;
-  /** @internal True, with `readOnly`, takes no lock: the caller has one already, and writes nothing meanwhile. */
-  readonly hasLock?: boolean | undefined;
+  /** @internal See `PageSumRule`. */
+  readonly pageSum?: PageSumRule | undefined;
 }
 
 /** Suffix of the temporary file for a new database. etcd, too, removes `db.tmp*` when it starts. */
@@ -62,7 +60,7 @@ const BEING_CREATED = "another process is creating the database; stop it first";
 /**
  * Opens a bolt file, and creates it when it does not exist.
  *
- * @throws BoltError `BOLT_LOCKED`, `BOLT_INVALID_META`, `BOLT_VERSION`, `BOLT_CHECKSUM`, `BOLT_TRUNCATED`, `BOLT_FREE_LIST` and
+ * @throws BoltError `BOLT_LOCKED`, `BOLT_INVALID_META`, `BOLT_VERSION`, `BOLT_CHECKSUM`, `BOLT_TRUNCATED`, `BOLT_FREE_LIST`, `BOLT_PAGE_SUM` and
  *   those for corrupted pages; DiskError
  */
 export async function openBolt(
@@ -115,12 +113,12 @@ export async function openFile(
   path: string,
   readOnly: boolean,
   searchesFreePages: boolean,
-  { txid, hasLock = false }: Pick<BoltOptions, "txid" | "hasLock"> = {},
+  { txid, pageSum }: Pick<BoltOptions, "txid" | "pageSum"> = {},
 ): Promise<OpenedFile> {
   const log = dependencies.log ?? silentLog;
   const file = await dependencies.disk.open(path, readOnly ? "read" : "write");
   try {
-    if (!hasLock && !file.tryLock(readOnly ? "database-shared" : "database")) {
+    if (!file.tryLock(readOnly ? "database-shared" : "database")) {
       throw new BoltError("BOLT_LOCKED", { path }, "another process has the database open; stop it first");
     }
     const fileBytes = await file.size();
@@ -133,45 +131,13 @@ export async function openFile(
       const detail = `the file has ${fileBytes} bytes, its meta page ${meta.txid % 2} requires ${meta.highWater * meta.pageSize}`;
       throw new BoltError("BOLT_TRUNCATED", { path }, detail);
     }
-    const { state, freeList } = await readFreeListOf(dependencies, file, path, meta, searchesFreePages, log);
-    return { file, path, state, freeList, fileBytes, damagedMeta, hasNewerMeta: meta !== newest };
+    const source = { file, path, clock: dependencies.clock, meta };
+    const loaded = await loadState(source, { readOnly, searchesFreePages, pageSum }, log);
+    return { ...loaded, file, path, fileBytes, damagedMeta, hasNewerMeta: meta !== newest };
   } catch (error) {
     await file.close();
     throw error;
   }
-}
-
-function originOf(path: string, { pageSize, isAllSealed }: Meta, id: number): PageOrigin {
-  return { path, pageSize, id, offset: id * pageSize, isAllSealed };
-}
-
-async function readFreeListOf(
-  dependencies: Pick<BoltDependencies, "clock">,
-  file: DiskFile,
-  path: string,
-  meta: Meta,
-  searches: boolean,
-  log: Log,
-): Promise<{ state: State; freeList: FreeList }> {
-  if (meta.freeList !== undefined) {
-    const origin = originOf(path, meta, meta.freeList);
-    const { set, span } = freeListOf(await fetchWhole(file, origin, meta.highWater), origin, meta.highWater);
-    return { state: { meta, freeListSpan: span }, freeList: new FreeList(set) };
-  }
-  if (!searches) return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(new PageSet(0)) };
-  const began = dependencies.clock.now();
-  const { used, problems } = await checkFile({ file, path, clock: dependencies.clock, meta });
-  log.info("bolt file without a free list: searched for free pages", {
-    path,
-    pages: meta.highWater,
-    took: `${Math.round(dependencies.clock.now() - began)}ms`,
-  });
-  const problem = problems[0];
-  if (problem !== undefined) {
-    const detail = `it has no free list, and the search for free pages failed: ${problem.detail}`;
-    throw new BoltError("BOLT_FREE_LIST", { path }, detail);
-  }
-  return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(freePagesBeside(path, used, meta.highWater)) };
 }
 
 /**
@@ -285,6 +251,9 @@ async function writeInitialPages(file: DiskFile, pageSize: number): Promise<void
 function initialPages(pageSize: number): Uint8Array {
   const bytes = new Uint8Array(INITIAL_PAGES * pageSize);
   const page = (id: number): Uint8Array => bytes.subarray(id * pageSize, (id + 1) * pageSize);
+  writePageHeader(page(2), { id: 2, kind: PageKind.freeList, count: 0, span: 1 });
+  writePageHeader(page(3), { id: 3, kind: PageKind.leaf, count: 0, span: 1 });
+  for (const id of [2, 3]) sealPage(page(id), id);
   for (const txid of [0, 1]) {
     encodeMeta(page(txid), txid, {
       pageSize,
@@ -294,10 +263,8 @@ function initialPages(pageSize: number): Uint8Array {
       highWater: INITIAL_PAGES,
       txid,
       isAllSealed: true,
+      treeSum: { value: checksumOf(page(3), 3), isAdopted: false },
     });
   }
-  writePageHeader(page(2), { id: 2, kind: PageKind.freeList, count: 0, span: 1 });
-  writePageHeader(page(3), { id: 3, kind: PageKind.leaf, count: 0, span: 1 });
-  for (const id of [2, 3]) sealPage(page(id), id);
   return bytes;
 }

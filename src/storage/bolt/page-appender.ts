@@ -7,6 +7,7 @@ import { mebibytes } from "../../base/units.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { WRITE_BYTES_MAX } from "./database.js";
 import { SEAL_BYTES, sealPage } from "./format.js";
+import { checksumOf } from "./tree-sum.js";
 
 /** The two meta pages come first. */
 const FIRST_PAGE = 2;
@@ -20,6 +21,7 @@ export class PageAppender {
   readonly #spareBuffers: Uint8Array[] = [];
   #buffer: Uint8Array = new Uint8Array(WRITE_BYTES_MAX);
   #filled = 0;
+  #sum = 0;
   #highWater = FIRST_PAGE;
   /** These promises never reject: see `#failure`. */
   readonly #writes: Promise<void>[] = [];
@@ -38,6 +40,11 @@ export class PageAppender {
   /** The id of the next page. */
   get highWater(): number {
     return this.#highWater;
+  }
+
+  /** The sum of the checksums of all pages so far. */
+  get sum(): number {
+    return this.#sum;
   }
 
   /** Bytes appended since the last call of `written`; they may all be in memory. */
@@ -61,6 +68,7 @@ export class PageAppender {
     encode(bytes, id, span);
     bytes.fill(0, size);
     sealPage(bytes, id);
+    this.#sum = (this.#sum + checksumOf(bytes, id)) | 0;
     this.#filled += length;
     this.#pendingBytes += length;
     this.#highWater += span;

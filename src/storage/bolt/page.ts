@@ -23,6 +23,7 @@ import {
   readWide,
   SEAL_BYTES,
 } from "./format.js";
+import { checksumOf, NO_CHECKSUM, type PageChecksum } from "./tree-sum.js";
 
 /** A page of a tree, for cursors and lookups: either encoded, or a node of a write transaction. */
 export interface TreePage {
@@ -30,6 +31,8 @@ export interface TreePage {
   readonly count: number;
   /** Number of pages in the file, overflow pages included; 0 when no pages are assigned yet. */
   readonly span: number;
+  /** @internal What it adds to the sum of its tree. */
+  readonly checksum: PageChecksum;
   /** Identifies this object: a child stores the serial of the parent under which it was checked. */
   readonly serial: number;
   /** The serial of the parent for which the range of keys was checked. */
@@ -99,6 +102,11 @@ export class Page implements TreePage {
     this.span = span;
     this.leaf = readUint16LE(bytes, 8) === PageKind.leaf;
     this.count = readUint16LE(bytes, 10);
+  }
+
+  /** @internal */
+  get checksum(): PageChecksum {
+    return this.id === 0 ? NO_CHECKSUM : { value: checksumOf(this.bytes, this.id) };
   }
 
   /** The same page in bytes of its own. */

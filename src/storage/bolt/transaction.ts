@@ -2,12 +2,12 @@
 import { Arena } from "../../base/arena.js";
 import { invariant } from "../../base/errors.js";
 import type { Steps } from "../../base/steps.js";
-import { Bucket, type BucketOwner } from "./bucket.js";
+import { Bucket, type BucketOwner, type ReleasedPage } from "./bucket.js";
 import type { Cursor } from "./cursor.js";
 import { BoltError, NO_LIST_OF_BUCKETS } from "./errors.js";
-import { type Meta, readSeal } from "./format.js";
-import { Page } from "./page.js";
+import type { Meta, TreeSum } from "./format.js";
 import type { PageStore } from "./page-store.js";
+import type { PageChecksum } from "./tree-sum.js";
 
 /** A committed state, and the number of pages of its free list; 0 when it was not written. */
 export interface State {
@@ -37,9 +37,11 @@ export interface TransactionHost {
   commit(
     transaction: WriteTransaction,
     root: Bucket,
-    released: readonly number[],
+    released: readonly ReleasedPage[],
     options: CommitOptions,
   ): Promise<void>;
+  /** @internal */
+  untilDurable(txid: number): Promise<void>;
   copyOf(state: State, room?: Uint8Array): AsyncIterable<Uint8Array>;
 }
 
@@ -48,7 +50,8 @@ abstract class Transaction implements BucketOwner {
   readonly pages: PageStore;
   abstract readonly writable: boolean;
   protected readonly host: TransactionHost;
-  protected readonly root: Bucket;
+  /** The bucket whose keys are the names of the buckets. */
+  readonly root: Bucket;
   #open = true;
 
   constructor(host: TransactionHost, state: State) {
@@ -80,7 +83,7 @@ abstract class Transaction implements BucketOwner {
     return new Uint8Array(size);
   }
 
-  release(_id: number, _span: number): void {
+  release(_id: number, _span: number, _checksum: PageChecksum): void {
     invariant(false, "a read transaction frees no page");
   }
 
@@ -121,10 +124,10 @@ abstract class Transaction implements BucketOwner {
 export class ReadTransaction extends Transaction {
   readonly writable = false;
 
-  /** @internal Whether Walnut has committed this state. Each commit writes the root page, and bbolt gives it no checksum. */
-  get isWrittenByWalnut(): boolean {
-    const root = this.pages.get(this.state.meta.root);
-    return root instanceof Page && readSeal(root.bytes, root.id) === "whole";
+  /** @internal Waits until the state is durable, because only then its sum is known. */
+  async treeSum(): Promise<TreeSum | undefined> {
+    await this.host.untilDurable(this.id);
+    return this.state.meta.treeSum;
   }
 
   /** The id of the transaction that created this state. */
@@ -154,7 +157,7 @@ export class ReadTransaction extends Transaction {
 /** Changes to the newest committed state, visible to its own reads immediately and to others after the commit. */
 export class WriteTransaction extends Transaction {
   readonly writable = true;
-  readonly #released: number[] = [];
+  readonly #released: ReleasedPage[] = [];
   readonly #arena = new Arena();
 
   /** The id of the state that the commit creates. */
@@ -170,8 +173,8 @@ export class WriteTransaction extends Transaction {
     return this.#arena.take(size);
   }
 
-  override release(id: number, span: number): void {
-    this.#released.push(id, span);
+  override release(id: number, span: number, checksum: PageChecksum): void {
+    this.#released.push({ id, span, checksum });
   }
 
   /** @throws BoltError `BOLT_BUCKET_EXISTS`, `BOLT_INCOMPATIBLE_VALUE`, `BOLT_KEY_EMPTY`, `BOLT_KEY_TOO_LARGE` */

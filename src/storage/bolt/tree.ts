@@ -7,6 +7,7 @@
 import { Node } from "./node.js";
 import type { TreePage } from "./page.js";
 import { attempt, PageMiss } from "./page-miss.js";
+import type { PageChecksum } from "./tree-sum.js";
 
 /** The parts of the commit and the bucket that rebalancing uses. */
 export interface RebalanceContext {
@@ -14,7 +15,7 @@ export interface RebalanceContext {
   /** Fill percentage of nodes after a split, 0 to 1. */
   readonly fill: number;
   /** Frees the pages that a removed node replaced. */
-  free(id: number, span: number): void;
+  free(id: number, span: number, checksum: PageChecksum): void;
   /** Returns a checked child page of a branch. */
   childOf(parent: TreePage, index: number): TreePage;
   /** Whether a leaf is merged even if the commit has to wait for the disk to read its neighbour. Otherwise it stays small, which is valid. */
@@ -111,5 +112,5 @@ function insertPieces(node: Node, after: number, pieces: readonly Node[]): void 
 }
 
 function free(node: Node, context: RebalanceContext): void {
-  if (node.originId !== 0) context.free(node.originId, node.originSpan);
+  if (node.originId !== 0) context.free(node.originId, node.originSpan, node.originChecksum);
 }

@@ -71,9 +71,10 @@ export async function writeDefragmentedCopy(
       await applySlice(copy, d.clock);
     } while (!copy.hasCaughtUp || backend.longChange() !== undefined);
     backend.finish(copy);
-    await copy.commit({ freeList: true }); // the file is opened again immediately, while commits wait
-    // The transaction before has only some of the changes. A start must not go back to it if the newest one is damaged.
-    if (copy.applied >= CHANGES_PER_COMMIT) await database.beginWrite().commit({ freeList: true });
+    await copy.commit();
+    // The transaction before may have keys that are ahead of its consistent index, and its sum is right all the same. One more commit takes its
+    // meta page, so that no start can go back to it. The free list is for the opening that follows at once, while commits wait.
+    await database.beginWrite().commit({ freeList: true });
   } finally {
     await database.close();
   }
@@ -134,9 +135,9 @@ export class CopyUpdater {
   }
 
   /** Resolves when the applied changes are durable. */
-  async commit(options: { readonly freeList?: boolean } = {}): Promise<void> {
+  async commit(): Promise<void> {
     this.#uncommitted = 0;
-    await this.#write.commit(options);
+    await this.#write.commit();
   }
 
   #repeat(changesMax: number): number {

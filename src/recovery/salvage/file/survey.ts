@@ -39,6 +39,8 @@ export interface Survey {
   readonly age: Age;
   /** Whether the last transaction was passed over, although it has applied entries that the log lacks. */
   readonly dropsLast: boolean;
+  /** Whether some page of `state`, which may be of any bucket, is not the one that was written. */
+  readonly hasUnknownPage: boolean;
   /** The state of the other meta page; read only if `state` is damaged. */
   readonly previous: State | undefined;
   readonly orphans: readonly Orphan[];
@@ -59,14 +61,20 @@ export interface LogWitness {
   isContinued(index: number): boolean;
   /** Whether an entry after `index` may have written the page of a row. */
   mayBeLater(row: Row, index: number): Promise<boolean>;
-  /** A sentence if the log proves that a page of the newest state is wrong. */
-  findContradiction(): Promise<string | undefined>;
   /** Whether a start would continue the state of the older meta page. Nothing else may call an older state whole. */
   acceptsPrevious(): Promise<boolean>;
 }
 
-/** @throws SalvageError `SALVAGE_NOTHING` */
-export async function survey(file: DamagedFile, pace: Pace, log: LogWitness): Promise<Survey> {
+/**
+ * @param wrongSum a sentence, if the pages of the newest state are well-formed but do not have their sum
+ * @throws SalvageError `SALVAGE_NOTHING`
+ */
+export async function survey(
+  file: DamagedFile,
+  pace: Pace,
+  log: LogWitness,
+  wrongSum: string | undefined,
+): Promise<Survey> {
   const roots = file.metas.map(({ root }) => readRoot(file, root));
   const damage = [...metaDamage(file), ...otherDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
   const [first, second] = roots.filter((root) => "tables" in root);
@@ -74,14 +82,13 @@ export async function survey(file: DamagedFile, pace: Pace, log: LogWitness): Pr
   let age: Age = root === undefined ? "none" : root === roots[0] && roots.length === 2 ? "newest" : "unproven";
   if (root !== undefined && roots.length > 0 && root !== roots[0]) age = "earlier";
   let state = root === undefined ? emptyState(file) : await readState(file, root, pace, "walk");
-  const contradiction = root === roots[0] && state.damage.length === 0 ? await log.findContradiction() : undefined;
   damage.push(...state.damage);
-  // The log does not tell which page it is.
-  if (contradiction !== undefined) damage.push({ page: file.metas[0]!.root, bucket: null, detail: contradiction });
+  // The sum does not tell which page it is.
+  if (wrongSum !== undefined) damage.push({ page: file.metas[0]!.root, bucket: null, detail: wrongSum });
 
   const hasTwoRoots = roots.length === 2 && file.metas[0]!.root !== file.metas[1]!.root;
   let previous =
-    second !== undefined && hasTwoRoots && (state.damage.length > 0 || contradiction !== undefined)
+    second !== undefined && hasTwoRoots && (state.damage.length > 0 || wrongSum !== undefined)
       ? await readState(file, second, pace, "walk")
       : undefined;
   const older = age === "earlier" && first !== undefined ? state : previous;
@@ -97,7 +104,8 @@ export async function survey(file: DamagedFile, pace: Pace, log: LogWitness): Pr
     const why = file.maybePackedFault() ?? "it is no database, or nothing is left of it";
     throw new SalvageError("SALVAGE_NOTHING", `${file.path} has no readable page with keys: ${why}`);
   }
-  if (isAccepted) return { ...scanned, state, age, dropsLast, previous, damage, areOrphansCurrent: false };
+  if (isAccepted)
+    return { ...scanned, state, age, dropsLast, previous, damage, hasUnknownPage: false, areOrphansCurrent: false };
 
   const last = lastRowOf(state);
   const end = last === undefined ? FIRST : after(last);
@@ -110,7 +118,7 @@ export async function survey(file: DamagedFile, pace: Pace, log: LogWitness): Pr
   const mayBeReused = async (): Promise<boolean> =>
     root !== roots[0] &&
     (lacksFirstRows(state, scanned.orphans) || (last !== undefined && (await log.mayBeLater(last, state.index))));
-  if (root !== undefined && (contradiction !== undefined || isOfAnyAge || (await mayBeReused()))) {
+  if (root !== undefined && (wrongSum !== undefined || isOfAnyAge || (await mayBeReused()))) {
     // The previous state may have the same wrong page, and would then deny rows that the scan finds.
     [state, previous, age] = [{ ...emptyState(file), tables: root.tables }, undefined, "outdated"];
     scanned = await scan(state, undefined, true, pace);
@@ -125,6 +133,7 @@ export async function survey(file: DamagedFile, pace: Pace, log: LogWitness): Pr
     dropsLast,
     previous,
     damage,
+    hasUnknownPage: wrongSum !== undefined,
     areOrphansCurrent: free !== undefined && age === "newest",
   };
 }

@@ -15,7 +15,7 @@ import { forceCluster } from "./cases/force.js";
 import { foundCluster } from "./cases/found.js";
 import { joinCluster } from "./cases/join.js";
 import { restart } from "./cases/restart.js";
-import { isDatabaseDamage, planFallback } from "./previous-state/find.js";
+import { isDatabaseDamage, planFallback } from "./previous-transaction/read-previous.js";
 import { createIdentifiedMember } from "./steps/create.js";
 
 /** @throws MemberError, or an error of the module that failed; the directory is unchanged then */
@@ -42,7 +42,7 @@ export async function boot(
   }
 }
 
-/** A start that finds `db` damaged is tried again with its previous transaction, if `previous-state/find.ts` allows that. */
+/** A start that finds `db` damaged is tried again with its previous transaction, if `previous-transaction/decide-fallback.ts` allows that. */
 async function withFallback(context: BootContext, start: typeof restart): Promise<Booted> {
   const { platform, options, layout, opened } = context;
   try {

@@ -39,7 +39,7 @@ export async function buildFile(
       }
       root.addBucket(bytesFromLatin1(name), tree.finishNested(SEQUENCE_ZERO));
     }
-    await finishFile(file, pages, root.finish(), {});
+    await finishFile(file, pages, { root: root.finish(), isAdopted: true }, {});
   } finally {
     await pages.idle();
   }

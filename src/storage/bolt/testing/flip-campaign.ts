@@ -17,6 +17,7 @@ import {
   BUCKET_FLAG,
   ELEMENT_BYTES,
   META_END,
+  META_OF_BBOLT_END,
   PAGE_HEADER_BYTES,
   PageKind,
   readUint16LE,
@@ -209,7 +210,7 @@ async function build(seed: number, syncFreeList: boolean): Promise<Uint8Array> {
 }
 
 function removeSeals(file: Uint8Array): void {
-  for (const meta of [0, PAGE_BYTES]) file.fill(0, meta + META_END - SEAL_BYTES, meta + META_END);
+  for (const meta of [0, PAGE_BYTES]) file.fill(0, meta + META_OF_BBOLT_END, meta + META_END);
   for (let start = 2 * PAGE_BYTES; start < file.length;) {
     const end = start + (readUint32LE(file, start + 12) + 1) * PAGE_BYTES;
     file.fill(0, end - SEAL_BYTES, end);

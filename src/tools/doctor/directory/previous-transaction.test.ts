@@ -18,7 +18,6 @@ import { recover } from "../../../recovery/replay/recover.js";
 import { isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { findUnchecked, mayHideLoss } from "../../../recovery/verdict/unchecked.js";
-import { DeleteRangeRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import { utf8FromText } from "../../../base/text.js";
 import { openBolt } from "../../../storage/bolt/index.js";
@@ -233,19 +232,19 @@ test("whichever page of the last transaction keeps its older bytes, a start and 
       assert.deepEqual(await served(disk.copy()), last.content);
       if (found.facts.db.state === "damaged") await fix(disk, found);
       assert.deepEqual(await served(disk), last.content);
-      verdicts.add(`${found.verdict.kind} ${found.facts.comparison?.kind}`);
+      verdicts.add(`${found.verdict.kind} ${found.facts.db.state === "damaged" ? found.facts.db.refusal.code : ""}`);
     }
   }
-  assert.ok(verdicts.has("repairable contradicted"), [...verdicts].join());
+  assert.ok(verdicts.has("repairable BOLT_PAGE_SUM"), [...verdicts].join());
 });
 
-test("an intact db is confirmed by its log, and its verdict lists what no file shows", async () => {
+test("an intact db is proven by its sum, and its verdict lists what no file shows", async () => {
   for (const { disk } of await images()) {
     const { facts, verdict } = await examine(disk.copy());
-    assert.deepEqual([verdict.kind, facts.comparison], ["healthy", { kind: "confirmed" }]);
+    assert.equal(verdict.kind, "healthy");
     assert.deepEqual(
       findUnchecked(facts, verdict).map(({ check }) => check),
-      ["log-end", "older-pages"],
+      ["log-end"],
     );
   }
 });
@@ -368,7 +367,7 @@ test("a gap among revisions that the log has not just made stops no start, and d
   assert.deepEqual([...(await served(first.disk)).keys()], ["a", "c"]);
 });
 
-test("a db that differs from its log in both of its states is only doubted, and is never rebuilt from the log", async () => {
+test("a db that a tool has changed without the log is healthy, and keeps that change", async () => {
   const first = await startMember(machineOf(new SimDisk()));
   for (const key of ["a", "b"]) await timePassesUntil(first, first.member.writes.put(putRequest(key, "v")));
   await stopMember(first);
@@ -383,25 +382,27 @@ test("a db that differs from its log in both of its states is only doubted, and 
   }
   await timePassesUntil(machine, database.close());
 
-  const { facts, verdict } = await examine(first.disk.copy());
-  assert.equal(verdict.kind, "healthy");
-  assert.match(findUnchecked(facts, verdict).find(({ check }) => check === "db-against-log")!.text, /seem to differ/);
+  assert.equal((await examine(first.disk.copy())).verdict.kind, "healthy");
   assert.deepEqual([...(await served(first.disk)).keys()], ["a", "b", "c"]);
 });
 
-test("a failed transaction on a key whose checksum another key shares is no sign of damage", async () => {
-  const [kept, deleted] = ["/jobs/73fb305c6b38", "/jobs/6075e112f956"];
+test("no start goes back to the copy of a defragmentation, whose keys are ahead of its index", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  const { writes } = running.member;
-  for (const key of [kept, deleted]) await timePassesUntil(running, writes.put(putRequest(key, "1")));
-  await timePassesUntil(running, writes.deleteRange(DeleteRangeRequest.fromPartial({ key: utf8FromText(deleted) })));
-  const createIfAbsent = TxnRequest.fromPartial({
-    compare: [{ key: utf8FromText(kept), target: 2, targetUnion: { $case: "modRevision", value: 0 } }],
-    success: [{ request: { $case: "requestPut", value: putRequest(kept, "2") } }],
-  });
-  assert.equal((await timePassesUntil(running, writes.txn(createIfAbsent))).succeeded, false);
+  const put = (key: string) => running.member.writes.put(putRequest(key, "v".repeat(2_000)));
+  for (let i = 0; i < 40; i++) await timePassesUntil(running, put(`k${i}`));
+  let isDone = false;
+  const defragmented = running.member.maintenance.defragment().finally(() => (isDone = true));
+  const isRunning = (): boolean => !isDone;
+  while (isRunning()) await timePassesUntil(running, put("meanwhile"));
+  await defragmented;
+  const disk = running.disk.copy();
+  const content = await contentOf(running.member);
   await stopMember(running);
-  const { facts, verdict } = await examine(running.disk.copy());
-  assert.equal(verdict.kind, "healthy");
-  assert.doesNotMatch(JSON.stringify(findUnchecked(facts, verdict)), /seem to differ/);
+
+  const db = Buffer.from(disk.readAll(DB));
+  const [newest] = [0, PAGE].sort((a, b) => db.readUInt32LE(b + 64) - db.readUInt32LE(a + 64));
+  assert.ok(db.readUInt32LE(newest! + 64) > 2, "neither meta page is that of the copy");
+  const [root, freeList] = [db.readInt32LE(newest! + 32), db.readInt32LE(newest! + 48)];
+  disk.writeAll(DB, zeroed(disk.readAll(DB), freeList > 0 ? freeList : root));
+  assert.deepEqual(await served(disk), content);
 });

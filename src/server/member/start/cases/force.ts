@@ -12,7 +12,7 @@ import { V2Replay } from "../../snapshots/v2-replay.js";
 import type { Booted, BootContext } from "../booted.js";
 import { removeMarker } from "../damaged-end.js";
 import { forceNewCluster, type ForcedLog } from "../force-new-cluster.js";
-import type { PreviousState } from "../previous-state/find.js";
+import type { PreviousState } from "../previous-transaction/read-previous.js";
 import type { StartPlan } from "../start-plan.js";
 import { stateFromDatabase, type StartState } from "../state-from-database.js";
 import { storedState, recoverState, assemble, recoverMembership } from "../steps/assemble.js";

@@ -1,6 +1,6 @@
 /** Restarts a member: the newest snapshot with a record in the log is loaded, and the log is read from there. */
 import type { Booted, BootContext } from "../booted.js";
-import type { PreviousState } from "../previous-state/find.js";
+import type { PreviousState } from "../previous-transaction/read-previous.js";
 import { checkLearners, storedLearners } from "../start-version.js";
 import { storedState, recoverState, assemble } from "../steps/assemble.js";
 import { openDatabase, openLog } from "../steps/open.js";

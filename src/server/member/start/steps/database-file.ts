@@ -1,6 +1,7 @@
 /** Opens and replaces `db`. */
 import { CodedError, describeError } from "../../../../base/errors.js";
 import { DiskError, type Disk, type Platform } from "../../../../base/platform/index.js";
+import type { BoltOptions } from "../../../../storage/bolt/index.js";
 import type { Layout } from "../../../../storage/data-directory/index.js";
 import { Backend, makeBoltEngine } from "../../../../storage/mvcc/index.js";
 import { MemberError } from "../../errors.js";
@@ -22,8 +23,12 @@ export class OpenDb {
     this.#hooks = hooks;
   }
 
+  /** @param txid the transaction to continue from, if not the newest */
   async open(txid?: number): Promise<Backend> {
-    this.backend = await openBackend(this.#platform, this.#options, this.#layout, this.#hooks, txid);
+    this.backend = await openBackend(this.#platform, this.#options, this.#layout, this.#hooks, {
+      txid,
+      pageSum: "check",
+    });
     return this.backend;
   }
 
@@ -39,13 +44,13 @@ export async function adoptDatabase(disk: Disk, layout: Layout, received: string
   await disk.syncFolder(layout.snapDir);
 }
 
-/** @param txid the transaction to continue from, if not the newest */
+/** @param first applies only to this opening, and not to the one after a defragmentation */
 export async function openBackend(
   platform: Platform,
   options: MemberOptions,
   layout: Layout,
   hooks: BootHooks,
-  txid?: number,
+  first: Pick<BoltOptions, "txid" | "pageSum"> = {},
 ): Promise<Backend> {
   const cache = options.cacheBytes === undefined ? {} : { cacheBytes: options.cacheBytes };
   const engine = makeBoltEngine(cache);
@@ -60,7 +65,7 @@ export async function openBackend(
         onFailure: hooks.onBackendFailure,
         onCommit: hooks.timings.onCommit,
       },
-      txid === undefined ? engine : makeBoltEngine({ ...cache, txid }),
+      makeBoltEngine({ ...cache, ...first }),
     );
   } catch (error) {
     if (error instanceof CodedError && (error.code === "BOLT_LOCKED" || error.code === "DISK_LOCKED")) {

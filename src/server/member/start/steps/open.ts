@@ -1,5 +1,5 @@
 /** The second step of a restart: opens `db`, and then the log, which is changed by opening it (a torn end is repaired). */
-import { joinPath, type Platform } from "../../../../base/platform/index.js";
+import { joinPath } from "../../../../base/platform/index.js";
 import { EMPTY_HARD_STATE, equalHardStates } from "../../../../base/proto/raft.js";
 import { decodeWalMetadata, type WalSnapshot } from "../../../../base/proto/wal.js";
 import { loadProgress, type Layout, type Progress } from "../../../../storage/data-directory/index.js";
@@ -7,13 +7,11 @@ import { memberIdText } from "../../../../storage/membership/member.js";
 import { resolvePeerUrls } from "../../../../storage/membership/peer-addresses.js";
 import type { Backend } from "../../../../storage/mvcc/index.js";
 import { SnapshotStore } from "../../../../storage/snap/index.js";
-import type { LogHistory } from "../../../../storage/wal/history.js";
 import { openWal, type WalContents, type WalWriter } from "../../../../storage/wal/index.js";
 import { MemberError } from "../../errors.js";
 import { checkInitialCluster, type MemberOptions } from "../../options.js";
 import type { BootContext } from "../booted.js";
 import { readDamagedEnd, writeDamagedEnd, type DamagedEnd } from "../damaged-end.js";
-import { compareWithLog } from "../previous-state/newest-state.js";
 import { initialCluster } from "./create.js";
 import { adoptDatabase } from "./database-file.js";
 import { makeFolderWithParents, syncMemberName } from "./folders.js";
@@ -85,7 +83,6 @@ export async function openLog(
         await checkInitialCluster(options, (urls) => resolvePeerUrls(platform, urls));
         checkMadeFor(options, layout, found);
       } else inspect?.(found);
-      if (database.usesNewestState) await checkAgainstLog(platform, layout, history);
       await hooks.openTables(backend);
       if (plan.damagedEnd !== undefined) damagedEnd = await writeDamagedEnd(disk, layout, plan.damagedEnd);
       await backend.makeDurable(); // `db` is unchanged up to here, so a rejected start changes nothing
@@ -95,17 +92,6 @@ export async function openLog(
   for (const { name } of gathered.damaged) await snapshots.setAside(name);
   await snapshots.clean(); // removes partial files left by a crash
   return { ...database, wal, contents, damagedEnd, isFirstStart: isFirstStart(contents) };
-}
-
-/** A doubt does not stop the start. @throws MvccError `MVCC_CORRUPT` if the log proves that a page of `db` is wrong */
-async function checkAgainstLog(platform: Platform, layout: Layout, history: LogHistory): Promise<void> {
-  const comparison = await compareWithLog(platform, layout, history, "applied");
-  if (comparison.kind === "contradicted") throw comparison.error;
-  if (comparison.kind !== "not checked" || comparison.isDoubted !== true) return;
-  platform.log.warn(
-    "db seems to lack the last writes of the log: unless etcd has forced or migrated this directory, the disk has lost a write, so compare this member with another one or a backup",
-    { path: layout.dbPath },
-  );
 }
 
 function logPlan(

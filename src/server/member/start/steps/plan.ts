@@ -6,7 +6,7 @@ import { databaseFacts, type DatabaseFacts } from "../../../../storage/data-dire
 import { readHistory, type LogHistory } from "../../../../storage/wal/history.js";
 import { START_CHUNK_BYTES } from "../../../../storage/wal/segment-stream.js";
 import type { BootContext } from "../booted.js";
-import type { PreviousState } from "../previous-state/find.js";
+import type { PreviousState } from "../previous-transaction/read-previous.js";
 import { gatherStartFacts, type GatheredFacts } from "../start-facts.js";
 import { planStart, type StartPlan } from "../start-plan.js";
 import { versionAtRestart } from "../start-version.js";
@@ -20,8 +20,6 @@ export interface Planned {
   readonly history: LogHistory;
   readonly gathered: GatheredFacts;
   readonly plan: StartPlan;
-  /** Whether the member continues the last transaction of the `db` that was found. */
-  readonly usesNewestState: boolean;
   readonly version: EtcdVersion;
   /** The snapshot record from which the log is read. */
   readonly at: WalSnapshot | undefined;
@@ -45,6 +43,5 @@ export async function planRestart(
   const plan = planStart(gathered.facts);
   const version = versionAtRestart(options.emulate, gathered.facts, plan);
   const file = gathered.snapshots.find(({ metadata }) => metadata.index === plan.snapshot?.index);
-  const usesNewestState = plan.database === "keep" && previous === undefined;
-  return { db, stored, history, gathered, plan, usesNewestState, version, at: plan.snapshot ?? plan.record, file };
+  return { db, stored, history, gathered, plan, version, at: plan.snapshot ?? plan.record, file };
 }

@@ -83,12 +83,12 @@ export function changeOf(row: Uint8Array, stored: Uint8Array): StoredChange {
 }
 
 /** The keys whose mod revisions decide whether these entries write. */
-export function comparedKeys(entries: readonly EntryEffects[]): Set<string> {
+function comparedKeys(entries: readonly EntryEffects[]): Set<string> {
   return new Set(entries.flatMap(({ writes }) => (typeof writes === "object" ? [writes.key] : [])));
 }
 
 /** Returns the mod revisions of the keys in `compared`; undefined if a row is missing. */
-export async function checkRows(
+async function checkRows(
   clock: Clock,
   path: string,
   read: ReadTransaction,

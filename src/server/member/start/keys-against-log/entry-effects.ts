@@ -33,15 +33,9 @@ export interface EntryEffects {
   readonly writes?: "always" | { readonly key: string; readonly modRevision: number };
   /** Set if it may clear an alarm or switch authentication off, so that writes before it may have been rejected. */
   readonly liftsRestriction?: true;
-  /** Set for an election, a start, and a change of the members, users, roles or alarms. Entries before it may have met other rules, or another `db`. */
-  readonly isBoundary?: true;
-  /** The revision up to which it asks to compact. */
-  readonly compacts?: number;
-  /** Set beside `writes` if neither an alarm nor a missing permission can have stopped it. */
-  readonly isAccepted?: true;
 }
 
-/** The entries that can change keys, their history or leases, and the boundaries between them, in order. */
+/** The entries that can change keys or leases, or lift a restriction, in order. */
 export interface LogEffects {
   /** The last ones up to the index. */
   readonly applied: readonly EntryEffects[];
@@ -55,10 +49,6 @@ export const APPLIED_ENTRIES_MAX = 4096;
 export interface EffectsOptions {
   /** `applied` leaves `later` empty, and does not read the rest of the log. */
   readonly wanted?: "all" | "applied";
-  /** Number of entries up to the index. */
-  readonly appliedMax?: number;
-  /** Decides on `EntryEffects.isAccepted`. */
-  readonly isAccepted?: (request: InternalRaftRequest) => boolean;
 }
 
 /** @throws WalError; WireError for an entry that is no request */
@@ -66,9 +56,9 @@ export async function readEffects(
   platform: Pick<Platform, "disk" | "clock">,
   folder: string,
   index: number,
-  { wanted = "all", appliedMax = APPLIED_ENTRIES_MAX, isAccepted }: EffectsOptions = {},
+  { wanted = "all" }: EffectsOptions = {},
 ): Promise<LogEffects> {
-  const fromIndex = Math.max(0, index - appliedMax);
+  const fromIndex = Math.max(0, index - APPLIED_ENTRIES_MAX);
   let found: { readonly index: number; readonly effects: EntryEffects }[] = [];
   let last = 0;
   const replaced = new ReplacedEntries(({ high }) => {
@@ -84,7 +74,7 @@ export async function readEffects(
     last = entry.index;
     while ((found.at(-1)?.index ?? 0) >= entry.index) found.pop(); // a new leader has replaced them
     const effects =
-      entry.index > fromIndex && (wanted === "all" || entry.index <= index) ? effectsOf(entry, isAccepted) : undefined;
+      entry.index > fromIndex && (wanted === "all" || entry.index <= index) ? effectsOf(entry) : undefined;
     if (effects !== undefined) found.push({ index: entry.index, effects });
   }
   if (last < index) found.length = 0;
@@ -94,29 +84,22 @@ export async function readEffects(
   };
 }
 
-const BOUNDARY: EntryEffects = { puts: [], deletes: [], isBoundary: true };
-
-function effectsOf({ type, data }: Entry, isAccepted: EffectsOptions["isAccepted"]): EntryEffects | undefined {
-  if (type !== EntryType.normal || data.length === 0) return BOUNDARY;
+function effectsOf({ type, data }: Entry): EntryEffects | undefined {
+  if (type !== EntryType.normal || data.length === 0) return undefined;
   const decoded = decodeRaftRequest(data);
-  if (decoded.kind !== "v3") return BOUNDARY;
-  const effects = requestEffects(decoded.request);
-  return effects?.writes !== undefined && isAccepted?.(decoded.request) ? { ...effects, isAccepted: true } : effects;
+  return decoded.kind === "v3" ? requestEffects(decoded.request) : undefined;
 }
 
 function requestEffects(request: InternalRaftRequest): EntryEffects | undefined {
-  const { put, deleteRange, txn, leaseGrant, leaseRevoke, alarm, authDisable, compaction } = request;
-  if (compaction !== undefined) return { puts: [], deletes: [], compacts: compaction.revision };
-  const { range, authenticate, leaseCheckpoint, authStatus } = request;
-  if ((range ?? authenticate ?? leaseCheckpoint ?? authStatus) !== undefined || alarm?.action === AlarmAction.GET)
-    return undefined;
-  if ((alarm ?? authDisable) !== undefined) return { ...BOUNDARY, liftsRestriction: true };
+  const { put, deleteRange, txn, leaseGrant, leaseRevoke, alarm, authDisable } = request;
+  const changesAlarm = alarm !== undefined && alarm.action !== AlarmAction.GET;
+  if (changesAlarm || authDisable !== undefined) return { puts: [], deletes: [], liftsRestriction: true };
   if (put !== undefined) return { puts: [putEffect(put)], deletes: [], ...(isPlain(put) ? { writes: "always" } : {}) };
   if (deleteRange !== undefined) return { puts: [], deletes: [rangeOf(deleteRange)] };
   if (txn !== undefined) return txnEffects(txn);
   if (leaseGrant !== undefined) return { puts: [], deletes: [], lease: { id: leaseGrant.ID, change: "grant" } };
   if (leaseRevoke !== undefined) return { puts: [], deletes: [], lease: { id: leaseRevoke.ID, change: "revoke" } };
-  return BOUNDARY;
+  return undefined;
 }
 
 function txnEffects(txn: TxnRequest): EntryEffects {

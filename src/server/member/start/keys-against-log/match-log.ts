@@ -1,5 +1,6 @@
 /**
- * Decides whether the keys of a state are those at its consistent index. Pure.
+ * Tells whether the keys of a state look like those at its consistent index. That is a sign and no proof, so it is used only where no sum helps: for a
+ * previous transaction without one, and for a backup that may be of another history. Pure.
  *
  * If a later commit has overwritten only some pages, the keys are ahead of the index, and entries would be applied twice; or they are behind it,
  * and entries would be skipped. The log does not have revisions, so the newest revisions are paired with the last applied entries, backwards,
@@ -22,20 +23,10 @@ export function contradictsLog(stored: StoredChanges, { applied }: LogEffects): 
   return entriesAfter(newest, applied).some((entry) => mustHaveWritten(entry, stored, true));
 }
 
-/** The applied entries that have certainly met the keys as they were after this change, if there is one, and the alarms and permissions as they are now. */
-export function entriesAfter(
-  newest: StoredChange | undefined,
-  applied: readonly EntryEffects[],
-): readonly EntryEffects[] {
-  const isBefore = (entry: EntryEffects): boolean =>
-    entry.liftsRestriction === true || (newest !== undefined && mayMake(entry, newest));
+/** The applied entries that have certainly met the keys as they were after this change, and the alarms and permissions as they are now. */
+function entriesAfter(newest: StoredChange, applied: readonly EntryEffects[]): readonly EntryEffects[] {
+  const isBefore = (entry: EntryEffects): boolean => entry.liftsRestriction === true || mayMake(entry, newest);
   return applied.slice(applied.findLastIndex(isBefore) + 1);
-}
-
-/** Whether the newest change is that of the last applied entry that can change a key, and of no other entry. */
-export function isMadeByLastEntry(newest: StoredChange, { applied, later }: LogEffects): boolean {
-  const makers = [...applied, ...later].filter((entry) => mayMake(entry, newest));
-  return makers.length === 1 && makers[0] === applied.findLast(mayChangeKeys);
 }
 
 /** Whether an entry can make a revision. */
@@ -55,20 +46,23 @@ export function isLoggedLater(change: StoredChange, revisions: number, { later }
   return later.filter(mayChangeKeys).some((entry, position) => position + 1 >= revisions && mayMake(entry, change));
 }
 
+/** Pairs the changes with the applied entries, from the newest back. */
 function matchesKeys(stored: StoredChanges, { applied, later }: LogEffects): boolean {
-  let end = applied.length;
-  for (const [position, change] of [...stored.changes].reverse().entries()) {
-    let at = end - 1;
-    for (; at >= 0 && !mayMake(applied[at]!, change); at--) {
-      if (mustHaveWritten(applied[at]!, stored, position === 0)) return false;
-    }
-    if (!later.some((entry) => mayMake(entry, change))) return true;
-    if (at < 0) return false;
-    end = at;
+  let unpaired = applied;
+  let isNewest = true;
+  for (const change of stored.changes.toReversed()) {
+    const maker = unpaired.findLastIndex((entry) => mayMake(entry, change));
+    const isSkipped = unpaired.slice(maker + 1).some((entry) => mustHaveWritten(entry, stored, isNewest));
+    if (isSkipped) return false;
+    const mayBeAhead = later.some((entry) => mayMake(entry, change));
+    if (!mayBeAhead) return true;
+    if (maker < 0) return false;
+    unpaired = unpaired.slice(0, maker);
+    isNewest = false;
   }
   // Without a revision after the compaction, no later entry has left a trace.
   if (!stored.isWholeHistory) return stored.changes.length === 0;
-  return !applied.slice(0, end).some((entry) => mustHaveWritten(entry, stored, stored.changes.length === 0));
+  return !unpaired.some((entry) => mustHaveWritten(entry, stored, stored.changes.length === 0));
 }
 
 function mayMake({ puts, deletes, lease }: EntryEffects, change: StoredChange): boolean {
@@ -87,12 +81,12 @@ function contains({ key: from, rangeEnd }: EntryEffects["deletes"][number], key:
 }
 
 /** Whether an entry has certainly made a revision. @param isAfterLastChange whether the entry has met the keys as they are now */
-export function mustHaveWritten(
-  { writes, isAccepted }: EntryEffects,
+function mustHaveWritten(
+  { writes }: EntryEffects,
   stored: Pick<StoredChanges, "mayRejectWrites" | "modRevisions">,
   isAfterLastChange: boolean,
 ): boolean {
-  if (writes === undefined || (stored.mayRejectWrites && isAccepted !== true)) return false;
+  if (writes === undefined || stored.mayRejectWrites) return false;
   if (writes === "always") return true;
   return isAfterLastChange && (stored.modRevisions.get(writes.key) ?? 0) === writes.modRevision;
 }

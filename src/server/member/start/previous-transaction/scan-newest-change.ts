@@ -6,7 +6,7 @@ import { PageSet } from "../../../../storage/bolt/free-list.js";
 import type { Page } from "../../../../storage/bolt/page.js";
 import { DamagedFile } from "../../../../storage/bolt/salvage/damaged-file.js";
 import { hasOnlyRows, mainOf } from "../../../../storage/mvcc/index.js";
-import { changeOf, type StoredChange } from "./stored-changes.js";
+import { changeOf, type StoredChange } from "../keys-against-log/stored-changes.js";
 
 /** A change with its revision. */
 export interface NewestChange {

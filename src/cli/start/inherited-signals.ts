@@ -1,15 +1,18 @@
 /**
  * Finds out which signals the parent process ignores, for `ignored-signals.ts`. Node restores their default action before any code runs, but only
  * theirs. On Linux x64 that leaves a trace: the C library adds a flag to every action that it sets, and the start of a program clears all flags.
- * Elsewhere it is a guess.
+ * Bun and Deno start with the actions of their parent, which Linux shows. Elsewhere it is a guess.
  */
+import { readFileSync } from "node:fs";
 import { isatty } from "node:tty";
 import { cLibrary } from "../../base/platform/node/libc.js";
+import { IS_NODE } from "../../base/platform/node/runtime.js";
 
 /** The result, which also outlasts `restart.ts`. */
 const VARIABLE = "WALNUT_IGNORED_SIGNALS";
 
 const SIGHUP = 1;
+const SIGINT = 2;
 const SIGQUIT = 3;
 /** No parent ignores it. */
 const SIGSYS = 31;
@@ -22,8 +25,9 @@ const SA_RESTORER = 0x0400_0000;
 /** Call it before any listener for a signal is added. */
 export function noteIgnoredSignals(): void {
   if (process.platform === "win32" || VARIABLE in process.env) return;
-  // Without a trace: `nohup` leaves no stream on the terminal, and to outlive one's terminal unasked is the lesser harm.
-  process.env[VARIABLE] = maybeTracedSignals() ?? ([0, 1, 2].some((fd) => isatty(fd)) ? "" : "HUP");
+  const known = IS_NODE ? maybeTracedSignals() : maybeShownSignals();
+  // The guess: `nohup` leaves no stream on the terminal, and to outlive one's terminal unasked is the lesser harm.
+  process.env[VARIABLE] = known ?? ([0, 1, 2].some((fd) => isatty(fd)) ? "" : "HUP");
 }
 
 /** The names of the ignored signals; undefined where no trace can be read. */
@@ -40,5 +44,16 @@ function maybeTracedSignals(): string | undefined {
     return `${wasSet(SIGHUP) ? "HUP" : ""} ${wasSet(SIGQUIT) ? "INT" : ""}`;
   } catch {
     return undefined; // the native package cannot be loaded
+  }
+}
+
+/** The names of the signals that this process ignores; undefined without Linux's `/proc`. */
+function maybeShownSignals(): string | undefined {
+  try {
+    const mask = BigInt(`0x${/^SigIgn:\s*(\w+)$/m.exec(readFileSync("/proc/self/status", "latin1"))![1]}`);
+    const isIgnored = (signal: number): boolean => (mask & (1n << BigInt(signal - 1))) !== 0n;
+    return `${isIgnored(SIGHUP) ? "HUP" : ""} ${isIgnored(SIGINT) ? "INT" : ""}`;
+  } catch {
+    return undefined;
   }
 }

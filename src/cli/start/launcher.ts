@@ -10,8 +10,8 @@ import { roleOf, setFlagsOf } from "./role.js";
 
 const load = createRequire(import.meta.url);
 
+noteIgnoredSignals();
 if (IS_NODE) {
-  noteIgnoredSignals();
   restartWithFlags();
   nameProcess(process.argv[1]!);
   const role = roleOf(process.argv.slice(2));

@@ -1,11 +1,19 @@
 #!/bin/sh
-# Installs Bun and Deno from conda-forge into .cache/runtimes, for `npm run campaign -- installs --runtimes .cache/runtimes/bin`.
+# Installs Bun and Deno twice, for `npm run campaign -- installs --runtimes FOLDER`:
+#
+#   .cache/runtimes/bin           the oldest supported versions, from conda-forge
+#   .cache/newest-runtimes/bin    the newest, from their makers' npm packages for Linux x64; each run updates them
 set -eu
 cd "$(dirname "$0")/.."
 
+newest=.cache/newest-runtimes
+mkdir -p "$newest/bin"
+npm install --prefix "$newest" --ignore-scripts --no-audit --no-fund @oven/bun-linux-x64@latest @deno/linux-x64-glibc@latest
+ln -sf ../node_modules/@oven/bun-linux-x64/bin/bun ../node_modules/@deno/linux-x64-glibc/deno "$newest/bin"
+
 [ ! -x .cache/runtimes/bin/deno ] || exit 0
 if ! command -v micromamba >/dev/null; then
-  echo "micromamba is needed to install Bun and Deno: install it, or put both programs into the PATH" >&2
+  echo "micromamba is needed to install the older Bun and Deno: install it, or put both programs into the PATH" >&2
   exit 1
 fi
-micromamba create -y -q -p "$PWD/.cache/runtimes" -c conda-forge bun=1.3 deno=2
+micromamba create -y -q -p "$PWD/.cache/runtimes" -c conda-forge bun=1.3 deno=2.8

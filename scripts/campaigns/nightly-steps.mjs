@@ -104,6 +104,7 @@ export const STEPS = [
   campaign("kubernetes", ".cache/kubernetes/bin"),
   campaign("prefix-quota", ".cache/kubernetes/bin"),
   campaign("installs", "--runtimes .cache/runtimes/bin", "npm"),
+  { ...campaign("installs", "--runtimes .cache/newest-runtimes/bin bun deno"), name: "newest-runtimes" },
   withPackages(campaign("switch")),
   withCgroupV1(campaign("memory-limit")),
   withCgroupV1(campaign("memory-load")),

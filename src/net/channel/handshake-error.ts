@@ -49,7 +49,8 @@ export function maybeAlert({ message }: Error): string | undefined {
   // Deno writes `UnknownCA`.
   const ofDeno = /^received fatal alert: (\w+)/.exec(message)?.[1];
   if (ofDeno !== undefined) return ofDeno.replaceAll(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
-  return /(?:tlsv1\d*|sslv3|ssl\/tls) alert ([a-z ]+)/.exec(message)?.[1];
+  // Bun writes `TLSV1_ALERT_UNKNOWN_CA`.
+  return /(?:tlsv1\d*|sslv3|ssl\/tls) alert ([a-z ]+)/.exec(message.replaceAll("_", " ").toLowerCase())?.[1];
 }
 
 /** @param reason Go's text for the server's certificate */

@@ -19,12 +19,11 @@ import type { Clock, Timer } from "../../base/platform/clock.js";
 import type { Address } from "../../base/platform/network.js";
 import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
-import { IS_BUN } from "../../base/platform/node/runtime.js";
 import { AcceptBatch } from "./accept-batch.js";
 import type { ClientSecurity } from "./handler.js";
 import { HandshakePacer, hasGivenUp } from "./handshake-pacer.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
-import { RelayedTls } from "./relayed-tls.js";
+import { needsRelay, RelayedTls } from "./relayed-tls.js";
 import type { GrpcServer } from "./server.js";
 
 /** A port that cannot be opened, with a stable `code`. */
@@ -209,7 +208,7 @@ export class SharedPort {
   /** Undefined if the address is only lent. */
   readonly #server: net.Server | undefined;
   readonly #sockets = new Set<net.Socket>();
-  /** Only on Bun. */
+  /** Only on Bun 1.3. */
   #relayed: RelayedTls | undefined;
   /** Does not listen itself: accepted connections are passed to it. */
   readonly #secure: tls.Server | undefined;
@@ -290,7 +289,7 @@ export class SharedPort {
   #createSecure(secure: PortTls): tls.Server {
     const { tlsHandshakeMs: handshakeTimeout } = this.#limits;
     const options = (): tls.TlsOptions => ({ handshakeTimeout, ...secure.options(), ALPNProtocols: PROTOCOLS });
-    if (IS_BUN) this.#relayed = new RelayedTls(options, this.#dependencies.clock);
+    if (needsRelay()) this.#relayed = new RelayedTls(options, this.#dependencies.clock);
     const server = this.#relayed?.server ?? tls.createServer(options());
     // Failed or slow handshakes. Without a listener, Node would leave the socket open.
     server.on("tlsClientError", (error, socket) => {

@@ -1,5 +1,5 @@
 /**
- * A TLS server for Bun, whose own cannot take over a connection that another server has accepted.
+ * A TLS server for Bun 1.3, whose own cannot take over a connection that another server has accepted.
  *
  * Each connection is relayed to a TLS server that listens on loopback. Its secured socket then gets the addresses of the
  * real client, because certificates are checked against them.
@@ -10,6 +10,7 @@ import { once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";
 import type { Clock } from "../../base/platform/index.js";
+import { IS_BUN } from "../../base/platform/node/runtime.js";
 
 const LOOPBACK = "127.0.0.1";
 const ADDRESS_FIELDS = ["remoteAddress", "remotePort", "remoteFamily", "localAddress", "localPort"] as const;
@@ -18,6 +19,11 @@ const ADDRESS_FIELDS = ["remoteAddress", "remotePort", "remoteFamily", "localAdd
 interface Handshake {
   readonly client: net.Socket;
   readonly stopTimeout: () => void;
+}
+
+/** Whether this runtime needs the relay. A TLS server that can take over a connection listens for the event that brings it. */
+export function needsRelay(): boolean {
+  return IS_BUN && tls.createServer().listenerCount("connection") === 0;
 }
 
 export class RelayedTls {

@@ -5,7 +5,7 @@
  * three suites of TLS 1.3 are always enabled, as in Go.
  */
 import { getCiphers } from "node:tls";
-import { IS_BUN } from "../../base/platform/node/runtime.js";
+import { IS_BUN, IS_NODE } from "../../base/platform/node/runtime.js";
 import { invalid } from "./errors.js";
 
 const TLS13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
@@ -71,11 +71,14 @@ const REQUIRED_BY_HTTP2 = ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_E
 /**
  * Returns the `ciphers` option of Node's TLS for these suites; Go's default if there are none.
  *
- * @throws TlsError `TLS_INVALID` for a name that Go does not know, and for a suite that this version of Node does not
- * support
+ * @throws TlsError `TLS_INVALID` for a name that Go does not know, for a suite that this version of Node does not
+ * support, and for any suite on another runtime
  */
 export function cipherList(suites: readonly string[]): string {
   if (suites.length === 0) return [...TLS13, ...OFFERED, ...NO_SECURITY_LEVEL].join(":");
+  // Deno and Bun 1.3 would ignore the list, and use the suites that it excludes.
+  if (!IS_NODE)
+    throw invalid("cipher suites can be chosen only on Node: remove --cipher-suites, or run Walnut on Node");
   const available = new Set(getCiphers());
   const chosen = new Set<string>();
   for (const name of suites.filter((name) => !TLS13.includes(name))) {

@@ -7,6 +7,7 @@ import { writeReadmeExample } from "../readme-example.js";
 import type { Project } from "./project.js";
 import { checkSecureCluster } from "./secure-cluster.js";
 import type { Setup } from "./setups.js";
+import { checkTlsFlags } from "./tls-flags.js";
 
 const IS_WINDOWS = process.platform === "win32";
 const REFUSAL = /DISK_UNSUPPORTED/;
@@ -24,6 +25,18 @@ const EMBEDDING = `
     await etcd.close();
     await walnut.stop();
   }`;
+
+/** A command under `nohup` survives SIGHUP, and so does its job. */
+export async function checkHangup(project: Project, { run }: Setup): Promise<void> {
+  const etcd = await startEtcd();
+  try {
+    const job = ["lock", "a", `--endpoints=${etcd.url}`, "--", "sh", "-c", "kill -HUP $PPID $$; echo alive"];
+    const { stdout } = await project.run(["nohup", ...run, "node_modules/walnut/dist/package/walnut.cjs", ...job]);
+    assert.equal(stdout, "alive\n");
+  } finally {
+    await etcd.stop();
+  }
+}
 
 /** By title, in the order in which they run. */
 export const CHECKS: Readonly<Record<string, (project: Project, setup: Setup) => Promise<void>>> = {
@@ -70,5 +83,5 @@ export const CHECKS: Readonly<Record<string, (project: Project, setup: Setup) =>
     await project.run([...walnut, "doctor", "served"]);
   },
 
-  ...(IS_WINDOWS ? {} : { "a cluster with TLS": checkSecureCluster }),
+  ...(IS_WINDOWS ? {} : { "a cluster with TLS": checkSecureCluster, "TLS flags": checkTlsFlags }),
 };

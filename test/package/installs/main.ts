@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { NPM, pack } from "../../support/packed.js";
-import { CHECKS } from "./checks.js";
+import { checkHangup, CHECKS } from "./checks.js";
 import { Project } from "./project.js";
 import { MANAGERS, type Setup, setups } from "./setups.js";
 
@@ -49,7 +49,10 @@ async function trySetup(name: string, setup: Setup, archive: string): Promise<vo
       throw new Error(`${setup.version.join(" ")} fails: install it, or name its folder with --runtimes`);
     await project.run(setup.install);
   });
-  if (isInstalled) for (const [title, check] of Object.entries(CHECKS)) await step(title, () => check(project, setup));
+  if (!isInstalled) return;
+  for (const [title, check] of Object.entries(CHECKS)) await step(title, () => check(project, setup));
+  // `test/cli/service.compat.test.ts` has the same for Node.
+  if (setup.run[0] !== process.execPath) await step("nohup", () => checkHangup(project, setup));
 }
 
 try {

@@ -55,7 +55,7 @@ export interface SimDiskOptions {
   /** Called before each synchronous write: whether it may block the event loop now; by default when `pace` needs no wait. */
   readonly mayHoldLoop?: (bytes: number, path: string) => boolean;
   /** Called after each operation that changed something or made it durable. */
-  readonly onOperation?: (operation: DiskOperation) => void;
+  readonly onOperation?: (operation: DiskOperation, disk: SimDisk) => void;
   /** Whether to keep `journal`; true when omitted. Without it a long run uses no memory, but can only crash in its current state. */
   readonly keepsJournal?: boolean;
   /** Whether space can be allocated for files; true when omitted. */
@@ -334,6 +334,11 @@ export class SimDisk implements Disk {
     return this.#contentAt(path).bytes();
   }
 
+  /** The current bytes of the file that an operation names, also after a rename. */
+  contentOf(inode: Inode): Pick<Content, "size" | "read"> {
+    return this.#live.files.get(inode)!;
+  }
+
   /** Creates a durable file, with its folders. */
   writeAll(path: string, bytes: Uint8Array): void {
     let inode = this.#find(path);
@@ -461,7 +466,7 @@ export class SimDisk implements Disk {
     } else if (operation.kind === "damage") {
       this.#live.files.get(operation.inode)!.write(operation.bytes, operation.offset);
     }
-    this.#options.onOperation?.(operation);
+    this.#options.onOperation?.(operation, this);
   }
 
   /** The operation has finished when the caller is notified: one microtask later. */

@@ -230,6 +230,11 @@ export class StoredFile {
     return this.#content().bytes();
   }
 
+  /** Fills `into` from `offset` on; returns the number of bytes read. */
+  read(into: Uint8Array, offset: number): number {
+    return this.#content().read(into, offset);
+  }
+
   /** At most so many bytes from the beginning. Cheap also for a large file. */
   head(bytesMax: number): Uint8Array {
     const bytes = new Uint8Array(Math.min(bytesMax, this.size));

@@ -331,6 +331,17 @@ export const CANARIES: readonly Canary[] = [
       ),
     ],
   },
+  {
+    name: "sum-keeps-merged-page",
+    what: "the sum in the meta page keeps the checksum of a page that was merged into its neighbour",
+    changes: [
+      change(
+        "src/storage/bolt/bucket.js",
+        "allocator.free(id, span, checksum)",
+        "allocator.free(id, span, { value: 0 })",
+      ),
+    ],
+  },
   // ---- reads ----
   {
     name: "read-without-quorum",

@@ -309,9 +309,7 @@ export class Cluster {
 
   /** A crash never damages `db`. A start that repairs or doubts it would otherwise hide a missing sync, or a false alarm. */
   #checkNoDamageIsSeen(machine: Machine, message: string): void {
-    const reportsDamage = /^(?:the newest transaction of db is damaged|db seems to lack|db lacks some revisions)/.test(
-      message,
-    );
+    const reportsDamage = /^(?:the newest transaction of db is damaged|db lacks some revisions)/.test(message);
     if (reportsDamage && machine.damaged === undefined)
       this.#fail(new ViolationError("crash-damages-nothing", `${machine.name}: ${message}`));
   }

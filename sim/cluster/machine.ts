@@ -9,6 +9,7 @@ import { invariant } from "../../src/base/errors.js";
 import { SECTOR_BYTES } from "../../src/base/limits.js";
 import type { LogFields, Network, Platform } from "../../src/base/platform/index.js";
 import { Member, type MemberDependencies, type MemberOptions } from "../../src/server/member/index.js";
+import { compareSumAfter } from "../../src/storage/bolt/testing/walked-sum.js";
 import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { SimDisk, type SimDiskOptions } from "../disk.js";
 import type { FaultKind } from "../faults.js";
@@ -23,6 +24,7 @@ import { SimPeerTransport } from "./peer-transport.js";
 import type { NetworkMachine, SimPeerNetwork } from "./peer-network.js";
 import type { Owner, Scheduler } from "./scheduler.js";
 import type { Trace } from "./trace.js";
+import { ViolationError } from "./violation.js";
 
 /** The speed of a disk. */
 export interface DiskHabits {
@@ -421,7 +423,7 @@ export class Machine implements NetworkMachine {
       isCached: () => this.#isCached(),
       onBlockingRead: (path) => this.#onBlockingRead(path),
       mayHoldLoop: (bytes, path) => this.#mayHoldLoop(bytes, path),
-      onOperation: (operation) => this.#onOperation(operation),
+      onOperation: (operation, disk) => this.#onOperation(operation, disk),
     };
   }
 
@@ -497,12 +499,26 @@ export class Machine implements NetworkMachine {
     return syncMsMin + (syncMsMax + (this.#isSlowBesideLog(path) ? BESIDE_LOG_SYNC_MS_MORE : 0) - syncMsMin) * part;
   }
 
-  #onOperation(operation: DiskOperation): void {
+  #onOperation(operation: DiskOperation, disk: SimDisk): void {
     const { trace } = this.#environment;
     trace.text(operation.kind);
     if (operation.kind === "write") trace.number(operation.offset + operation.bytes.length / 2 ** 20);
     else trace.number(operation.inode);
+    this.#checkSum(operation, disk);
     this.#events.onDiskOperation(this, operation);
+  }
+
+  /** A mistake in the sum of `db` would make an intact file look damaged for ever, so each commit to any file is compared with a walk. */
+  #checkSum(operation: DiskOperation, disk: SimDisk): void {
+    const { counts, scheduler } = this.#environment;
+    const comparison = compareSumAfter(operation, disk);
+    if (comparison === undefined) return;
+    counts.add(`sums of commits: ${comparison.kind}`);
+    if (comparison.kind !== "wrong") return;
+    // An event ends the run. Thrown here, it would reach the member as an error of its disk.
+    scheduler.after(0, undefined, () => {
+      throw new ViolationError("page-sum", `${this.name}, ${operation.path}: ${comparison.why}`);
+    });
   }
 
   #chance(oneIn: number): boolean {

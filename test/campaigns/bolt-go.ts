@@ -14,9 +14,14 @@ if (go.kind === "missing") {
 }
 let operations = 0;
 let keys = 0;
+let sums = 0;
+let takeovers = 0;
 for (let seed = 1; seed <= files; seed++) {
   const counts = await runDifferential(go.tool, seed, rounds);
   operations += counts.operations;
   keys += counts.keysCompared;
+  sums += counts.sumsCompared;
+  takeovers += counts.takeovers;
 }
 console.log(`${files} files, ${files * rounds} turns, ${operations} operations, ${keys} keys compared, no difference`);
+console.log(`${sums} commits of Walnut had the sum of their pages; ${takeovers} of its turns followed one of bbolt`);

@@ -1,6 +1,8 @@
 /** Damage that is aimed: it is certain to matter, unlike that of `Machine.rot`. */
-import { sealPage } from "../../../src/storage/bolt/format.js";
+import { decodeMeta, encodeMeta, sealPage } from "../../../src/storage/bolt/format.js";
+import { walkSum } from "../../../src/storage/bolt/testing/walked-sum.js";
 import { layoutOf } from "../../../src/storage/data-directory/index.js";
+import type { StoredFile } from "../../file.js";
 import type { Host } from "./host.js";
 
 const PAGE_BYTES = 4096;
@@ -18,21 +20,40 @@ function textOf({ machine: { disk } }: Host, path: string): string {
   return Buffer.from(disk.file(path).head(USED_BYTES_MAX)).toString("latin1");
 }
 
-/** Changes a value in `db`, as a bit that flips in memory does: the pages stay valid. @returns false if it has none yet */
+/** Changes a value in `db`, as a bit that flips in memory does: the pages and their sum stay valid. @returns false if it has none yet */
 export function changeValue(host: Host): boolean {
   const text = textOf(host, databaseOf(host));
   const [value] = VALUE.exec(text) ?? [];
   if (value === undefined) return false;
   const file = host.machine.disk.file(databaseOf(host));
   const bytes = file.head(USED_BYTES_MAX);
-  for (let at = text.indexOf(value); at >= 0; at = text.indexOf(value, at + 1)) {
-    const id = Math.floor(at / PAGE_BYTES);
-    const page = bytes.slice(id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
-    page[(at % PAGE_BYTES) + 2] = "K".charCodeAt(0);
-    sealPage(page, id);
+  keepingSums(file, () => {
+    for (let at = text.indexOf(value); at >= 0; at = text.indexOf(value, at + 1)) {
+      const id = Math.floor(at / PAGE_BYTES);
+      const page = bytes.slice(id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
+      page[(at % PAGE_BYTES) + 2] = "K".charCodeAt(0);
+      sealPage(page, id);
+      file.put(id * PAGE_BYTES, page);
+    }
+  });
+  return true;
+}
+
+/** Runs `change`, and then corrects each sum that was right before. */
+function keepingSums(file: StoredFile, change: () => void): void {
+  const metas = [0, 1].flatMap((id) => {
+    const decoded = decodeMeta(file.head(2 * PAGE_BYTES).subarray(id * PAGE_BYTES));
+    if (decoded.kind !== "meta") return [];
+    const { meta } = decoded;
+    const { treeSum } = meta;
+    return treeSum !== undefined && walkSum(file, meta) === treeSum.value ? [{ id, meta, treeSum }] : [];
+  });
+  change();
+  for (const { id, meta, treeSum } of metas) {
+    const page = new Uint8Array(PAGE_BYTES);
+    encodeMeta(page, id, { ...meta, treeSum: { ...treeSum, value: walkSum(file, meta)! } });
     file.put(id * PAGE_BYTES, page);
   }
-  return true;
 }
 
 export const hasChangedValue = (host: Host): boolean => CHANGED.test(textOf(host, databaseOf(host)));

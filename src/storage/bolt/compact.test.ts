@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { SimClock, SimDisk } from "../../../sim/index.js";
+import { SimClock, type SimDisk } from "../../../sim/index.js";
 import { silentLog } from "../../base/platform/log.js";
 import { compactBolt, openBolt, type BoltDatabase, type BoltDependencies } from "./index.js";
 import type { TreePage } from "./page.js";
 import { assertSame, bytesOf, ModelBucket } from "./testing/model-bucket.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { work } from "./testing/random-work.js";
+import { sumCheckingDisk } from "./testing/walked-sum.js";
 
 const COPY = "/data/copy";
 const NAME = bytesOf("key");
@@ -18,7 +19,7 @@ interface Source {
 
 /** Small pages and no cache, so that trees are deep and leaves are lent. */
 async function openSource(t: TestContext): Promise<Source> {
-  const d = { disk: new SimDisk(), clock: new SimClock(), log: silentLog };
+  const d = { disk: sumCheckingDisk(), clock: new SimClock(), log: silentLog };
   await d.disk.makeFolder("/data");
   const db = await openBolt(d, "/data/db", { pageSize: 1024, cacheBytes: 0 });
   t.after(() => db.close());

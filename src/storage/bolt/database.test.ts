@@ -2,19 +2,20 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { settle, SimClock, SimDisk } from "../../../sim/index.js";
+import { settle, SimClock, type SimDisk } from "../../../sim/index.js";
 import { KeyPositionCache } from "./key-position-cache.js";
 import { silentLog } from "../../base/platform/log.js";
 import { checkBolt, compactBolt, openBolt, type BoltDatabase, type BoltOptions, type Bucket } from "./index.js";
 import { Node } from "./node.js";
 import { work } from "./testing/random-work.js";
 import { assertSame, bytesOf, ModelBucket } from "./testing/model-bucket.js";
+import { sumCheckingDisk } from "./testing/walked-sum.js";
 
 const PATH = "/data/db";
 
 /** A disk with a database on it; at the end of the test it must be consistent and all files closed. */
 class Fixture {
-  readonly disk = new SimDisk();
+  readonly disk = sumCheckingDisk();
   readonly clock = new SimClock();
   db!: BoltDatabase;
 
@@ -511,7 +512,7 @@ test("the file grows like bbolt's", async (t) => {
 });
 
 test("an invalid or incomplete file is rejected with an error code", async () => {
-  const disk = new SimDisk();
+  const disk = sumCheckingDisk();
   const dependencies = { disk, clock: new SimClock(), log: silentLog };
   const refused = async (bytes: Uint8Array, code: string): Promise<void> => {
     disk.writeAll(PATH, bytes);
@@ -567,7 +568,7 @@ test("when the newest meta page is torn, the previous state is used and reported
 test("unsynced writes of a killed process are made durable before they are used", async () => {
   let syncsLeft = Number.POSITIVE_INFINITY;
   const stuck = (): Promise<void> => new Promise(() => undefined);
-  const disk = new SimDisk({ pace: (kind) => (kind === "datasync" && --syncsLeft < 0 ? stuck() : undefined) });
+  const disk = sumCheckingDisk({ pace: (kind) => (kind === "datasync" && --syncsLeft < 0 ? stuck() : undefined) });
   const clock = new SimClock();
   const db = await openBolt({ disk, clock, log: silentLog }, PATH);
   const first = db.beginWrite();
@@ -587,7 +588,7 @@ test("unsynced writes of a killed process are made durable before they are used"
 test("a meta page whose sync failed is made durable when the file is opened with it", async () => {
   let seen = 0;
   for (let seed = 0; seed < 40; seed++) {
-    const disk = new SimDisk({ seed });
+    const disk = sumCheckingDisk({ seed });
     const clock = new SimClock();
     const db = await openBolt({ disk, clock, log: silentLog }, PATH);
     const put = (value: string): Promise<void> => {

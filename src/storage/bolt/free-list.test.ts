@@ -1,16 +1,17 @@
 /** The free list of databases that write it with each commit, with some commits, or never. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
+import { recordingLog, SimClock } from "../../../sim/index.js";
 import { silentLog } from "../../base/platform/log.js";
 import { boltStats, checkBolt, openBolt, type BoltDatabase, type BoltOptions, type CommitOptions } from "./index.js";
 import { bytesOf } from "./testing/model-bucket.js";
+import { sumCheckingDisk } from "./testing/walked-sum.js";
 
 const PATH = "/data/db";
 const PAGE_BYTES = 1024;
 
 class Fixture {
-  readonly disk = new SimDisk();
+  readonly disk = sumCheckingDisk();
   readonly dependencies = { disk: this.disk, clock: new SimClock(), log: silentLog };
 
   open(options: BoltOptions = {}): Promise<BoltDatabase> {

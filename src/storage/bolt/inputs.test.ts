@@ -1,15 +1,16 @@
 /** Whatever a commit has acknowledged, the next `openBolt` returns. Anything else is rejected, and leaves no trace. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimClock, SimDisk } from "../../../sim/index.js";
+import { SimClock } from "../../../sim/index.js";
 import { silentLog } from "../../base/platform/log.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { openBolt } from "./index.js";
+import { sumCheckingDisk } from "./testing/walked-sum.js";
 
 const [PATH, NAME] = ["/data/db", Buffer.from("bucket")];
 const WRONG = ["a", "text", "", 1.5, -1, null, ["a"], Uint16Array.of(300), new ArrayBuffer(1), {}] as never[];
 
-const machine = () => ({ disk: new SimDisk(), clock: new SimClock(), log: silentLog });
+const machine = () => ({ disk: sumCheckingDisk(), clock: new SimClock(), log: silentLog });
 
 test("random calls, valid or not, are kept or rejected", async () => {
   const [random, dependencies, model] = [new SeededRandom(1), machine(), new Map<number, string>()];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { settle, SimClock, SimDisk } from "../../../sim/index.js";
+import { settle, SimClock, type SimDisk } from "../../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import { openBolt } from "../bolt/index.js";
 import { CommitPlan } from "../bolt/commit-plan.js";
@@ -10,13 +10,14 @@ import { Backend, type BackendOptions } from "./backend.js";
 import type { BackendError } from "./errors.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { MemoryBolt } from "./testing/memory-bolt.js";
+import { sumCheckingDisk } from "../bolt/testing/walked-sum.js";
 
 const SMALL_PAGES = makeBoltEngine({ pageSize: 1024, initialMapBytes: 0 });
 
 class BackendFixture {
   readonly clock = new SimClock();
   readonly engine = new MemoryBolt();
-  disk = new SimDisk();
+  disk = sumCheckingDisk();
   readonly path = "/data/db";
   failures: BackendError[] = [];
   backend!: Backend;
@@ -65,13 +66,13 @@ class BackendFixture {
 
 /** Each operation of this disk takes one or two turns of the event loop. */
 function slowDisk(): SimDisk {
-  return new SimDisk({ pace: () => settle().then(settle) });
+  return sumCheckingDisk({ pace: () => settle().then(settle) });
 }
 
 async function backendFixture(
   t: TestContext,
   options: Partial<BackendOptions> = {},
-  disk = new SimDisk(),
+  disk = sumCheckingDisk(),
 ): Promise<BackendFixture> {
   const fixture = new BackendFixture();
   fixture.disk = disk;
@@ -418,7 +419,7 @@ function sorted(pairs: ReadonlyMap<string, string>): Map<string, string> {
 }
 
 test("the list of free pages is written when the backend is closed, not with each commit", async () => {
-  const d = { disk: new SimDisk(), clock: new SimClock(), log: silentLog };
+  const d = { disk: sumCheckingDisk(), clock: new SimClock(), log: silentLog };
   const listed = async (): Promise<boolean> => {
     const database = await openBolt(d, "/data/db", { readOnly: true });
     const { freeList } = database.beginRead().state.meta;

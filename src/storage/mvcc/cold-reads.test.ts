@@ -1,7 +1,6 @@
 /** Reads of pages that are in no cache. `sim/cluster/slow-reads.test.ts` has those of each call. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk } from "../../../sim/index.js";
 import type { Clock, Disk } from "../../base/platform/index.js";
 import { checkBolt } from "../bolt/index.js";
 import { whenRead } from "../bolt/page-miss.js";
@@ -11,6 +10,7 @@ import { applyRangeInSlices } from "./requests.js";
 import { revisionBytes } from "./revision.js";
 import { ALL, one, showKeyValue, storeFixture } from "./testing/fixture.js";
 import { rangeRequest } from "./testing/requests.js";
+import { sumCheckingDisk } from "../bolt/testing/walked-sum.js";
 
 const KEYS = 600;
 
@@ -44,7 +44,7 @@ function slowEngine(reads: { blocking: number; beforeAsync: () => Promise<void> 
 
 test("a deep tree is compacted, committed and restored without a synchronous read", async (t) => {
   let blocking = 0;
-  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const disk = sumCheckingDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
   const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0, pageSize: 1_024 }) });
   for (let number = 0; number < 6_000; number++)
     fixture.put(number % 1_500 < 30 ? `key-${number}` : "garbage", "x".repeat(300));
@@ -68,7 +68,7 @@ test("a deep tree is compacted, committed and restored without a synchronous rea
 
 test("a commit has the neighbours of branches that prepared deletions have emptied", async (t) => {
   let blocking = 0;
-  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const disk = sumCheckingDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
   const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0, pageSize: 1_024 }) });
   const keys = Array.from({ length: 600 }, (_, number) => revisionBytes(number, 0));
   for (const key of keys) fixture.backend.put("lease", key, new Uint8Array(200));
@@ -85,7 +85,7 @@ test("a commit has the neighbours of branches that prepared deletions have empti
 
 test("work that needs more pages than can be kept ends with synchronous reads", async (t) => {
   let blocking = 0;
-  const disk = new SimDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
+  const disk = sumCheckingDisk({ isCached: () => false, onBlockingRead: () => blocking++ });
   const fixture = await storeFixture(t, { disk, engine: makeBoltEngine({ cacheBytes: 0 }) });
   const keys = Array.from({ length: 16 }, (_, number) => `key-${number}`);
   for (const key of keys) fixture.put(key, "x".repeat(400_000));

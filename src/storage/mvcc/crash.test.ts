@@ -6,11 +6,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { CRASH_MODES, settle, SimDisk, type CrashMode } from "../../../sim/index.js";
+import { CRASH_MODES, settle, type SimDisk, type CrashMode } from "../../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { ALL, StoreFixture } from "./testing/fixture.js";
 import { History } from "./testing/history.js";
+import { sumCheckingDisk } from "../bolt/testing/walked-sum.js";
 
 const INDEX = bytesFromLatin1("index");
 /** Distance between the journal positions at which power fails: 1 tests all of them. */
@@ -31,7 +32,7 @@ class CrashScenario {
   /** Each operation of the disk takes a turn of the event loop, so that entries are applied while files are written. */
   readonly s = new StoreFixture({
     engine: engine(),
-    disk: new SimDisk({ pace: settle }),
+    disk: sumCheckingDisk({ pace: settle }),
     store: { compactionBatchMax: 7 },
     backend: { batchWritesMax: 40 },
   });

@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { SimDisk } from "../../../sim/index.js";
 import { boltEngine } from "./bolt-engine.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { ALL, storeFixture, type StoreFixture } from "./testing/fixture.js";
+import { sumCheckingDisk } from "../bolt/testing/walked-sum.js";
 
 /** The responses of real etcd for its own `db`; see make-golden.mjs. */
 interface Facts {
@@ -27,7 +27,7 @@ function describePair(kv: KeyValue): string {
 }
 
 function goldenFixture(t: TestContext): Promise<StoreFixture> {
-  const disk = new SimDisk();
+  const disk = sumCheckingDisk();
   disk.writeAll("/data/db", gunzipSync(readFileSync(join(folder, "etcd.db.gz"))));
   const exists = { has: () => true, hasAttachedKeys: false, attach: () => true, detach: () => undefined };
   return storeFixture(t, { disk, engine: boltEngine, store: { leases: exists } });

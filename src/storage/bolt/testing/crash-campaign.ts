@@ -3,15 +3,16 @@
  * used.
  *
  * Each time the file must open, the check of the whole file must find no problem, and the state must be exactly one that was
- * committed: the last one acknowledged before the failure, or a later one in progress.
+ * committed: the last one acknowledged before the failure, or a later one in progress. The sum of each commit is compared with a walk.
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
-import { CRASH_MODES, SimClock, SimDisk } from "../../../../sim/index.js";
+import { CRASH_MODES, SimClock, type SimDisk } from "../../../../sim/index.js";
 import { silentLog } from "../../../base/platform/log.js";
 import { openBolt, type BoltDatabase, type CommitOptions, type WriteTransaction } from "../index.js";
 import { work } from "./random-work.js";
 import { assertSame, ModelBucket } from "./model-bucket.js";
+import { sumCheckingDisk } from "./walked-sum.js";
 
 const PATH = "/data/db";
 const PAGE_BYTES = 1024;
@@ -75,7 +76,7 @@ export async function runCrashes(
 
 /** Creates the file, commits one to three transactions at a time, keeps readers open, rolls back, closes and reopens. */
 async function record(seed: number, commits: number, syncFreeList: boolean): Promise<Recording> {
-  const disk = new SimDisk();
+  const disk = sumCheckingDisk();
   const recording: Recording = {
     disk,
     states: new Map([[1, new ModelBucket()]]),

@@ -9,7 +9,7 @@
  * element may be undetected, because the file has no second copy of them. They are counted.
  */
 import assert from "node:assert/strict";
-import { SimClock, SimDisk } from "../../../../sim/index.js";
+import { SimClock } from "../../../../sim/index.js";
 import { silentLog } from "../../../base/platform/log.js";
 import { BytesDisk } from "../../../base/platform/testing/bytes-disk.js";
 import { BoltError, openBolt, type BoltDatabase, type Bucket } from "../index.js";
@@ -26,6 +26,7 @@ import {
 import { readUint32LE } from "../../../base/bytes.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { bytesOf } from "./model-bucket.js";
+import { sumCheckingDisk } from "./walked-sum.js";
 
 const PATH = "/data/db";
 const PAGE_BYTES = 4096;
@@ -176,7 +177,7 @@ async function readAll(bytes: Uint8Array): Promise<Item[]> {
 
 /** About 1 MB: revisions like etcd's, a small bucket, nested ones, long values, free pages. */
 async function build(seed: number, syncFreeList: boolean): Promise<Uint8Array> {
-  const disk = new SimDisk();
+  const disk = sumCheckingDisk();
   const db = await openBolt({ disk, clock: new SimClock(), log: silentLog }, PATH, {
     pageSize: PAGE_BYTES,
     syncFreeList,

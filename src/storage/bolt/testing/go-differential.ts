@@ -1,13 +1,14 @@
 /** Applies random operations to one file, with Walnut and bbolt in turn; each must read what the other wrote. */
 import assert from "node:assert/strict";
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeClock, NodeDisk } from "../../../base/platform/node/index.js";
 import { silentLog } from "../../../base/platform/log.js";
-import { checkBolt, compactBolt, openBolt, type Bucket, type WriteTransaction } from "../index.js";
+import { checkBolt, compactBolt, openBolt, type BoltDatabase, type Bucket, type WriteTransaction } from "../index.js";
 import { dumpLinesOf } from "./dump-lines.js";
 import type { GoTool } from "./go-bolt.js";
+import { compareSum, readableOf } from "./walked-sum.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 
 const dependencies = { disk: new NodeDisk(), clock: new NodeClock(), log: silentLog };
@@ -18,6 +19,10 @@ export interface DifferentialCounts {
   rounds: number;
   operations: number;
   keysCompared: number;
+  /** Commits of Walnut, each of which had the sum of its pages. */
+  sumsCompared: number;
+  /** Rounds of Walnut that followed one of bbolt. */
+  takeovers: number;
 }
 
 /**
@@ -31,11 +36,12 @@ export async function runDifferential(tool: GoTool, seed: number, rounds: number
   const folder = mkdtempSync(join(tmpdir(), "walnut-bolt-"));
   const file = join(folder, "db");
   const chance = new SeededRandom(seed);
-  const counts: DifferentialCounts = { rounds: 0, operations: 0, keysCompared: 0 };
+  const counts: DifferentialCounts = { rounds: 0, operations: 0, keysCompared: 0, sumsCompared: 0, takeovers: 0 };
   const known = new Set<string>();
   const pageSize = chance.pick([1024, 4096]);
   const keys = chance.pick([40, 2000, 50_000]);
   let lost: number[] = [];
+  let hasBboltWritten = false;
   try {
     for (let round = 0; round < rounds; round++) {
       const lines = randomLines(chance, known, keys, chance.pick([5, 200, 3000]));
@@ -46,7 +52,11 @@ export async function runDifferential(tool: GoTool, seed: number, rounds: number
         if (chance.below(5) === 0) environment["NOFREELIST"] = "1";
         if (chance.below(3) === 0) environment["FREEMAP"] = "1";
         tool.apply(file, lines, environment);
-      } else await applyLines(file, lines, pageSize);
+      } else {
+        counts.sumsCompared += await applyLines(file, lines, pageSize);
+        if (hasBboltWritten) counts.takeovers++;
+      }
+      hasBboltWritten = bboltWrites;
       const theirs = tool.dump(file);
       const ours = await dumpLines(file);
       assert.deepEqual(ours, theirs, `seed ${seed} round ${round}`);
@@ -102,14 +112,18 @@ function randomLines(chance: SeededRandom, known: Set<string>, keys: number, cou
   return lines;
 }
 
-async function applyLines(file: string, lines: readonly string[], pageSize: number): Promise<void> {
-  const db = await openBolt(dependencies, file, { pageSize });
+/** Returns the number of commits. */
+async function applyLines(file: string, lines: readonly string[], pageSize: number): Promise<number> {
+  const db = await openBolt(dependencies, file, { pageSize, pageSum: "check" });
+  let commits = 0;
   try {
     let transaction = db.beginWrite();
     for (const line of lines) {
       const [verb, where, key, value, fill] = line.split(" ");
       if (verb === "commit") {
         await transaction.commit();
+        assertSum(file, db);
+        commits++;
         transaction = db.beginWrite();
       } else if (verb === "rmb") {
         const parent = where === "." ? transaction : bucketAt(transaction, where!);
@@ -127,6 +141,13 @@ async function applyLines(file: string, lines: readonly string[], pageSize: numb
   } finally {
     await db.close();
   }
+  return commits;
+}
+
+function assertSum(file: string, db: BoltDatabase): void {
+  const read = db.beginRead();
+  assert.deepEqual(compareSum(readableOf(readFileSync(file)), read.state.meta), { kind: "right" });
+  read.end();
 }
 
 async function defragment(file: string): Promise<void> {

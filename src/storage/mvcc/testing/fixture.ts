@@ -1,7 +1,7 @@
 /** A store on a database in memory, with short methods for tests. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { settle, SimClock, SimDisk } from "../../../../sim/index.js";
+import { settle, SimClock, type SimDisk } from "../../../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
 import { silentLog } from "../../../base/platform/index.js";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
@@ -10,6 +10,7 @@ import type { BoltEngine } from "../bolt-interface.js";
 import type { KeySpan } from "../key-index.js";
 import { Store, type StoreOptions } from "../store.js";
 import { MemoryBolt } from "./memory-bolt.js";
+import { sumCheckingDisk } from "../../bolt/testing/walked-sum.js";
 
 export const ALL: KeySpan = { key: "", end: "" };
 
@@ -35,7 +36,7 @@ export class StoreFixture {
 
   constructor(options: FixtureOptions) {
     this.#options = options;
-    this.disk = options.disk ?? new SimDisk();
+    this.disk = options.disk ?? sumCheckingDisk();
     this.engine = options.engine ?? new MemoryBolt();
   }
 

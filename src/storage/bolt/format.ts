@@ -116,9 +116,9 @@ export function sealPage(bytes: Uint8Array, id: number): void {
   writeUint32LE(bytes, at + 4, crc32c(0, bytes.subarray(0, at + 4)));
 }
 
-/** Whether a page has a seal, whole or not. `bytes` may be only the end of the page. */
-export function hasSealMark(bytes: Uint8Array, id: number): boolean {
-  return readUint32LE(bytes, bytes.length - SEAL_BYTES) === sealMark(id);
+/** Whether a page has a seal, whole or not. @param end where the page ends in `bytes`, which need not have its beginning */
+export function hasSealMark(bytes: Uint8Array, id: number, end = bytes.length): boolean {
+  return readUint32LE(bytes, end - SEAL_BYTES) === sealMark(id);
 }
 
 /** Whether a page has a seal, and whether its bytes are unchanged. */

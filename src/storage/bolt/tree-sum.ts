@@ -23,8 +23,8 @@ export interface PageChecksum {
 export const NO_CHECKSUM: Readonly<PageChecksum> = { value: 0 };
 
 /** The checksum in a page's seal, as a signed integer. A page from bbolt has no seal, and counts with the CRC of its bytes. */
-export function checksumOf(bytes: Uint8Array, id: number): number {
-  return (hasSealMark(bytes, id) ? readUint32LE(bytes, bytes.length - 4) : crc32c(0, bytes)) | 0;
+export function checksumOf(bytes: Uint8Array, id: number, start = 0, end = bytes.length): number {
+  return (hasSealMark(bytes, id, end) ? readUint32LE(bytes, end - 4) : crc32c(0, bytes.subarray(start, end))) | 0;
 }
 
 /** @param checksums of pages that have all been encoded */

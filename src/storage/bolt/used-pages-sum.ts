@@ -14,7 +14,7 @@ import { checksumOf } from "./tree-sum.js";
 import { readSoon } from "./whole-page.js";
 
 /** Small enough for the processor's cache. */
-const WINDOW_BYTES = 256 * 1024;
+const WINDOW_BYTES = 128 * 1024;
 /** After a page with this many overflow pages, the next one is likely to be as large, so that a window would mostly read values. */
 const LARGE_SPAN = 8;
 /** A page without a seal is read whole. If it claims to be larger, its header is more likely damaged, which is for the walk to tell. */
@@ -22,48 +22,93 @@ const UNSEALED_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Undefined if a header is impossible, or the file ends early. @throws DiskError */
 export async function sumUsedPages(
-  { file, clock, meta }: CheckSource,
+  source: CheckSource,
   freeList: FreeList,
   freeListSpan: number,
 ): Promise<number | undefined> {
-  const { pageSize, highWater } = meta;
-  const buffer = new Uint8Array(WINDOW_BYTES);
-  let window = { low: 0, high: 0 };
+  const { clock, meta } = source;
+  const scan = new Scan(source, freeList, freeListSpan);
   let sliceBegan = clock.now();
-
-  const read = async (into: Uint8Array, id: number): Promise<boolean> => {
-    if (clock.now() - sliceBegan >= SLICE_MS_MAX / 2) {
-      await clock.yield();
-      sliceBegan = clock.now();
-    }
-    return (await readSoon(file, into, id * pageSize)) === into.length;
-  };
-  const moveWindow = (low: number, lastSpan: number): Promise<boolean> => {
-    const pages = lastSpan > LARGE_SPAN ? 2 : WINDOW_BYTES / pageSize;
-    window = { low, high: Math.min(highWater, low + pages) };
-    return read(buffer.subarray(0, (window.high - low) * pageSize), low);
-  };
-  const inWindow = (low: number, high: number): Uint8Array =>
-    buffer.subarray((low - window.low) * pageSize, (high - window.low) * pageSize);
-
-  let sum = 0;
-  for (let id = 2, span = 1; id < highWater; id += span) {
-    if (id === meta.freeList || freeList.isFree(id)) {
-      span = id === meta.freeList ? freeListSpan : 1;
-      continue;
-    }
-    if (id >= window.high && !(await moveWindow(id, span))) return undefined;
-    span = 1 + readUint32LE(buffer, (id - window.low) * pageSize + OVERFLOW_AT);
-    const end = id + span;
-    if (end > highWater) return undefined;
-    if (end > window.high && !(await moveWindow(end - 1, span))) return undefined;
-    let bytes = inWindow(Math.max(id, window.low), end);
-    if (id < window.low && !hasSealMark(bytes, id)) {
-      if (span * pageSize > UNSEALED_BYTES_MAX) return undefined;
-      bytes = new Uint8Array(span * pageSize);
-      if (!(await read(bytes, id))) return undefined;
-    }
-    sum = (sum + checksumOf(bytes, id)) | 0;
+  while (scan.next < meta.highWater) {
+    const stoppedAt = scan.addWindow();
+    if (stoppedAt !== "end" && !(await scan.readOn(stoppedAt))) return undefined;
+    if (clock.now() - sliceBegan < SLICE_MS_MAX / 2) continue;
+    await clock.yield();
+    sliceBegan = clock.now();
   }
-  return sum;
+  return scan.sum;
+}
+
+class Scan {
+  /** The first page that is not in the sum yet. */
+  next = 2;
+  sum = 0;
+  readonly #source: CheckSource;
+  readonly #freeList: FreeList;
+  readonly #freeListSpan: number;
+  /** Has the pages `[low, high)`. */
+  readonly #window = new Uint8Array(WINDOW_BYTES);
+  #low = 0;
+  #high = 0;
+  /** Of the page whose header was read last. */
+  #span = 1;
+
+  constructor(source: CheckSource, freeList: FreeList, freeListSpan: number) {
+    this.#source = source;
+    this.#freeList = freeList;
+    this.#freeListSpan = freeListSpan;
+  }
+
+  /** Adds the pages that are whole in the window, and returns what it lacks of the next one. It allocates nothing for a sealed page. */
+  addWindow(): "header" | "seal" | "end" {
+    const { pageSize, highWater, freeList } = this.#source.meta;
+    const window = this.#window;
+    while (this.next < highWater) {
+      const id = this.next;
+      if (id === freeList || this.#freeList.isFree(id)) {
+        this.next += id === freeList ? this.#freeListSpan : 1;
+        continue;
+      }
+      if (id >= this.#high) return "header";
+      const start = (id - this.#low) * pageSize;
+      this.#span = 1 + readUint32LE(window, start + OVERFLOW_AT);
+      if (id + this.#span > this.#high) return "seal";
+      this.#add(checksumOf(window, id, start, start + this.#span * pageSize));
+    }
+    return "end";
+  }
+
+  /** Moves the window to what the next page lacks. False if the file does not have it. */
+  async readOn(lacks: "header" | "seal"): Promise<boolean> {
+    const { pageSize, highWater } = this.#source.meta;
+    const id = this.next;
+    if (lacks === "header") return this.#moveWindow(id);
+    if (id + this.#span > highWater || !(await this.#moveWindow(id + this.#span - 1))) return false;
+    if (hasSealMark(this.#window, id, pageSize)) {
+      this.#add(checksumOf(this.#window, id, 0, pageSize));
+      return true;
+    }
+    if (this.#span * pageSize > UNSEALED_BYTES_MAX) return false;
+    const whole = new Uint8Array(this.#span * pageSize);
+    if (!(await this.#read(whole, id))) return false;
+    this.#add(checksumOf(whole, id));
+    return true;
+  }
+
+  #add(checksum: number): void {
+    this.sum = (this.sum + checksum) | 0;
+    this.next += this.#span;
+  }
+
+  #moveWindow(low: number): Promise<boolean> {
+    const { pageSize, highWater } = this.#source.meta;
+    this.#low = low;
+    this.#high = Math.min(highWater, low + (this.#span > LARGE_SPAN ? 2 : WINDOW_BYTES / pageSize));
+    return this.#read(this.#window.subarray(0, (this.#high - low) * pageSize), low);
+  }
+
+  async #read(into: Uint8Array, id: number): Promise<boolean> {
+    const { file, meta } = this.#source;
+    return (await readSoon(file, into, id * meta.pageSize)) === into.length;
+  }
 }

@@ -1,9 +1,9 @@
-/** `GET /walnut/host`: the member's free disk space and its own peer URLs, for clients that may read the member list. */
+/** `GET /walnut/host`: the member's free disk space, its own peer URLs and the peers that it rejects, for clients that may read the member list. */
 import { describeError } from "../base/errors.js";
-import { HOST_PATH, type HostPage, type PartSpace } from "../base/host-page.js";
+import { HOST_PATH, type HostPage, type PartSpace, type RejectedPeer } from "../base/host-page.js";
 import type { Disk } from "../base/platform/index.js";
 import { plainAnswer } from "../net/grpc/index.js";
-import { isUser, onlyGet, type PageHandler } from "../server/api/index.js";
+import { isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { MemberOptions, MemberServices } from "../server/member/index.js";
 import { layoutOf } from "../storage/data-directory/index.js";
 
@@ -15,14 +15,18 @@ export function hostEndpoint(
   disk: Disk,
   options: MemberOptions,
   peerUrls: readonly string[],
+  rejectedPeers: () => readonly RejectedPeer[],
 ): [path: string, PageHandler] {
   // Requests share a measurement, so that a disk that hangs does not take one thread after the other.
   let measuring: Promise<PartSpace[]> | undefined;
   const handler = onlyGet(async (request, isStranger: boolean) => {
     if (!(await isUser(access, request, isStranger))) return plainAnswer(401, "this page needs a user");
+    // The member list does not have the callers' addresses.
+    const isRoot = (await refusalUnlessRoot(access, request, isStranger)) === undefined;
+    const rejected = rejectedPeers().map((peer) => (isRoot ? peer : { clusterId: peer.clusterId }));
     measuring ??= measureSpace(disk, options).finally(() => (measuring = undefined));
     try {
-      const page: HostPage = { peerUrls, space: await measuring };
+      const page: HostPage = { peerUrls, space: await measuring, rejectedPeers: rejected };
       return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
     } catch (error) {
       return plainAnswer(500, `the free space cannot be read: ${describeError(error)}`);

@@ -275,6 +275,7 @@ export class MemberResources {
           this.#memberDisk,
           options,
           this.peerUrls.length === 0 ? [] : options.initialAdvertisePeerUrls,
+          () => this.peers?.rejectedPeers() ?? [],
         ),
         ...(this.events === undefined ? [] : [this.events.endpoint(member)]),
         ...(this.#options.enablePprof === true ? profileEndpoints() : []),

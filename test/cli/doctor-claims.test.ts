@@ -4,8 +4,9 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";
+import type { ClusterReport, Finding } from "../../src/tools/doctor/cluster/index.js";
 import { walnut } from "../support/binaries.js";
+import { Cluster } from "../support/cluster.js";
 import { inShell } from "../support/check-switch.js";
 import { PATIENTLY, SecureSite } from "../support/secure-site.js";
 import { TestServers } from "../support/servers.js";
@@ -30,6 +31,38 @@ test("the only member, restored without flags, gets its peer URL with the printe
   assert.equal((await inShell(steps[0]!.commands[0]!)).code, 0);
   const { verdict, checks } = await examine();
   assert.deepEqual([verdict, checks.flatMap(({ notCovered }) => notCovered)], ["healthy", []]);
+});
+
+test("a member that was restored alone names its former peers, to root only, and the step shows the split", async (t) => {
+  const servers = TestServers.for(t);
+  const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], { peerTls: false });
+  const leader = await cluster.leader();
+  const [alone] = cluster.others(leader);
+  const [file, endpoints] = [join(servers.folder, "s.db"), `--endpoints=http://${alone!.address}`];
+  const examine = async (command: string): Promise<ClusterReport> =>
+    JSON.parse(
+      (await inShell(`${command} --json --skip=disks,incidents --command-timeout=30s`)).stdout,
+    ) as ClusterReport;
+  const rejection = async (flags = ""): Promise<Finding | undefined> =>
+    (await examine(`walnut doctor ${endpoints} ${flags}`)).findings.find(({ code }) => code === "peers-rejected");
+  assert.equal(await rejection(), undefined);
+  await inShell(`walnut snapshot save ${file} ${endpoints}`);
+  await alone!.kill();
+  rmSync(alone!.memberConfig.dataDir, { recursive: true });
+  await inShell(`walnut snapshot restore ${file} --data-dir ${alone!.memberConfig.dataDir}`);
+  await servers.start(walnut(), alone!.memberConfig);
+
+  await until(async () => (await rejection()) !== undefined, "the warning");
+  const { summary, steps } = (await rejection())!;
+  assert.match(summary, /127\.0\.0\.1 \(peer URL http:\/\/127\.0\.0\.1:\d+\) has the cluster ID [\da-f]+/);
+  const command = steps[0]!.template!.at(-1)!.replace("OTHERS", `http://${leader.address}`);
+  assert.equal((await examine(command)).findings[0]!.code, "endpoint-foreign");
+
+  for (const words of ["user add root:r", "user grant-role root root", "user add app:a", "auth enable"])
+    assert.equal((await inShell(`walnut ${words} ${endpoints} --command-timeout=30s`)).code, 0, words);
+  assert.match((await rejection("--user=root:r"))!.summary, /127\.0\.0\.1/);
+  assert.doesNotMatch((await rejection("--user=app:a"))!.summary, /127\.0\.0\.1/);
+  assert.equal((await fetch(`http://${alone!.address}/walnut/host`)).status, 401);
 });
 
 test("a machine that has missed the replacement of the authorities is told to get the new folder", async (t) => {

@@ -42,6 +42,7 @@ import { Prober } from "./prober.js";
 import { PeerPort } from "./peer-port.js";
 import { Pipeline } from "./pipeline.js";
 import { PeerClient } from "./peer-client.js";
+import type { RejectedPeer } from "../../base/host-page.js";
 import { Routes } from "./routes.js";
 import { channelOf } from "./message-checks.js";
 import { release, SnapshotSender } from "./snapshot-sender.js";
@@ -178,6 +179,11 @@ export class HttpPeers implements PeerTransport {
     request: LeaseTimeToLiveRequest,
   ): Promise<LeaseTimeToLiveResponse | undefined> {
     return this.#client.leaseTimeToLive(urls, request);
+  }
+
+  /** The members of other clusters that keep calling this one. */
+  rejectedPeers(): RejectedPeer[] {
+    return this.#transport?.routes.rejectedPeers.recent() ?? [];
   }
 
   /** Lists the open streams to and from a member, for logs and tests, such as `append+message out, append in`. */

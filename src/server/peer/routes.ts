@@ -47,6 +47,7 @@ import { assertValidMessage, assertEntryCount, assertAllowedOnStream } from "./m
 import { SnapshotBody } from "./snapshot-body.js";
 import { SnapshotHeadDecoder } from "./snapshot-head.js";
 import type { StreamKind } from "./stream-writer.js";
+import { RejectedPeers } from "./rejected-peers.js";
 import type { TransportContext } from "./transport-context.js";
 
 export const TOKENS_PATH = "/walnut/tokens";
@@ -82,6 +83,7 @@ class RejectedRequest extends Error {
 class NegativeAnswer extends RejectedRequest {}
 
 export class Routes {
+  readonly rejectedPeers: RejectedPeers;
   readonly #context: TransportContext;
   readonly #inbound: InboundPeers;
   /** The release with which each member has last connected. */
@@ -95,6 +97,7 @@ export class Routes {
   constructor(context: TransportContext, inbound: InboundPeers) {
     this.#context = context;
     this.#inbound = inbound;
+    this.rejectedPeers = new RejectedPeers(context.clock);
   }
 
   async handle(request: HttpRequest): Promise<PeerAnswer> {
@@ -347,7 +350,10 @@ export class Routes {
   #checkCluster(request: HttpRequest, headers: AnswerHeaders): void {
     this.#addClusterHeader(headers);
     const why = incompatibilityReason(request, this.#context.local.clusterId, this.#context.versions);
-    if (why === CLUSTER_ID_MISMATCH) this.#logOtherCluster(request);
+    if (why === CLUSTER_ID_MISMATCH) {
+      this.#logOtherCluster(request);
+      this.#noteRejectedPeer(request);
+    }
     if (why !== undefined) throw new RejectedRequest(412, why);
   }
 
@@ -361,7 +367,17 @@ export class Routes {
   }
 
   #checkHistory(request: HttpRequest): void {
-    if (isOfOtherHistory(request, this.#context.local)) throw new RejectedRequest(412, "history mismatch");
+    if (!isOfOtherHistory(request, this.#context.local)) return;
+    this.#noteRejectedPeer(request);
+    throw new RejectedRequest(412, "history mismatch");
+  }
+
+  /** Only a member that goes on taking this one for its peer asks for streams. A scanner sends no cluster ID. */
+  #noteRejectedPeer(request: HttpRequest): void {
+    const id = idFromText(request.header(CLUSTER_ID_HEADER) ?? "");
+    if (id === undefined || !request.path.startsWith("/raft/stream/")) return;
+    const [peerUrl] = peerUrlsOf(request);
+    this.rejectedPeers.add({ clusterId: memberIdText(id), address: hostOf(request.peer), peerUrl });
   }
 
   #addClusterHeader(headers: AnswerHeaders): void {

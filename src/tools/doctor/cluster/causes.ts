@@ -14,6 +14,7 @@ const CAUSES: readonly (readonly [causes: string, symptoms: string, only?: "own"
   ["autopilot-(forked|replaced)", "several-leaders|members-differ|endpoint-foreign|backup-(lags|other-cluster)"],
   [`autopilot-(${BLOCKING_WAITS}|backup-unusable|other-cluster|would-lose|state-existing|files-.*)`, NO_SERVICE],
   ["autopilot-(two-clusters|forked|replaced)", "member-not-started"],
+  ["autopilot-(two-clusters|forked|replaced)|several-leaders|members-differ", "peers-rejected"],
   ["quorum-(lost|unknown)|no-election", "no-leader|autopilot-no-quorum|writes-fail"],
   ["member-cut-off", "member-lags|writes-fail|autopilot-unreached", "own"],
   ["disk-stalled", "member-lags|stalls|writes-fail|disk-slow", "own"],

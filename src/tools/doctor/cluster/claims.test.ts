@@ -1,7 +1,7 @@
 /** A check is good, bad or not checked, and the third is never shown as one of the others. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { PartSpace } from "../../../base/host-page.js";
+import type { PartSpace, RejectedPeer } from "../../../base/host-page.js";
 import type { BackupPage, ClusterFacts } from "./facts.js";
 import { type JudgedCluster, judgeCluster, uncheckedIn } from "./judge-cluster.js";
 import { histogram, type MemberChange, sampleFacts } from "./testing/sample-facts.js";
@@ -44,6 +44,7 @@ test("a healthy verdict lists what the members do not report, and the skipped ch
   const report = judge([{ host: null }], { skipped: ["hashes"] });
   assert.equal(report.verdict, "healthy");
   assert.deepEqual(uncheckedIn(report.checks), [
+    "m1: requests from another cluster are not reported (members)",
     "m1: whether a new member would reach it at https://m1:2380 (members)",
     "m1: the free disk space is not reported (size)",
     "skipped (hashes)",
@@ -92,4 +93,26 @@ test("the leadership is not moved to a member whose backup fails, or whose disk 
   const slow = { disk: { logSyncs: histogram(1000, 100), commits: histogram(9) } };
   const idle = { disk: { logSyncs: histogram(0), commits: histogram(0) } };
   assert.deepEqual(moves(judge([slow, idle, {}])), ["a3"]);
+});
+
+const rejecting = (...rejectedPeers: RejectedPeer[]): MemberChange => ({
+  host: { peerUrls: ["https://m1:2380"], space: [], rejectedPeers },
+});
+
+test("a member that rejects another cluster is not healthy, and the step has all endpoints", () => {
+  const caller = { clusterId: "c2", address: "10.0.0.2", peerUrl: "https://m2:2380" };
+  const report = judge([rejecting(caller)]);
+  assert.deepEqual(found(report), ["warning peers-rejected a1"]);
+  const { summary, steps } = report.findings[0]!;
+  assert.ok(summary.includes("10.0.0.2 (peer URL https://m2:2380) has the cluster ID c2"), summary);
+  assert.equal(steps[0]!.template!.at(-1), "walnut doctor --endpoints=http://m1:2379,OTHERS");
+
+  const strayEndpoints = [{ endpoint: "http://m2:2379", answer: { id: "b2", clusterId: "c2" } }];
+  assert.deepEqual(found(judge([rejecting(caller)], { strayEndpoints })), ["critical endpoint-foreign b2"]);
+  assert.deepEqual(found(judge([rejecting()])), []);
+});
+
+test("a caller with this cluster ID has another history, and a hidden address is explained", () => {
+  const { summary } = judge([rejecting({ clusterId: "c1" })]).findings[0]!;
+  assert.match(summary, /a caller has this cluster ID, but another history\. Only root sees the addresses/);
 });

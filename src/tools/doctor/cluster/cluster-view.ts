@@ -215,6 +215,11 @@ export class ClusterView {
     return commandLine(this.#connection, words, endpoints, options);
   }
 
+  /** A command for these URLs, which need not be those of members. */
+  commandAt(words: readonly string[], endpoints: readonly string[]): string {
+    return commandLine(this.#connection, words, endpoints);
+  }
+
   /** Where to send a request for the whole cluster: the members that serve, but for those that the steps take away. */
   contacts(except: readonly MemberFacts[] = []): Answering[] {
     const remaining = (members: readonly Answering[]): Answering[] => members.filter((each) => !except.includes(each));

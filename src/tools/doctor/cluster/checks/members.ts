@@ -4,16 +4,19 @@ import { isKnown, isUnasked, type MemberFacts, type StrayEndpoint, type Unknown 
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 import { READ_WAIT } from "./autopilot.js";
 import { checkPeerUrls } from "./peer-urls.js";
+import { checkRejectedPeers } from "./rejected-peers.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
 
-/** Members that do not answer, endpoints that belong to no member, and wrong peer URLs. */
+/** Members that do not answer, endpoints that belong to no member, calls from another cluster, and wrong peer URLs. */
 export function checkMembers(cluster: ClusterView): Outcome {
   const { facts, answering, silent } = cluster;
   const peerUrls = checkPeerUrls(cluster);
+  const rejected = checkRejectedPeers(cluster);
   const checked = silent.filter((member) => !cluster.isUnchecked(member) || cluster.isWaiting(member));
   const found = [
     ...checked.map((member) => isSilent(cluster, member)),
     ...facts.strayEndpoints.map((stray) => isStray(cluster, stray)),
+    ...rejected.findings,
     ...peerUrls.findings,
   ];
   const findings = found.filter(({ summary }, at) => found.findIndex((each) => each.summary === summary) === at);
@@ -21,10 +24,12 @@ export function checkMembers(cluster: ClusterView): Outcome {
     ...(facts.loginProblem === null ? [] : [`as the user, who could not log in: ${facts.loginProblem}`]),
     ...(facts.listProblem === null ? [] : [`the member list: ${facts.listProblem}`]),
     ...cluster.unaskedGaps,
+    ...rejected.gaps,
     ...peerUrls.gaps,
   ];
   const seen = facts.listProblem === null ? `${answering.length} of ${facts.members.length} answer` : "";
-  return { seen: silent.length === 0 && seen !== "" ? "all answer" : seen, findings, gaps, limits: peerUrls.limits };
+  const limits = [...rejected.limits, ...peerUrls.limits];
+  return { seen: silent.length === 0 && seen !== "" ? "all answer" : seen, findings, gaps, limits };
 }
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {

@@ -81,6 +81,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     host: {
       peerUrls: listed.peerUrls,
       space: [{ part: "log", freeBytes: 9e9, neededBytes: 64e6, canCreateFiles: true }],
+      rejectedPeers: [],
     },
     quotas: null,
     events: null,

@@ -29,3 +29,9 @@ function dateOfDay(day: number): [year: number, month: number, date: number] {
   const date = dayOfYear - Math.floor((153 * monthFromMarch + 2) / 5) + 1;
   return [yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, date];
 }
+
+/** `UTC` or `UTC+05:30`. @param offset milliseconds by which the zone is ahead of UTC */
+export function zoneText(offset: number): string {
+  if (offset === 0) return "UTC";
+  return `UTC${offset < 0 ? "-" : "+"}${utcText(Math.abs(offset) / 1000).slice(11, 16)}`;
+}

@@ -1,10 +1,11 @@
 /** The live views in a real browser, against three members of Walnut and of real etcd. `npm run bench -- page` measures the times. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
+import { generateIdentity } from "age-encryption";
 import { shellWord } from "../../src/base/shell-word.js";
 import { CREDENTIAL, HTML } from "../../src/tools/explorer/testing/sample-keys.js";
 import { readSamples } from "../../src/tools/kubernetes/testing/samples.js";
@@ -68,7 +69,7 @@ for (const binary of [walnut(), reference()]) {
     await other!.client.call("LeaseGrant", { ID: lease, TTL: 3000 });
     await other!.client.call("Put", { key: Buffer.from("app/token"), value: Buffer.from(secret), lease });
     await page.until(
-      `${has(".token-name", "apiVersion")} && ${has(".lease", " min ")} && ${has(".undo", "--prefix=app/token")}`,
+      `${has(".token-name", "apiVersion")} && ${has(".lease", " min ")} && ${has(".undo", "the key stays")} && !document.querySelector(".undo pre")`,
     );
     assert.equal(await page.evaluate(`document.body.textContent.includes(${JSON.stringify(CREDENTIAL)})`), false);
     await page.tabTo("article .code button");
@@ -110,6 +111,26 @@ test("the quota card shows use against limit, the fullest prefix first, and foll
   await page.until(has(".quotas td", "100 %"));
   assert.deepEqual(await page.evaluate(rows), ["/apps/<img src=x>/|1.0 kB of 1.0 kB|100 %|meter critical", shop]);
   await checkWidths(page, "cluster with quotas");
+  await checkHarmless(page, open.url);
+});
+
+test("the mark of the backup is green only while the doctor's check passes", async (t) => {
+  const servers = TestServers.for(t);
+  const [store, identity] = [join(servers.folder, "store"), join(servers.folder, "identity")];
+  mkdirSync(store);
+  writeFileSync(identity, await generateIdentity(), { mode: 0o600 });
+  const flags = [`--backup-url=file://${store}`, `--backup-identity-file=${identity}`];
+  const { client, address } = await servers.start(walnut(), await servers.memberConfig(), { flags });
+  await client.put("key", "value");
+  const open = await startOpen(`--endpoints=http://${address}`);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/cluster`);
+  await page.until(has(".figure .badge.good", "current"));
+  renameSync(store, `${store}.away`);
+  await page.until(`${has(".finding", "The backup fails")} || ${has(".finding", "The store no longer has")}`);
+  assert.equal(await page.evaluate("document.querySelector('.figure .badge.good')"), null);
+  await page.until(`${has(".figure .badge", "see the findings")} && ${has("summary", "not run: hashes")}`);
+  await checkWidths(page, "cluster with a lost backup");
   await checkHarmless(page, open.url);
 });
 
@@ -179,6 +200,7 @@ test("a member that hangs delays no other row, and the undo command of a deletio
   await page.until(has(".feed li", "deleted"));
   await page.evaluate("document.querySelector('.feed a').click()");
   await page.until("document.querySelector('.deleted .undo pre')");
+  await page.until(has(".deleted .undo h3", "all other keys with this --prefix"));
   const commands = await page.evaluate<string>("document.querySelector('.deleted .undo pre').textContent");
   const script = `walnut() { ${walnut().command.map(shellWord).join(" ")} "$@"; }\n${commands}`;
   await promisify(execFile)("sh", ["-ec", script], { cwd: servers.folder });

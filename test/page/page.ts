@@ -12,6 +12,7 @@ import {
   mkdtempSync,
   openSync,
   readdirSync,
+  readFileSync,
   rmSync,
   writeFileSync,
   writeSync,
@@ -22,7 +23,7 @@ import { after, test } from "node:test";
 import { CREDENTIAL, HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
 import { Chromium } from "./chromium.js";
-import { checkFits, checkHarmless, has, idOf } from "./expressions.js";
+import { checkFits, checkHarmless, checkWidths, has, idOf } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-page-"));
@@ -56,7 +57,7 @@ test("every view can be reached and used with the keyboard, and keys and values 
   const open = await startOpen(healthy);
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(`${title("Healthy")} && ${has("#as-of", "As of")}`);
+  await page.until(`${has("h1.passed", "Healthy")} && ${has("#as-of", "As of")}`);
 
   await page.tabTo('a[href="#/keys"]');
   await page.press("Enter");
@@ -87,6 +88,7 @@ test("every view can be reached and used with the keyboard, and keys and values 
   await page.tabTo("button.more");
   await page.press("Enter");
   assert.equal(await page.evaluate("document.activeElement.matches('tr:nth-child(21) a')"), true);
+  assert.equal(await page.evaluate("document.querySelector('#warnings').textContent"), "");
   await checkHarmless(page, open.url);
   assert.equal(await open.stop(), 0, "Ctrl-C ends the command");
   assert.deepEqual(fingerprint(healthy), before, "the directory is unchanged");
@@ -107,6 +109,40 @@ test("the keys of a directory have previews, and a value opens beside them", asy
   await page.until(`${has(".preview", "Secret 1 entry")} && ${has("#value", "credentials are masked")}`);
   assert.ok(!(await page.evaluate<string>("document.body.innerHTML")).includes(CREDENTIAL));
   await checkHarmless(page, open.url);
+});
+
+test("the terminal's warning of damage stands above every view, and each time has its zone", async (t) => {
+  const file = join(folder, "damaged.db");
+  const bytes = readFileSync(join(healthy, "member", "snap", "db"));
+  const key = "/registry/events/namespace-1/object-4";
+  for (let at = bytes.indexOf(key); at >= 0; at = bytes.indexOf(key))
+    bytes.fill(0, at - (at % 4096), at - (at % 4096) + 4096);
+  writeFileSync(file, bytes);
+  for (const view of [`search?text=${key}`, `versions?key=${idOf(key)}`, "timeline", "keys"]) {
+    const open = await startOpen(file);
+    t.after(() => open.stop());
+    const page = await browser.open(`${open.url}#/${view}`);
+    await page.until(`${has("#warnings", `${file} is damaged`)} && document.querySelector("h1:not(.waiting)")`);
+    if (view.startsWith("search")) {
+      await page.until(has(".lead", "keys that were read"));
+      await page.send("Emulation.setTimezoneOverride", { timezoneId: "Asia/Kolkata" });
+      await page.reload();
+      await page.until(`${has("#as-of", "UTC+05:30")} && ${has("#warnings small", "UTC+05:30")}`);
+      await checkWidths(page, "a damaged file");
+    }
+    await checkHarmless(page, open.url);
+    assert.equal(await open.stop(), 1);
+  }
+});
+
+test("the directory of a running member has no green mark, because its db was not checked", async (t) => {
+  const path = join(folder, "running.etcd");
+  const running = await startMember(path);
+  t.after(() => running.stop());
+  const open = await startOpen(path);
+  t.after(() => open.stop());
+  const page = await browser.open(open.url);
+  await page.until(has("h1.verdict:not(.passed)", "In use by a server"));
 });
 
 test("no view is wider than the window, light or dark, from 400 to 1280 pixels", async (t) => {

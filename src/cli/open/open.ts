@@ -11,8 +11,10 @@ import {
   LiveCluster,
   Explorer,
   serveExplorer,
+  type WarningView,
 } from "../../tools/explorer/index.js";
 import { escapeLine } from "../../base/control-characters.js";
+import { wallNow } from "../../base/platform/node/real-time.js";
 import { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { issuedBy, userOf } from "../cluster-dir/issued.js";
 import { maybeClusterDir } from "../cluster-dir/layout.js";
@@ -23,7 +25,7 @@ import { type BackupFlags, sourceOrEndpoint } from "../sources/source.js";
 import { checkBackupFlags, withLog } from "../sources/sources.js";
 import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { LOCAL_TIME } from "../print/local-time.js";
-import { note, print, shownKey } from "../print/print.js";
+import { note, print, shownKey, withNoteListener } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
 import { verdictParts } from "../doctor/directory-report.js";
@@ -39,11 +41,20 @@ interface OpenFlags extends BackupFlags {
   readonly browser: boolean;
 }
 
+/** With the notes that the terminal has shown so far. The page repeats them, so that it never says less. */
+type OpenPlatform = ReadingPlatform & { readonly warnings: readonly WarningView[] };
+
 export function open({ platform }: OwnContext, [path]: [string?], flags: OpenFlags): Promise<number> {
-  return withDamageNotes(platform, EXIT_FAILED, (reading) => openSource(reading, path, flags));
+  const warnings: WarningView[] = [];
+  const keep = (text: string): void => {
+    if (!warnings.some((each) => each.text === text)) warnings.push({ time: wallNow(), text });
+  };
+  return withNoteListener(keep, () =>
+    withDamageNotes(platform, EXIT_FAILED, (reading) => openSource({ ...reading, warnings }, path, flags)),
+  );
 }
 
-async function openSource(platform: ReadingPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
+async function openSource(platform: OpenPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   checkBackupFlags([source], flags);
   if (source.kind === "backup") {
@@ -98,7 +109,7 @@ function issuedIn(folder: ClusterDir): IssuedCertificate[] {
 
 /** Serves the page until the process is interrupted. */
 async function serve(
-  platform: ReadingPlatform,
+  platform: OpenPlatform,
   place: ExplorerLocation,
   { port, browser }: OpenFlags,
   live?: LiveCluster,

@@ -20,9 +20,26 @@ export async function writeSlowly(text: string): Promise<void> {
   if (!writeOutput(escapeLines(text))) await once(process.stdout, "drain");
 }
 
+const noteListeners = new Set<(text: string) => void>();
+
 /** Prints an error or a remark on standard error. */
 export function note(text: string): void {
-  writeError(`walnut: ${escapeLines(withoutPasswords(text))}\n`);
+  const shown = escapeLines(withoutPasswords(text));
+  writeError(`walnut: ${shown}\n`);
+  for (const listener of noteListeners) listener(shown);
+}
+
+/** Runs a command whose user may not look at the terminal. `listener` gets each note as it is printed. */
+export async function withNoteListener<Value>(
+  listener: (text: string) => void,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  noteListeners.add(listener);
+  try {
+    return await work();
+  } finally {
+    noteListeners.delete(listener);
+  }
 }
 
 /** @param path as the user gave it */

@@ -6,7 +6,7 @@ import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { Verdict } from "../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
-import type { VerdictView } from "./views.js";
+import type { VerdictView, WarningView } from "./views.js";
 
 /** The texts of the commands, so that the page says the same. */
 export interface Wording {
@@ -23,6 +23,8 @@ export interface ExplorerDependencies {
   readonly wording: Wording;
   /** With it, the views show what is left of a damaged database. */
   readonly onDamage?: OnDamage;
+  /** What the terminal has printed. The caller adds to it, also during a read. */
+  readonly warnings?: readonly WarningView[];
   /** How long the timeline waits for a server's newest revisions before it copies the database without them. Default: 800. */
   readonly previewMs?: number;
 }

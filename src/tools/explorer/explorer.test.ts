@@ -85,7 +85,7 @@ async function checkVersions(fixture: Fixture): Promise<void> {
     [["changed, version 3", "size: 3 → 4"], ["changed, version 2", 'color: "green" → "blue"'], ["created"]],
   );
   assert.match(versions[0]!.request!.text, /^put app\/config, 25 bytes$/);
-  assert.match(versions[0]!.request!.time, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/);
+  assert.match(versions[0]!.request!.time, /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/);
   const gone = await fixture.get<VersionsView>(`versions?key=${idOf("app/gone")}`);
   assert.deepEqual(
     gone.versions.map(({ what }) => what),

@@ -18,7 +18,7 @@ import { Timeline } from "./timeline/timeline.js";
 import { searchCatalog, searchRequestOf } from "./search-view.js";
 import { type Examined, examine, verdictView } from "./verdict-view.js";
 import { readVersions } from "./versions-view.js";
-import type { AsOf } from "./views.js";
+import type { AsOf, WarningView } from "./views.js";
 
 /** Characters of JSON that are kept. */
 const KEPT_MAX = 16 * 1024 * 1024;
@@ -101,6 +101,11 @@ export class Explorer {
   /** The moment that the views show. */
   asOf(): Promise<AsOf> {
     return this.#source.asOf();
+  }
+
+  /** What every view must be read with. */
+  get warnings(): readonly WarningView[] {
+    return this.#d.warnings ?? [];
   }
 
   /** The next views show the present state of the files. */
@@ -187,7 +192,7 @@ export class Explorer {
     return this.#withKeys(onProgress, (catalog, database) => {
       const isStopped = view.kind === "directory" && !this.#source.isInUse;
       const target = {
-        endpointFlag: "client" in place ? `--endpoints=${shellWord(place.endpoint)}` : "",
+        endpointFlag: "client" in place ? flagsText({ endpoints: place.endpoint, ...place.connection?.flags }) : "",
         stoppedPath: isStopped ? view.name : undefined,
       };
       return readFileSizes(database, catalog, target, onProgress);
@@ -224,6 +229,11 @@ export class Explorer {
     }
   }
 }
+
+const flagsText = (flags: Readonly<Record<string, string>>): string =>
+  Object.entries(flags)
+    .map(([name, value]) => (value === "" ? `--${name}` : `--${name}=${shellWord(value)}`))
+    .join(" ");
 
 const MODES: readonly KeysMode[] = ["largest", "directly", "each"];
 

@@ -135,7 +135,7 @@ class LargestKeys {
 
 const ADVICE: Readonly<Record<Advice["reason"], string>> = {
   compact: "Delete older versions while the server is running; their space becomes free pages",
-  defragment: "Return free pages to the file system",
+  defragment: "Return the free pages of one member to the file system",
   quota: "Above its quota, a server rejects writes. Start it with a larger one",
   alarm: "Writes are rejected until the alarm is cleared, after the commands above",
 };
@@ -165,7 +165,10 @@ export async function readFileSizes(
     compactRevision,
     parts: FILE_PARTS.map(([part, name]) => ({ name, bytes: file[part] })),
     advice: adviseOnSizes(report, target).map(({ reason, command }) => {
-      return { title: ADVICE[reason], loses: null, commands: [command] };
+      const isAimless = target.endpointFlag === "" && /^walnut (?!.* --data-dir=)/.test(command);
+      const where = isAimless ? ". Add the `--endpoints` of that server: the default is the one on this machine" : "";
+      const loses = reason === "compact" ? `the older versions of all keys, up to revision ${revision}` : null;
+      return { title: ADVICE[reason] + where, loses, commands: [command] };
     }),
   };
 }

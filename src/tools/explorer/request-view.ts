@@ -2,7 +2,7 @@
 import { equalBytes } from "../../base/bytes.js";
 import { RequestSummaries, spanOfPrefix } from "../history/index.js";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.js";
-import { describeTime } from "../history/time-text.js";
+import { zonedBounds } from "./zoned-time.js";
 import type { TouchingEntry } from "../history/touching-entries.js";
 import { SECRET_MASK } from "../inspect/kubernetes-secrets.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
@@ -108,5 +108,5 @@ export function outcomeView(mark: Mark, isBranchShown = false): OutcomeView {
 export function requestView(wording: Wording, { index, time, member, user, request }: TouchingEntry): RequestView {
   const summary = new RequestSummaries({ seesEachWrite: false }).describe(request, time);
   const text = summary ?? requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
-  return { index, time: describeTime(time, wording.time), member, user, text };
+  return { index, time: zonedBounds(time, wording.time), member, user, text };
 }

@@ -154,6 +154,10 @@ async function answerView(views: Views, request: ViewRequest, response: ServerRe
     begin();
     response.write(`${JSON.stringify(line)}\n`);
   };
+  const writeWarnings = (): void => {
+    const { warnings } = views.explorer;
+    if (warnings.length > 0) write({ kind: "warnings", warnings });
+  };
   try {
     const fields = await readFields(views, request, controller.signal, (step, done, total) => {
       const now = monotonicNow();
@@ -162,6 +166,7 @@ async function answerView(views: Views, request: ViewRequest, response: ServerRe
       write({ kind: "progress", step, done, total });
     });
     if (fields === undefined) return end(response, 400, "No such view, or an invalid parameter");
+    writeWarnings();
     begin();
     response.end(`{"kind":"result",${fields},"now":${wallNow()}}\n`);
   } catch (error) {
@@ -169,6 +174,7 @@ async function answerView(views: Views, request: ViewRequest, response: ServerRe
     if (controller.signal.aborted || response.socket?.destroyed !== false) return;
     const message = messageOf(error);
     if (message === undefined) throw error;
+    writeWarnings();
     write({ kind: "error", message });
     response.end();
   }

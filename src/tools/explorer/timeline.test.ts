@@ -259,7 +259,7 @@ test("bars are at the times of their requests, and a mass deletion belongs to th
   );
   assert.deepEqual(
     deletions.map(({ keys, what, when, isLeaseEnd }) => [keys, what, when.slice(11), isLeaseEnd]),
-    [[30, "app/", "09:10:00", false], [25, "nodes/", "09:20:00", true]], // prettier-ignore
+    [[30, "app/", "09:10:00 UTC", false], [25, "nodes/", "09:20:00 UTC", true]], // prettier-ignore
   );
   const undoOf = async (label: string): Promise<string | undefined> => {
     const { from, to } = bars.find((bar) => bar.label.endsWith(label))!.range!;

@@ -1,4 +1,4 @@
-/** The command that undoes one version of a key. No I/O. */
+/** The command that undoes one version of a key, and what else it covers. No I/O. */
 import { equalBytes } from "../../base/bytes.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/index.js";
@@ -46,18 +46,24 @@ export function undoCommands(
 ): CommandsView | null {
   const number = revision ?? entry?.index;
   if (number === undefined) return null;
+  // The command would do nothing for this key, and could still write others.
+  if (version === 1)
+    return {
+      title: "This version created the key, and `undo` deletes nothing: the key stays",
+      loses: null,
+      commands: [],
+    };
   const prefix = argumentOf(key);
   const flags = {
     [revision === undefined ? "index" : "revision"]: String(number),
     ...(prefix === "" ? {} : { prefix }),
   };
+  // `undo` selects keys only by a prefix, which for /acl/user1 includes /acl/user10.
+  const others = `all other keys${prefix === "" ? "" : " with this `--prefix`"} that the same request deleted or overwrote`;
   const action = source.writes
-    ? "Puts back the value from before this version"
-    : "Lists what it would put back; with `--endpoints` it writes";
-  const title =
-    version === 1
-      ? "This version created the key, and `undo` deletes nothing: the key stays"
-      : `${action}${isNewest ? "" : ". The key was changed again later: only `--force` overwrites that"}`;
+    ? `Puts back the value from before this version, and the values of ${others}. Without \`--endpoints\`, \`undo\` only lists them`
+    : `Lists what it would put back: this key, and ${others}. With \`--endpoints\` it writes`;
+  const title = `${action}${isNewest ? "" : ". The key was changed again later: only `--force` overwrites that"}`;
   return { title, loses: null, commands: source.commands(flags, `undo-${number}`) };
 }
 

@@ -179,9 +179,18 @@ export interface AsOf {
   readonly revision: number | null;
 }
 
+/** A note that `walnut open` has printed, such as that a file is damaged. */
+export interface WarningView {
+  /** In milliseconds since 1970. */
+  readonly time: number;
+  readonly text: string;
+}
+
 /** A line of an answer. Progress lines precede the result or the error, which is the last one. */
 export type AnswerLine<View> =
   | { readonly kind: "progress"; readonly step: string; readonly done: number; readonly total: number }
   /** `now` is the clock of `walnut open`, which may run on another machine than the browser. */
   | { readonly kind: "result"; readonly result: View; readonly now: number; readonly asOf?: AsOf }
+  /** All so far. It precedes the last line, if there are any. */
+  | { readonly kind: "warnings"; readonly warnings: readonly WarningView[] }
   | { readonly kind: "error"; readonly message: string };

@@ -2,6 +2,7 @@
 import type { AnswerLine, AsOf } from "../views.js";
 import { byId, element } from "./dom.js";
 import { setClock } from "./real-time.js";
+import { showWarnings } from "./warnings.js";
 
 /** Shorter reads show no progress. */
 const QUIET_MS = 150;
@@ -47,6 +48,7 @@ async function fetchResult<View>(
       const answer = JSON.parse(line) as AnswerLine<View>;
       if (answer.kind === "error") throw new Error(answer.message);
       if (answer.kind === "progress") status?.show(answer.step, answer.done, answer.total);
+      else if (answer.kind === "warnings") showWarnings(answer.warnings);
       else {
         setClock(answer.now);
         return answer;

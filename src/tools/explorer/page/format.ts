@@ -1,4 +1,5 @@
 /** Numbers for people. */
+import { zoneText } from "../../../base/utc-time.js";
 import { now } from "./real-time.js";
 
 const UNITS = ["B", "kB", "MB", "GB", "TB"];
@@ -18,11 +19,12 @@ export function countText(number: number, one: string, many = `${one}s`): string
   return `${number.toLocaleString("en")} ${number === 1 ? one : many}`;
 }
 
-/** `14:02:11` in the zone of the browser, with the date unless it is today. */
+/** `14:02:11 UTC+01:00` in the zone of the browser, with the date unless it is today. */
 export function timeText(time: number): string {
   const date = new Date(time);
   const two = (...parts: number[]): string[] => parts.map((part) => String(part).padStart(2, "0"));
-  const clock = two(date.getHours(), date.getMinutes(), date.getSeconds()).join(":");
+  const zone = zoneText(-date.getTimezoneOffset() * 60_000);
+  const clock = `${two(date.getHours(), date.getMinutes(), date.getSeconds()).join(":")} ${zone}`;
   if (date.toDateString() === new Date(now()).toDateString()) return clock;
   return `${two(date.getFullYear(), date.getMonth() + 1, date.getDate()).join("-")} ${clock}`;
 }

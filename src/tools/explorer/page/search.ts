@@ -29,7 +29,7 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
         : valueLink(key, ...name);
       list.append(element("li", {}, link, isDeleted ? " (deleted)" : undefined));
     }
-    summary.textContent = summaryOf(list.childElementCount, searched, view);
+    summary.textContent = summaryOf(list.childElementCount, searched, view, isLive);
     list.hidden = list.childElementCount === 0;
     more.hidden = view.next === null;
   };
@@ -50,8 +50,12 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
   ]);
 }
 
-function summaryOf(found: number, searched: number, { next, unsearched }: SearchView): string {
-  if (next === null) return `${countText(found, "match", "matches")} among all ${countText(searched, "key")}.`;
+function summaryOf(found: number, searched: number, { next, unsearched }: SearchView, isLive: boolean): string {
+  // A damaged file may have had more.
+  const all = isLive
+    ? `all ${countText(searched, "key")}`
+    : `the ${countText(searched, "key")} that were read, deleted ones included`;
+  if (next === null) return `${countText(found, "match", "matches")} among ${all}.`;
   const rest = unsearched === null ? "More keys" : `${unsearched.toLocaleString("en")} more`;
   return `Partial result: ${countText(found, "match", "matches")} among the first ${countText(searched, "key")}. ${rest} were not searched yet.`;
 }

@@ -5,8 +5,10 @@ import { element, prose } from "./dom.js";
 
 export function verdictPage({ kind, title, owner, facts, summary, waysOut }: VerdictView): HTMLElement[] {
   const lines = summary.map((line) => withoutTitle(line, title)).filter((line) => line !== "");
+  // A directory whose db is locked, or whose files are of two clusters, has the kind `healthy`, too. Only doctor's own word is a passed check.
+  const hasPassed = summary[0]?.startsWith(`${title}: `) === true && kind === "healthy";
   return [
-    element("h1", { tabindex: "-1", class: `verdict ${kind}` }, title),
+    element("h1", { tabindex: "-1", class: `verdict ${kind}${hasPassed ? " passed" : ""}` }, title),
     ...lines.map((line) => element("p", {}, ...prose(line))),
     ...waysOut.map(commandsOf),
     element("h2", {}, "What is in the directory"),

@@ -49,7 +49,7 @@ export function versionList({ versions, skipped }: VersionsView): HTMLElement[] 
 
 function unknownKey({ id }: Name): HTMLElement {
   const link = element("a", { href: linkTo("keys", { key: id }) }, "Show the keys that begin with it");
-  return element("p", {}, "There is no such key. ", link);
+  return element("p", {}, "No such key was found. ", link);
 }
 
 function versionOf(version: VersionView, isOpen: boolean, hasRequests: boolean): HTMLElement {

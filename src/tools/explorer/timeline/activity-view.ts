@@ -1,8 +1,9 @@
 /** The chart of a timeline: how many keys were created, updated and deleted when, and where many vanished at once. */
-import { describeTime } from "../../history/time-text.js";
+import { zoneText } from "../../../base/utc-time.js";
+import { zonedBounds } from "../zoned-time.js";
 import type { Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";
-import { type Axis, durationText, numberAxis, timeAxis, timeLabel, zoneOffset, zoneText } from "./axis.js";
+import { type Axis, durationText, numberAxis, timeAxis, timeLabel, zoneOffset } from "./axis.js";
 import type { Column } from "./read/change-table.js";
 import type { MassDeletion } from "./read/mass-deletions.js";
 import type { Reading } from "./read/reading.js";
@@ -154,7 +155,7 @@ class Chart {
       accuracy,
       what: namespace === undefined ? name : `namespace ${namespace}`,
       isLeaseEnd,
-      when: log === undefined ? `revision ${from}` : describeTime(first, this.#wording.time),
+      when: log === undefined ? `revision ${from}` : zonedBounds(first, this.#wording.time),
     };
   }
 }

@@ -74,12 +74,6 @@ export function zoneOffset(ms: number, { local }: TimeText): number {
   return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND) * SECOND;
 }
 
-/** `UTC` or `UTC+05:30`. */
-export function zoneText(offset: number): string {
-  if (offset === 0) return "UTC";
-  return `UTC${offset < 0 ? "-" : "+"}${new Date(Math.abs(offset)).toISOString().slice(11, 16)}`;
-}
-
 function timeStep(least: number): number {
   return TIME_STEPS.find((step) => step >= least) ?? roundUp(least / DAY) * DAY;
 }

@@ -3,7 +3,7 @@ import { shellPath } from "../../../base/shell-word.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../../history/index.js";
 import { isRejected, type Marks } from "../../history/outcomes/marks.js";
-import { describeTime } from "../../history/time-text.js";
+import { zonedBounds } from "../zoned-time.js";
 import { fileTimes } from "../../../base/platform/node/file-times.js";
 import { historyOf } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
@@ -127,7 +127,7 @@ function requestOf({ wording }: ExplorerDependencies, line: Line): RequestView {
   const bounds = { after: msOf(time ?? after, 0), before: msOf(time ?? before, Infinity) };
   return {
     index,
-    time: describeTime(bounds, wording.time),
+    time: zonedBounds(bounds, wording.time),
     member: memberName,
     user,
     text: line.summary ?? requestText(wording, request ?? {}),
@@ -199,7 +199,8 @@ async function revisionOf(
 function recoverWay(source: MomentSource, index: number, target: string): CommandsView {
   const output = `recovered-${index}.db`;
   return {
-    title: "Write the database as it was after this entry, and create the directory of a new cluster from it",
+    title:
+      "Write the database as it was after this entry, and create from it the directory of a new cluster with one member",
     loses: null,
     commands: [
       `walnut recover ${directoryWords(source)} --to ${target} -o ${output}`,

@@ -3,7 +3,7 @@ import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { escapeLine } from "../../../base/control-characters.js";
 import { hasPrefix } from "../../database-view/index.js";
 import { isOpen } from "../../history/outcomes/marks.js";
-import { describeTime } from "../../history/time-text.js";
+import { zonedBounds, zonedTime } from "../zoned-time.js";
 import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";
 import { outcomeView } from "../request-view.js";
@@ -62,9 +62,9 @@ function revisionsOf(first: Change, last: Change): Range & { readonly unit: "rev
 
 function whenText({ time }: Wording, first: Change, last: Change): string {
   if (first.after !== first.before || last.after !== last.before) {
-    return describeTime({ after: first.after, before: last.before }, time);
+    return zonedBounds({ after: first.after, before: last.before }, time);
   }
-  const [from, to] = [time.local(first.after), time.local(last.after)];
+  const [from, to] = [zonedTime(first.after, time), zonedTime(last.after, time)];
   return from === to ? from : `${from} to ${to.startsWith(from.slice(0, 10)) ? to.slice(11) : to}`;
 }
 
@@ -153,7 +153,7 @@ function changeView(wording: Wording, { log }: Reading, change: Change): ChangeV
     isLeaseEnd: change.kind === "revoke",
     key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
     isPrefix: isOfSeveral(change),
-    time: log === undefined ? "" : describeTime(change, wording.time),
+    time: log === undefined ? "" : zonedBounds(change, wording.time),
     by: log === undefined ? "" : [user, escapeLine(log.names.textOf(change.member))].filter(Boolean).join(", "),
   };
 }

@@ -2,7 +2,7 @@
 import { joinPath } from "../../../base/platform/index.js";
 import { contentOf } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
-import { describeTime } from "../../history/time-text.js";
+import { zonedBounds } from "../zoned-time.js";
 import type { ExplorerDependencies } from "../dependencies.js";
 import { type LogFacts, placeOf } from "./read/log-changes.js";
 import type { DamageView, TimelineView } from "./views.js";
@@ -29,7 +29,7 @@ export async function readTimeline(
     activity: log.written.runs.map(({ index, bytes, bounds }) => ({
       index,
       bytes,
-      time: describeTime(bounds, wording.time),
+      time: zonedBounds(bounds, wording.time),
     })),
   };
 }

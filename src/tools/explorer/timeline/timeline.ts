@@ -2,6 +2,7 @@
 import type { DataSource } from "../data-source.js";
 import type { ExplorerDependencies, OnProgress } from "../dependencies.js";
 import type { Examined } from "../verdict-view.js";
+import { zonedTime } from "../zoned-time.js";
 import { type ActivityOptions, activityView } from "./activity-view.js";
 import { readMoment } from "./moment-view.js";
 import { NoLogError } from "./no-log-error.js";
@@ -126,7 +127,7 @@ export class Timeline {
   /** Says how current the timeline is. */
   async #describeCopy({ log, stored, readAt, pace, source }: Reading): Promise<string> {
     const { place, isInUse } = source;
-    const { local } = this.#d.wording.time;
+    const local = (ms: number): string => zonedTime(ms, this.#d.wording.time);
     const { how, time } = await source.asOf(); // another view may have made the copy of the database earlier
     const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
     const upTo = pace.progress === undefined ? `, up to ${end}` : "";

@@ -85,7 +85,7 @@ function cellsOf(row: RowView, within: Name, view: string, most: number): (Child
   const name = shorten(row.name, within);
   if (row.kind === "prefix") {
     const link = element("a", { href: linkTo(view, { key: row.name.id }) }, name);
-    return [link, [meter(row.keys / most, "good"), countText(row.keys, "key")]];
+    return [link, [meter(row.keys / most, "neutral"), countText(row.keys, "key")]];
   }
   const { preview, lease } = row;
   return [

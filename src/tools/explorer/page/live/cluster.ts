@@ -16,7 +16,7 @@ const INCIDENTS_SHOWN = 6;
 const BACKUP_LAG_SECONDS = 10;
 
 const ROLE_TONES: Readonly<Record<MemberView["role"], Tone>> = {
-  leader: "good",
+  leader: "neutral",
   follower: "neutral",
   learner: "neutral",
   unknown: "neutral",
@@ -83,7 +83,7 @@ function figure(title: string, value: string, unit: string, picture: Child, note
     { class: "card figure" },
     element("h2", {}, title),
     element("p", { class: "value" }, value, " ", element("small", {}, unit)),
-    element("div", { class: "picture", "aria-hidden": "true" }, picture),
+    element("div", { class: "picture" }, picture),
     element("p", { class: "note" }, note),
   );
 }
@@ -92,7 +92,7 @@ function membersFigure(members: readonly MemberView[]): HTMLElement {
   const up = members.filter(({ state }) => state !== null);
   const leader = members.find(({ role }) => role === "leader");
   const toneOf = ({ role }: MemberView): Tone =>
-    role === "follower" || role === "learner" ? "good" : ROLE_TONES[role];
+    role === "leader" || role === "follower" || role === "learner" ? "good" : ROLE_TONES[role];
   const pips = element(
     "span",
     { class: "pips" },
@@ -121,16 +121,20 @@ function writesFigure({ writes, revision }: ClusterView): HTMLElement {
   return figure(
     "Writes",
     rate?.toLocaleString("en") ?? "–",
-    "per second",
+    "revisions per second",
     element("span", { class: "spark" }, ...bars),
     note,
   );
 }
 
-function sizeMeter({ dbBytes, dbBytesInUse, quotaBytes }: MemberStateView): HTMLElement | undefined {
+function sizeMeter({ dbBytes, dbBytesInUse, quotaBytes, alarms }: MemberStateView): HTMLElement | undefined {
   if (quotaBytes === null || quotaBytes === 0) return undefined;
   const share = dbBytes / quotaBytes;
-  return meter(dbBytesInUse / quotaBytes, toneOfShare(share), share);
+  return meter(
+    dbBytesInUse / quotaBytes,
+    alarms?.includes("NOSPACE") === true ? "critical" : toneOfShare(share),
+    share,
+  );
 }
 
 const toneOfShare = (share: number): Tone =>
@@ -140,33 +144,41 @@ const quotaText = ({ quotaBytes }: MemberStateView): string =>
   quotaBytes === null ? "quota unknown" : quotaBytes === 0 ? "no quota" : `of ${sizeText(quotaBytes)}`;
 
 function sizeFigure(members: readonly MemberView[]): HTMLElement {
-  const [largest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.dbBytes - a.dbBytes);
+  const [largest, other] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.dbBytes - a.dbBytes);
   if (largest === undefined) return figure("Database", "–", "", undefined, "size unknown");
   return figure(
     "Database",
     sizeText(largest.dbBytes),
     quotaText(largest),
     sizeMeter(largest),
-    `${sizeText(largest.dbBytesInUse)} in use`,
+    `${sizeText(largest.dbBytesInUse)} in use${other === undefined ? "" : ", on the largest member"}`,
   );
 }
 
 function backupFigure(checkup: CheckupView | null): HTMLElement {
   const backup = checkup?.backup ?? "unknown";
   if (backup === "unknown") return figure("Backup", "–", "", undefined, "not known yet");
-  if (backup === "none") return figure("Backup", "None", "", undefined, "no member has --backup-url");
+  if (backup === "none") return figure("Backup", "None", "", undefined, "on the members that answer");
   if (backup === "idle") return figure("Backup", "Stopped", "", badge("critical", "no member uploads"), "");
   const { uploadedAt, lagSeconds, rehearsedAt, rehearsalOutcome, snapshotAt } = backup;
-  const state =
-    lagSeconds > BACKUP_LAG_SECONDS
-      ? badge("warning", `${durationText(lagSeconds * 1000)} behind`)
-      : badge("good", "current");
+  const state = backupBadge(checkup!, lagSeconds);
   const rehearsal =
     rehearsedAt === null ? undefined : `rehearsal ${rehearsalOutcome ?? "ended"} ${agoText(rehearsedAt)}`;
   const note = rehearsal ?? (snapshotAt === null ? "no rehearsal yet" : `snapshot ${agoText(snapshotAt)}`);
   if (uploadedAt === null) return figure("Backup", "–", "no upload yet", undefined, note);
   // As of the last check: counting on from there would show an age that the backup does not have.
   return figure("Backup", durationText(checkup!.time - uploadedAt, 1), "since the last upload", state, note);
+}
+
+/** The doctor's check decides: a backup that lacks no write may still fail, or be gone from its store. */
+function backupBadge({ checks }: CheckupView, lagSeconds: number): HTMLElement {
+  const result = checks.find(({ name }) => name === "backup")?.result;
+  if (result === "healthy") return badge("good", "current");
+  if (result !== "warning" && result !== "critical") return badge("neutral", "not fully checked");
+  return badge(
+    result,
+    lagSeconds > BACKUP_LAG_SECONDS ? `${durationText(lagSeconds * 1000)} behind` : "see the findings",
+  );
 }
 
 // ---- cards ----------------------------------------------------------------------------------------------------------
@@ -205,7 +217,7 @@ function memberCells({ id, name, url, role, problem, answeredAt, state }: Member
   if (state === null)
     return [...first, `${problem ?? ""}${answeredAt === null ? "" : `; last answer ${agoText(answeredAt)}`}`];
   const { lagEntries, sync, alarms, version } = state;
-  const period = sync?.isRecent === true ? "In the last minute" : "Since its start";
+  const period = sync?.isRecent === true ? "last minute" : "since its start";
   return [
     ...first,
     countText(lagEntries, "entry", "entries"),
@@ -215,7 +227,11 @@ function memberCells({ id, name, url, role, problem, answeredAt, state }: Member
     ],
     sync === null
       ? "–"
-      : element("span", { title: period }, `${sync.isAbove ? ">" : "≤"} ${sync.ms.toLocaleString("en")} ms`),
+      : [
+          `${sync.isAbove ? ">" : "≤"} ${sync.ms.toLocaleString("en")} ms`,
+          " ",
+          element("span", { class: "note" }, period),
+        ],
     alarms === null || alarms.length === 0
       ? element("span", { class: "note" }, alarms === null ? "unknown" : "none")
       : alarms.map((alarm) => badge("critical", alarm)),
@@ -240,7 +256,7 @@ function doctorCard(checkup: CheckupView | null): HTMLElement {
     element(
       "details",
       { class: "folded", "data-id": "checks" },
-      element("summary", {}, `${passed} of ${ran.length} checks passed`),
+      element("summary", {}, `${passed} of ${ran.length} checks passed; not run: ${skipped.join(", ")}`),
       element(
         "ul",
         { class: "checks" },
@@ -276,7 +292,8 @@ function findingOf({ severity, summary, steps }: FindingView, i: number): HTMLEl
 function incidentsCard(checkup: CheckupView | null): HTMLElement {
   const title = "The last hour";
   if (checkup === null) return card(title, undefined, nothing("Not known yet."));
-  if (checkup.incidents.length === 0) return card(title, undefined, nothing("No member has reported an incident."));
+  if (checkup.incidents.length === 0)
+    return card(title, undefined, nothing("No member has reported an incident. etcd records none."));
   const items = checkup.incidents.map(({ time, kind, sentence }) =>
     element("li", { "data-kind": kind }, element("time", {}, timeText(time)), element("p", {}, ...prose(sentence))),
   );
@@ -287,12 +304,8 @@ function autopilotCard(checkup: CheckupView | null): HTMLElement {
   const rows = checkup?.autopilot;
   if (rows === undefined) return card("Autopilot", undefined, nothing("Not known yet."));
   if (rows === null)
-    return card(
-      "Autopilot",
-      undefined,
-      nothing(...prose("No member runs autopilot. Start Walnut with `--autopilot` to turn it on.")),
-    );
-  if (rows.length === 0) return card("Autopilot", undefined, nothing("Autopilot has taken no action."));
+    return card("Autopilot", undefined, nothing(...prose("No member reports that it runs with `--autopilot`.")));
+  if (rows.length === 0) return card("Autopilot", undefined, nothing("Autopilot reports no action."));
   const items = rows.map(({ time, lead, rest, isWait }) =>
     element(
       "li",

@@ -1,4 +1,5 @@
 /** A moment of the log, and the commands that recover the database as it was then. */
+import { zoneText } from "../../../../base/utc-time.js";
 import type { ActivityView, MomentView } from "../../timeline/views.js";
 import { linkTo } from "../address.js";
 import { commandsOf } from "../commands.js";
@@ -23,7 +24,7 @@ export function momentForms({ first, last, zoneOffset }: ActivityView, choose: (
     "div",
     { class: "tl-forms" },
     form("Entry", entry, () => ({ index: entry.valueAsNumber })),
-    form("Time", time, () => ({ time: time.valueAsNumber - zoneOffset })), // in the zone of the chart, which may not be the browser's
+    form(`Time, ${zoneText(zoneOffset)}`, time, () => ({ time: time.valueAsNumber - zoneOffset })), // in the zone of the chart, which may not be the browser's
   );
 }
 

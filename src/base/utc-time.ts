@@ -33,5 +33,5 @@ function dateOfDay(day: number): [year: number, month: number, date: number] {
 /** `UTC` or `UTC+05:30`. @param offset milliseconds by which the zone is ahead of UTC */
 export function zoneText(offset: number): string {
   if (offset === 0) return "UTC";
-  return `UTC${offset < 0 ? "-" : "+"}${utcText(Math.abs(offset) / 1000).slice(11, 16)}`;
+  return `UTC${offset < 0 ? "-" : "+"}${utcText(Math.abs(offset) / 1000)!.slice(11, 16)}`;
 }

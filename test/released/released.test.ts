@@ -16,8 +16,11 @@ import { stateOf, type State } from "./sample.js";
 const skip = skipReason() || skipWithout("xz", "xz-utils");
 
 test("each release in the changelog has a record", () => {
-  const named = readFileSync(join(PROJECT, "CHANGELOG.md"), "utf8").match(/(?<=^## .*\(`)[\da-f]{7}/gm) ?? [];
-  assert.ok(named.length > 0);
+  const named = ["CHANGELOG.md", "docs/reference/earlier-releases.md"].flatMap((page) => {
+    const commits = readFileSync(join(PROJECT, page), "utf8").match(/(?<=^## .*\(`)[\da-f]{7}/gm);
+    assert.ok(commits, `${page} names no release`);
+    return commits;
+  });
   for (const start of named)
     assert.ok(
       recordedReleases().some((commit) => commit.startsWith(start)),

@@ -540,11 +540,12 @@ const TABLE = {
         "--json": "print a JSON object for each directory",
         "--fix": "repair the directory if nothing is lost by it; the old files are kept",
         "--accept-loss": "with --fix: also repair a directory that has lost data",
+        "--keep-db": "with --fix --accept-loss: keep a db whose sum of pages is wrong, and replace only that sum",
         ...FURTHER_SOURCES,
         "--endpoints <urls>": {
           help: "check the running cluster of these comma-separated URLs instead",
           parse: addEndpoints,
-          conflicts: ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"],
+          conflicts: ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--keep-db", "--from"],
           heading: SERVER_HEADING,
         },
         "--all": { help: "show every check, step and event on a terminal, as in a pipe", heading: SERVER_HEADING },

@@ -8,7 +8,7 @@ import { utf8FromText } from "../../src/base/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { Backend, BUCKETS } from "../../src/storage/mvcc/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
-import { SCRATCH_ENGINE } from "../../src/recovery/replay/state-machine.js";
+import { scratchEngine } from "../../src/recovery/replay/state-machine.js";
 import { walnut } from "../support/binaries.js";
 import { run, type Output } from "../support/tools.js";
 
@@ -48,7 +48,7 @@ test("recover takes the term from the log where db has none, as in etcd 3.4", as
   };
   const expected = await recoverTo("end", "with-term.db");
   assert.match(expected ?? "", /term [1-9]/);
-  const backend = await Backend.open(nodePlatform(), join(dir, "member", "snap", "db"), { engine: SCRATCH_ENGINE });
+  const backend = await Backend.open(nodePlatform(), join(dir, "member", "snap", "db"), { engine: scratchEngine() });
   backend.delete(BUCKETS.meta, utf8FromText("term"));
   await backend.close();
   assert.equal(await recoverTo("end", "end.db"), expected);

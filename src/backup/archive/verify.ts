@@ -17,6 +17,7 @@ import { listSnapshots, SNAPSHOTS_FOLDER, WAL_FOLDER, type SnapshotName } from "
 import { readArchivedLog, type DamagePosition, type LogPart } from "./read-log.js";
 import type { Digest } from "./save-snapshot.js";
 import { readState, type ArchiveState } from "./state.js";
+import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
 
 const DIGEST_BYTES = 32;
 
@@ -41,6 +42,8 @@ export interface Recovered {
   readonly bases: readonly (SnapshotName | undefined)[];
   /** Whether the recoveries gave the same state. */
   readonly agree: boolean;
+  /** Set if those snapshots show a lost write: sentences. */
+  readonly warnings?: readonly string[];
 }
 
 /** A range that can be recovered, with the times of its ends in milliseconds since 1970 where they are known. */
@@ -87,7 +90,8 @@ export async function verifyArchive(
   const intact = snapshots.filter(({ isIntact }) => isIntact);
   const reachable = reachableRanges(parts, intact);
   const missing = missingEntries(parts, intact);
-  const recovered = reachable.length === 0 ? undefined : await recoverNewest(d, archive, parts, intact, options);
+  const newest = reachable.length === 0 ? undefined : await recoverNewest(d, archive, parts, intact, options);
+  const recovered = newest && (await withWarnings(d, archive, newest));
   const dated = await Promise.all(
     reachable.map(async ({ from, to }) => ({
       from,
@@ -99,6 +103,15 @@ export async function verifyArchive(
   const isComplete =
     damage.length === 0 && reachable.length === 1 && intact.length === snapshots.length && recovered?.agree === true;
   return { state, parts, missing, damage, snapshots, reachable: dated, recovered, isComplete };
+}
+
+async function withWarnings(d: VerifyDependencies, archive: string, recovered: Recovered): Promise<Recovered> {
+  const warnings: string[] = [];
+  for (const { name } of recovered.bases.filter((base) => base !== undefined)) {
+    const path = joinPath(archive, SNAPSHOTS_FOLDER, name);
+    warnings.push(...describeFindings(path, await readFindings(d, { path })));
+  }
+  return warnings.length === 0 ? recovered : { ...recovered, warnings };
 }
 
 async function isSnapshotIntact(
@@ -150,6 +163,7 @@ async function recoverNewest(
       const replayed = await replay(d, {
         walFolder: joinPath(archive, WAL_FOLDER),
         database,
+        pageSum: "replace",
         ...(base === undefined ? {} : { base: joinPath(archive, SNAPSHOTS_FOLDER, base.name) }),
         ...(to === undefined ? {} : { to: { index: to } }),
         onProgress: ({ bytesDone, bytesTotal }) => onProgress?.("recovery", bytesDone, bytesTotal),
@@ -178,7 +192,7 @@ async function readNewest(
 }
 
 async function hashOf(d: VerifyDependencies, database: string, revision: number): Promise<number> {
-  const machine = await StateMachine.open(d, database);
+  const machine = await StateMachine.open(d, database, { pageSum: "replace" });
   try {
     return (await machine.tables.store.hashKv(revision)).hash;
   } finally {

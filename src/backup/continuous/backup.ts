@@ -208,7 +208,7 @@ export class Backup implements BackupService {
       initialClusterToken: hexOfBytes(d.random.bytes(8)),
       onProgress: this.#progressLog(),
     });
-    for (const warning of warnings) d.log.warn("a part of the backup cannot be used", { warning });
+    for (const warning of warnings) d.log.warn("a part of the backup is damaged or cannot be used", { warning });
     d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
     const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
     // The new cluster's random ID proves that its log begins here.

@@ -34,7 +34,7 @@ export async function printBackupReport(
     return withPhases((onProgress) => verifyBackup(d, catalog, { database: join(scratch, "db"), onProgress }));
   });
   print(...(flags.json === true ? jsonLines(url, report) : textLines(url, report)));
-  return report.isComplete;
+  return report.isComplete && report.recovered?.warnings === undefined;
 }
 
 function textLines(url: string, report: BackupReport): string[] {
@@ -45,6 +45,7 @@ function textLines(url: string, report: BackupReport): string[] {
     ...timelines.flatMap(timelineLines),
     "",
     ...testLines(report),
+    ...(report.recovered?.warnings ?? []),
     ...(unopened === 0
       ? []
       : [

@@ -32,7 +32,7 @@ export async function archiveVerify({ platform }: OwnContext, [path]: [string], 
       }),
     );
     print(...(json === true ? jsonLines(report) : textLines(archive, report)));
-    return report.isComplete;
+    return report.isComplete && report.recovered?.warnings === undefined;
   };
   const parent = scratch === undefined ? tmpdir() : resolve(scratch);
   return (await withTemporaryFolder(verify, () => makeScratch(parent))) ? 0 : EXIT_LOST;
@@ -82,6 +82,7 @@ function textLines(archive: string, report: ArchiveReport): string[] {
     ...damage.map(({ segment, offset }) => `Damaged: wal/${segment} from byte ${offset} on.`),
     ...broken.map(({ name }) => `Damaged: snapshots/${name}; its SHA-256 does not match.`),
     ...describeRecovered(recovered),
+    ...(recovered?.warnings ?? []),
     ...(isComplete
       ? []
       : ["", "Moments in the missing or damaged parts cannot be recovered. Later ones need only a newer snapshot."]),

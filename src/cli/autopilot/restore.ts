@@ -113,13 +113,17 @@ async function restoreFile(
   snapshot: string,
   options: Omit<RestoreOptions, "snapshot">,
 ): Promise<string[]> {
-  await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot }).catch(
-    (error: unknown) => {
-      // etcd's text suggests to skip the check.
-      if (error instanceof RestoreError && error.flag === "skip-hash-check")
-        note("the snapshot is incomplete or compressed, unless it is a copy of a member's db");
-      throw error;
-    },
-  );
-  return [`restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`];
+  const { warnings } = await restoreSnapshot(
+    { ...platform, sha256: () => createHash("sha256") },
+    { ...options, snapshot },
+  ).catch((error: unknown) => {
+    // etcd's text suggests to skip the check.
+    if (error instanceof RestoreError && error.flag === "skip-hash-check")
+      note("the snapshot is incomplete or compressed, unless it is a copy of a member's db");
+    throw error;
+  });
+  return [
+    ...warnings,
+    `restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`,
+  ];
 }

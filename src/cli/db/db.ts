@@ -1,10 +1,11 @@
-/** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
+/** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, a sign of it, or the command failed. */
 import { columnsLine } from "../../base/columns.js";
 import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
 import { databasePath, sourceAt } from "../sources/source.js";
 import type { OwnContext } from "../command-line/command.js";
+import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
 
 const EXIT_DAMAGE = 1;
 
@@ -12,8 +13,9 @@ export async function dbCheck({ platform }: OwnContext, [path]: [string]): Promi
   const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
-    print(`${file}: consistent`);
-    return 0;
+    const findings = describeFindings(file, await readFindings(platform, { path: file }));
+    print(...(findings.length === 0 ? [`${file}: consistent`] : findings));
+    return findings.length === 0 ? 0 : EXIT_DAMAGE;
   }
   print(...problems.map(({ code, detail }) => `${code}: ${detail}`));
   // Only a packed file has this code without a page. It needs no repair.

@@ -78,8 +78,7 @@ export async function dbSalvage({ platform }: OwnContext, [given]: [string], fla
 
 const NOTHING_LOST = [
   "Nothing is lost.",
-  "Not checked: whether there were later writes, of which neither this file nor its log has a trace.",
-  "Not checked: whether bytes of a value have changed in a page from etcd, which has no checksum.",
+  "Not checked: whether there were later writes, of which neither this file nor its log has a trace; whether the other pages are right, if etcd or an earlier release has written them.",
 ];
 const NOT_WRITTEN = ["Nothing was written. Add --from with a backup or another member to lose less, or --accept-loss."];
 

@@ -10,6 +10,7 @@ import { sourceAt } from "../sources/source.js";
 import type { Run } from "../command-line/command.js";
 import { CommandFailure, describeCallError, ExitCode } from "../command-line/failure.js";
 import { endpointsOf } from "../cluster/cluster.js";
+import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
 
 /**
  * Defragments the file. While a member has it open, it waits, as etcdutl does.
@@ -30,6 +31,7 @@ async function defragmentFile(dataDir: string, timeoutMs: number, { err }: Comma
   if (source.kind === "archive" || source.kind === "backup")
     throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
   const { path } = await databaseOf(platform.disk, source);
+  for (const line of describeFindings(path, await readFindings(platform, { path }))) err(`walnut: ${line}\n`);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;
   const open = (): Promise<Backend> => Backend.open(platform, path, { engine: boltEngine });
   const backend = await whenUnlocked(open, timeoutMs, () => err(waiting));

@@ -59,6 +59,7 @@ async function diffSources(platform: ReadingPlatform, sources: readonly Source[]
   try {
     if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
     for (const source of sources) opened.push(await open(platform, source, clients));
+    for (const { name, view } of opened) await platform.checkFile({ path: name }, view);
     const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
     return await compare(opened[0]!, opened[1]!, members, flags);
   } finally {

@@ -39,7 +39,7 @@ test("doctor says so where Walnut starts, but etcd does not", async () => {
   const text = await examine(disk);
   assert.match(
     text,
-    /^Walnut starts, and repairs the directory: .*\nNothing is lost\.\n(Not checked: .*\n)+\netcd does not start, /m,
+    /^Walnut starts, and repairs the directory: .*\nNothing is lost\.\nNot checked: .*\n\netcd does not start, /m,
   );
   assert.match(text, /^ {2}walnut doctor \S+ --fix$/m);
 });

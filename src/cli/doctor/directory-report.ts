@@ -15,10 +15,12 @@ import {
   type Verdict,
 } from "../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
-import { findUnchecked, mayHideLoss } from "../../recovery/verdict/unchecked.js";
+import { findUnchecked, mayHideLoss, uncheckedLines } from "../../recovery/verdict/unchecked.js";
 import { describeLoss, type WayOut } from "../../tools/doctor/directory/ways-out.js";
 import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.js";
 import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/index.js";
+import { describeSign } from "../../recovery/restore/findings.js";
+import { shellPath } from "../../base/shell-word.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { counted } from "../print/print.js";
 
@@ -48,6 +50,7 @@ export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: reado
     quorum: verdict.memberCount === 0 ? null : quorumOf(facts, verdict),
     conditions: verdict.conditions,
     lost: verdict.lost,
+    signs: facts.signs,
     notChecked: findUnchecked(facts, verdict),
     salvage: facts.salvage === undefined ? null : salvageJson(facts.salvage.report),
     waysOut: ways,
@@ -81,13 +84,18 @@ export function verdictParts(
     others.push(
       "If the server has --wal-dir, mount that volume and give this command the same path first: the rest applies only if the log is gone.",
     );
-  return { ...known, summary: [...summary(facts, verdict), ...others] };
+  return { ...known, summary: [...signLines(facts, verdict), ...summary(facts, verdict), ...others] };
 }
 
-/** For a verdict that sees no loss. */
-function uncheckedLines(facts: DirectoryFacts, verdict: Verdict): string[] {
-  if (verdict.lost !== null) return [];
-  return findUnchecked(facts, verdict).map(({ text }) => `Not checked: ${text}.`);
+/** A headline for each sign of damage, and the step that settles it. */
+function signLines({ signs, directory }: DirectoryFacts, { memberCount }: Verdict): string[] {
+  if (signs.length === 0) return [];
+  const own = shellPath(directory);
+  const step =
+    memberCount > 1
+      ? `To settle it, compare this member with the others: walnut doctor ${own} OTHER_DIRECTORIES, or --endpoints while they run.`
+      : `To settle it, compare its keys with a backup: walnut diff ${own} BACKUP.`;
+  return [...signs.map((sign) => describeSign("db", sign)), step];
 }
 
 /** The same for a person. @param isCompared whether a summary of its cluster follows */
@@ -136,7 +144,7 @@ function quorumAdvice(facts: DirectoryFacts, verdict: Verdict): string[] {
 /** For a member that starts, but cannot serve alone. */
 function describeQuorum(facts: DirectoryFacts, verdict: Verdict): string[] {
   const { voters, othersNeeded } = quorumOf(facts, verdict);
-  const starts = (verdict.kind === "healthy" || verdict.kind === "repairable") && facts.db.state !== "locked";
+  const starts = ["healthy", "repairable", "doubtful"].includes(verdict.kind) && facts.db.state !== "locked";
   if (starts && isUnlisted(facts))
     return [
       "It is not among the members that its files list, so it was removed, or has not finished joining.",
@@ -233,6 +241,8 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
       ...quorum,
       ...uncheckedLines(facts, verdict),
     ];
+  if (kind === "doubtful" && !repairsItself(verdict))
+    return ["The member starts, and serves what db has.", ...quorum, ...uncheckedLines(facts, verdict)];
   const lines: string[] = [];
   if (refusal !== undefined)
     lines.push(`Does not start: ${refusal.code}: ${refusal.summary ?? refusal.detail.replace(/\.$/, "")}.`);
@@ -244,9 +254,9 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   lines.push(
     ...verdict.conditions.map(describeCondition),
     ...(maybeDescribeSalvage(facts, verdict) ?? [describeLost(facts, verdict)]),
-    ...uncheckedLines(facts, verdict),
+    ...(verdict.lost === null ? uncheckedLines(facts, verdict) : []),
   );
-  return kind === "repairable" ? [...lines, ...quorum, ...etcdAdvice(facts, verdict)] : lines;
+  return kind === "repairable" || kind === "doubtful" ? [...lines, ...quorum, ...etcdAdvice(facts, verdict)] : lines;
 }
 
 /** In place of `describeLost`, if a salvage decides what is lost. */
@@ -268,6 +278,7 @@ function describeLost(facts: DirectoryFacts, verdict: Verdict): string {
   if (lost === null) {
     if (conditions.some((each) => each.kind === "no-quorum"))
       return "Writes that only the other members had are lost with them.";
+    if (facts.signs.length > 0 && kind !== "diverged") return "No other loss can be seen.";
     if (mayHideLoss(facts, verdict)) return "Nothing visible is lost.";
     const dependsOnOthers = memberCount > 1 && (!starts || kind === "diverged");
     return `Nothing is lost${dependsOnOthers ? ", if a majority of the other members is healthy" : ""}.`;

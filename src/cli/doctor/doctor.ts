@@ -2,13 +2,13 @@
  * `walnut doctor`: will a member start on this directory; if not, why, what is lost, and what to do. Only `--fix` writes.
  *
  * Exit codes: 0 healthy; 2 starts, and repairs itself without a visible loss; 3 does not start, cannot serve or has diverged, but nothing is lost;
- * 4 data is lost; 1 the command failed. Of several directories the highest one counts.
+ * 4 data is lost, or may be; 1 the command failed. Of several directories the highest one counts.
  */
 import { resolve, join } from "node:path";
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { CodedError, describeError } from "../../base/errors.js";
 import { type Examined, inferOwner } from "../../recovery/verdict/clusters.js";
-import { type Verdict, type VerdictKind, judge } from "../../recovery/verdict/judge.js";
+import { type VerdictKind, judge } from "../../recovery/verdict/judge.js";
 import {
   type JudgedTogether,
   type TogetherOptions,
@@ -24,7 +24,7 @@ import type { KnownBackup } from "../../tools/doctor/directory/ways/new-director
 import { withoutEndpointsVariable } from "../../tools/doctor/directory/ways/way-out.js";
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
-import { fixDirectory } from "../../tools/doctor/directory/fix.js";
+import { fixDirectory, type FixOptions } from "../../tools/doctor/directory/fix.js";
 import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
@@ -36,12 +36,13 @@ import { sourceAt } from "../sources/source.js";
 import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
 import { clusterJson, clusterText } from "./members-report.js";
 import { pastLines, readIncidents } from "./directory-events.js";
-import { ignoresSources, SOURCES_IGNORED, whyNotFixed } from "./fix.js";
+import { ignoresSources, NOT_KEPT, SOURCES_IGNORED, whyNotFixed } from "./fix.js";
 import { backupLines, verdictJson, verdictText } from "./directory-report.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
   healthy: 0,
   repairable: 2,
+  doubtful: 4,
   blocked: 3,
   diverged: 3,
   rebuildable: 3,
@@ -57,11 +58,12 @@ interface DoctorOptions extends ClusterFlags {
   readonly noSearch: boolean;
   readonly fix: boolean;
   readonly acceptLoss: boolean;
+  readonly keepDb: boolean;
   readonly from?: readonly string[];
 }
 
 /** The parser refuses them beside `--endpoints`, but does not see the endpoints of `--cluster-dir`. */
-const DIRECTORY_FLAGS = ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--from"];
+const DIRECTORY_FLAGS = ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--keep-db", "--from"];
 
 export function doctor(
   { platform, givenFlags, reject }: OwnContext,
@@ -74,6 +76,8 @@ export function doctor(
   if (isCluster && givenFlags.some((flag) => DIRECTORY_FLAGS.includes(flag)))
     reject("a running cluster is only checked; name a data directory for flags such as --fix");
   if (!isCluster && flags.skip !== undefined) reject("--skip needs --endpoints");
+  if (flags.keepDb && !(flags.fix && flags.acceptLoss && dirs.length === 1))
+    reject("--keep-db needs --fix, --accept-loss and exactly one directory");
   return isCluster ? doctorOfCluster(flags) : doctorOfDirectories(platform, dirs, flags);
 }
 
@@ -108,9 +112,9 @@ async function doctorOfDirectories(
   const fixOrKeep = async (each: Examined): Promise<Examined> => {
     try {
       const acceptsLoss = options.acceptLoss && !(sources.length > 0 && ignoresSources(each));
-      const after = await fix(platform, each, acceptsLoss, done, examine);
+      const after = await fix(platform, each, { acceptLoss: acceptsLoss, keepsDb: options.keepDb }, done, examine);
       const { facts, verdict } = each;
-      if (verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
+      if (!options.keepDb && verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
         salvaged.set(facts.directory, facts.salvage!);
       return after;
     } catch (error) {
@@ -156,11 +160,13 @@ async function doctorOfDirectories(
       "--from was not read, because it serves only a salvage of db. To see which copy is the newest, name both directories: walnut doctor DIR COPY",
     );
   if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
-  return Math.max(...judged.examined.map(({ verdict }) => exitCodeOf(verdict)));
+  return Math.max(...judged.examined.map(exitCodeOf));
 }
 
-function exitCodeOf({ kind, lost }: Verdict): number {
-  return EXIT_CODES[lost === null ? kind : "lossy"];
+function exitCodeOf({ facts, verdict: { kind, lost } }: Examined): number {
+  // A comparison that has found the member to differ has settled its signs.
+  const mayHaveLost = lost !== null || (facts.signs.length > 0 && kind !== "diverged");
+  return EXIT_CODES[mayHaveLost ? "lossy" : kind];
 }
 
 /** Prints an error of the environment, and returns its code. @throws any other error */
@@ -221,7 +227,7 @@ async function report(
     const incidents = await readIncidents(disk, cluster?.members ?? [each]);
     const why =
       options.from?.length && !hasFailed && ignoresSources(each) ? SOURCES_IGNORED : whyNotFixed(each, hasFailed);
-    const notFixed = options.fix && done.length === 0 ? why : null;
+    const notFixed = options.fix && done.length === 0 ? (options.keepDb && !hasFailed ? NOT_KEPT : why) : null;
     if (options.json) {
       const together = cluster === undefined ? {} : { together: clusterJson(cluster, waysOfCluster(cluster)) };
       const fixed = options.fix ? { done, notFixed } : {};
@@ -272,14 +278,14 @@ async function read(
 async function fix(
   platform: NodePlatform,
   before: Examined,
-  acceptLoss: boolean,
+  consent: Pick<FixOptions, "acceptLoss" | "keepsDb">,
   done: Done,
   examine: (dir: string) => Promise<Examined>,
 ): Promise<Examined> {
   const { directory } = before.facts;
   return withSalvageBars((onSalvageProgress, closeBar) =>
     fixDirectory(platform, before, {
-      acceptLoss,
+      ...consent,
       onSalvageProgress,
       examine: () => {
         closeBar();

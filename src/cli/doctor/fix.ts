@@ -31,6 +31,7 @@ function reasonOf({ facts, verdict }: Examined): string | null {
   if (conditionOf(conditions, "no-quorum") && verdict.starts)
     return "only you can know that the other members are lost for good";
   if (kind === "blocked") return "only the running cluster can clear an alarm";
+  if (kind === "doubtful") return "a sign of damage proves nothing, so compare db with another copy first";
   if (kind === "repairable") return "the next start repairs the directory";
   if (isSalvageUnplaced(facts, verdict)) return "no log can continue what is left of db";
   if (recovery !== undefined) return "the repair loses data, or may. Add --accept-loss to repair the directory anyway";
@@ -48,6 +49,8 @@ function reasonOf({ facts, verdict }: Examined): string | null {
 /** Whether the repair would lose entries without looking at the files of `--from`, which only a salvage reads. */
 export const ignoresSources = ({ verdict: { lost, recovery } }: Examined): boolean =>
   lost !== null && recovery !== undefined && recovery.from !== "salvage";
+
+export const NOT_KEPT = "--fix changed nothing: --keep-db is only for a db whose one fault is the sum of its pages.";
 
 export const SOURCES_IGNORED =
   "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";

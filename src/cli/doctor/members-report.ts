@@ -81,6 +81,11 @@ function advice({ outlook, members, sound, unknown, majority, voterCount, copies
         const first = isAnyRunning ? "A majority is running or starts" : "A majority starts";
         return [`${first}. Keep these members and start them first; then repair or replace the others.`];
       }
+      if (members.some(({ facts }) => facts.signs.length > 0)) {
+        return [
+          "These members start, but a db has a sign of damage. Members that are equal may lack the same write, so compare with a backup, too.",
+        ];
+      }
       if (members.some(({ verdict }) => verdict.kind === "blocked")) {
         return ["The files of these members are intact. Keep them all, and do what is printed above."];
       }

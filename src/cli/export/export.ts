@@ -10,6 +10,7 @@ import { note, writeSlowly, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
+import { DatabaseFile } from "../../tools/database-view/database-file.js";
 
 const EXIT_FAILED = 1;
 /** Characters that are written at once. */
@@ -44,6 +45,7 @@ async function exportSource(platform: ReadingPlatform, named: Source, flags: Exp
     const source = await withBar("Copying", (show) => openPairs(platform, place, options, show));
     try {
       await writePairs(source, options, flags);
+      if (source instanceof DatabaseFile) await platform.checkFile({ path: source.name }, source.view);
     } finally {
       await source.close();
     }

@@ -1,4 +1,5 @@
 /** `walnut history`: every version of one key that a data directory still knows, and who made it. Changes nothing in the directory. */
+import { resolve } from "node:path";
 import { utf8FromText } from "../../base/text.js";
 import {
   type DbView,
@@ -44,7 +45,11 @@ async function printHistory(
   const d = { ...platform, timesOf: fileTimes };
   const { source, members, shown } = local;
   const file = maybeDatabaseFile(source);
-  const viewOf = (path: string): Promise<DbView> => openView(d.disk, path, platform);
+  const viewOf = async (path: string): Promise<DbView> => {
+    const view = await openView(d.disk, path, platform);
+    await platform.checkFile({ path, walDir: flags.walDir && resolve(flags.walDir) }, view.disk);
+    return view;
+  };
   const found =
     file === undefined
       ? await withScratch("Reading", async (options) => {

@@ -1,6 +1,7 @@
 /**
  * `walnut recover`: writes the database as it was at a point of the log, as a snapshot from which a new cluster can be started. The data directory
- * stays as it is. Exit codes: 0; 1 the point cannot be recovered, or the command failed.
+ * stays as it is. Exit codes: 0; 1 the point cannot be recovered, or the command failed; 4 the file was written, but from a member's `db` that has a
+ * sign of damage.
  */
 import { createHash } from "node:crypto";
 import { resolve, dirname } from "node:path";
@@ -23,6 +24,9 @@ import { withBar } from "../print/progress.js";
 import { sourceAt, type BackupFlags } from "../sources/source.js";
 import { doubtAbout, type Point } from "../command-line/flag-values.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
+import type { Findings } from "../../recovery/restore/findings.js";
+
+const EXIT_DOUBTFUL = 4;
 
 interface RecoverFlags extends ReplayFlags {
   readonly to?: Point | "end";
@@ -35,7 +39,7 @@ export async function recoverPoint(
   { platform, reject }: OwnContext,
   [dir]: [string],
   flags: RecoverFlags,
-): Promise<void> {
+): Promise<number> {
   if ((flags.to === undefined) === (flags.before === undefined))
     reject("give the point to recover, with either --to or --before");
   const source = await sourceAt(platform.disk, dir);
@@ -48,6 +52,9 @@ export async function recoverPoint(
   else print(...describeRecovered(flags.output, recovered));
   const doubt = doubtAbout(flags.to ?? "end");
   if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
+  // A restore from a backup only warns, so that the commands after this one still run.
+  const isOfBackup = source.kind !== "directory" || flags.base !== undefined;
+  return recovered.warnings === undefined || isOfBackup ? 0 : EXIT_DOUBTFUL;
 }
 
 async function recoverTo(
@@ -69,7 +76,7 @@ async function recoverTo(
       const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void => show(bytesDone, bytesTotal);
       return recover(
         { ...platform, sha256: () => createHash("sha256") },
-        { ...sources, to, output, onProgress, isOfMember: source.kind !== "archive" },
+        { ...sources, to, output, onProgress, onFindings: noteUnused, isOfMember: source.kind !== "archive" },
       );
     });
   const writeAt = async (ms: number): Promise<Recovered> => {
@@ -86,8 +93,16 @@ async function recoverTo(
   return time === undefined ? write(target) : writeAt(time);
 }
 
+/** The signs of the database that is used are a part of the result. */
+function noteUnused(path: string, { wrongSum }: Findings): void {
+  if (wrongSum !== undefined)
+    note(`${path} is not used: one of its pages is not the one that was written (BOLT_PAGE_SUM)`);
+}
+
 function describeRecovered(output: string, recovered: Recovered): string[] {
-  const { revision, index, term, base, keysWithoutLease, logEnd, logFault, damagedEnd, isBaseInDoubt } = recovered;
+  const { revision, index, term, base, keysWithoutLease, logEnd, logFault, damagedEnd, isBaseInDoubt, warnings } =
+    recovered;
+  const covered = warnings === undefined ? "Includes all log entries" : `This is ${base} with the later log entries`;
   const source =
     index === undefined
       ? [`The keys are from the history in ${base}. Users, roles, alarms and leases are the newest ones in that file.`]
@@ -96,7 +111,7 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
             `This is only ${base}: it ends at entry ${index}, and the log before that, at entry ${logEnd}.`,
             "If the cluster was restored from a backup after that file was saved, all writes since the restore are missing.",
           ]
-        : [`Includes all log entries up to index ${index}${term === undefined ? "" : ` (term ${term})`}.`];
+        : [`${covered} up to index ${index}${term === undefined ? "" : ` (term ${term})`}.`];
   const leases =
     keysWithoutLease === 0
       ? []
@@ -105,6 +120,7 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
         : [`${keysWithoutLease} keys belong to leases that do not exist any more: they stay until they are deleted.`];
   return [
     `${output}: the database at revision ${revision}`,
+    ...(warnings ?? []),
     ...source,
     ...(isBaseInDoubt === true
       ? [
@@ -135,16 +151,25 @@ export async function recoverFromUrl(
   return withStore(platform, url, flags, async (d) => {
     const catalog = await Catalog.open(d);
     try {
-      const { index, term, revision, compactRevision, timeline, warnings } = await withPhases((onProgress) =>
+      const { index, term, revision, compactRevision, timeline, warnings, findings } = await withPhases((onProgress) =>
         rebuildPoint(d, catalog, { database, point, timeline: flags.timeline, onProgress }),
       );
       await appendDigest(d, database);
       await disk.rename(database, output);
       await disk.syncFolder(dirname(output));
-      for (const warning of warnings) note(warning);
+      for (const warning of warnings) if (!findings.includes(warning)) note(warning);
       if (flags.timeline === undefined && timeline !== catalog.newest.timeline.number)
         note(`that time is in timeline ${timeline}; the newest one is ${catalog.newest.timeline.number}`);
-      return { index, term: term || undefined, revision, compactRevision, base: url, keysWithoutLease: 0, timeline };
+      return {
+        index,
+        term: term || undefined,
+        revision,
+        compactRevision,
+        base: url,
+        keysWithoutLease: 0,
+        timeline,
+        ...(findings.length === 0 ? {} : { warnings: findings }),
+      };
     } catch (error) {
       await disk.removeFile(database).catch(() => undefined); // the first failure is the one to report
       throw error;

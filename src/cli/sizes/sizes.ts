@@ -65,6 +65,7 @@ async function printSizes(platform: ReadingPlatform, named: Source, flags: Sizes
         ...(depth === undefined ? {} : { depth }),
       };
       const report = await withBar("Reading", (onProgress) => measureSizes(database, { ...options, onProgress }));
+      await platform.checkFile({ path: database.name }, database.view);
       const isDirectory = dataDirOfDb(database.name) !== undefined;
       const advice = adviseOnSizes(report, {
         endpointFlag: named.kind === "server" ? connectionFlags(named.given, flags) : "",

@@ -80,7 +80,9 @@ export async function restoreStateAt(
   url: string,
   options: Omit<RestoreOptions, "snapshot">,
   flags: SourceFlags,
-): Promise<Restored & { readonly lines: string[]; readonly later: RestoreReport; readonly storeUrl: string }> {
+): Promise<
+  Omit<Restored, "warnings"> & { readonly lines: string[]; readonly later: RestoreReport; readonly storeUrl: string }
+> {
   return withStore(offlinePlatform(), url, flags, async (d) => {
     const catalog = await Catalog.open(d);
     // It is read first, because nothing may fail once the directory is complete. It serves only for advice.

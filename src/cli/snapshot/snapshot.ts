@@ -16,6 +16,8 @@ import { findDatabaseFile, withPlainErrors, whenUnlocked, type TimeoutFlag } fro
 import { emulatedVersion } from "../emulated-version.js";
 import { type RestoreFlags, COPY_ADVICE, copyCluster, restoredCluster } from "./restore-cluster.js";
 import { sourceAt } from "../sources/source.js";
+import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
+import type { Platform } from "../../base/platform/index.js";
 
 /** `snapshot restore` */
 export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, flags) => {
@@ -65,11 +67,12 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   }
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
-  const { memberId, clusterId } = await withPlainErrors(
+  const { memberId, clusterId, warnings } = await withPlainErrors(
     withRemovalAtExit((onFolder) =>
       restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot: file, onFolder }),
     ),
   );
+  for (const warning of warnings) io.err(`walnut: ${warning}\n`);
   io.err(
     `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +
       `${flags.copy === true ? COPY_ADVICE : "start it with the same --name and --data-dir"}\n`,
@@ -93,6 +96,7 @@ export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, ar
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.snapshotStatus(await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)));
+  await failOnFindings(platform, file);
 };
 
 /** `hashkv` */
@@ -104,7 +108,14 @@ export const hashKv: Run<HashKvFlags> = async ({ io, printer }, args, { rev, tim
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.fileHash(await withPlainErrors(whenUnlocked(() => snapshotHashKv(platform, file, rev), timeout)));
+  await failOnFindings(platform, file);
 };
+
+/** After the output, which is that of etcdutl. */
+async function failOnFindings(platform: Pick<Platform, "disk" | "clock">, path: string): Promise<void> {
+  const lines = describeFindings(path, await readFindings(platform, { path }));
+  if (lines.length > 0) throw new CommandFailure(ExitCode.error, lines.join("\n"));
+}
 
 export interface HashKvFlags extends TimeoutFlag {
   readonly rev: number;

@@ -3,9 +3,22 @@ import type { OnDamage } from "../../tools/database-view/index.js";
 import { damageLines, lossLines } from "../../recovery/salvage/report-text.js";
 import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
+import { describeFindings, readFindings, type FilePlace, type Findings } from "../../recovery/restore/findings.js";
+import type { Disk } from "../../base/platform/disk.js";
 
 /** A platform with which damage is no error. */
-export type ReadingPlatform = NodePlatform & { readonly onDamage?: OnDamage };
+export type ReadingPlatform = NodePlatform & {
+  readonly onDamage?: OnDamage;
+  /** Reports a lost write, which reading alone does not notice. @param view a disk that has the file under its name */
+  readonly checkFile: (file: FilePlace, view: Disk) => Promise<void>;
+};
+
+/** Prints a line for each finding, and returns whether there was one. */
+export function noteFindings(name: string, findings: Findings): boolean {
+  const lines = describeFindings(name, findings);
+  for (const line of lines) note(line);
+  return lines.length > 0;
+}
 
 /** @param exitDamaged the exit code if `work` has read a damaged database */
 export async function withDamageNotes(
@@ -21,9 +34,18 @@ export async function withDamageNotes(
       report.loss === null
         ? ["All keys were found."]
         : lossLines({ ...report.loss, opensAccess: false, tables: [], compactedAt: null });
+    if (report.loss?.isUnbounded) loss.push("Any other key may be missing or out of date, too.");
     const lines = [...damageLines(report), ...loss].map((line) => `  ${line}`);
     note([`${name} is damaged. This output is of what can still be read in it.`, ...lines].join("\n"));
   };
-  const code = await work({ ...platform, onDamage });
-  return damaged.size > 0 ? exitDamaged : code;
+  const checked = new Set<string>();
+  const suspect = new Set<string>();
+  const checkFile = async (file: FilePlace, view: Disk): Promise<void> => {
+    const { path } = file;
+    if (damaged.has(path) || checked.has(path)) return;
+    checked.add(path);
+    if (noteFindings(path, await readFindings(platform, { ...file, copy: { disk: view, path } }))) suspect.add(path);
+  };
+  const code = await work({ ...platform, onDamage, checkFile });
+  return damaged.size > 0 || suspect.size > 0 ? exitDamaged : code;
 }

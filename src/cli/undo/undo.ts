@@ -30,6 +30,7 @@ import { openBar } from "../print/progress.js";
 import { deletedSince } from "./later-deletions.js";
 import { UndoReport } from "./report.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
+import { noteFindings } from "../sources/damage-notes.js";
 
 const EXIT_FAILED = 1;
 /** Time for the controllers of Kubernetes to see the objects of one stage, before those of the next are written. */
@@ -89,6 +90,7 @@ async function undoIn(
   try {
     const options = {
       ...sources,
+      onFindings: noteFindings,
       points,
       backup: flags.base === undefined || resolve(flags.base) === sources.base ? undefined : resolve(flags.base),
       prefix: flags.prefix === undefined ? undefined : utf8FromText(flags.prefix),

@@ -3,6 +3,8 @@ import { describeError } from "../../base/errors.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../../storage/data-directory/index.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
+import { baseName } from "../../base/platform/disk.js";
+import { readFindings, type Findings } from "../restore/findings.js";
 import { copyBase } from "./base.js";
 import { describeGap } from "./committed-entries.js";
 import { ReplayError } from "./errors.js";
@@ -23,6 +25,8 @@ export interface Sources {
   /** A database to start from, instead of those in `snapFolder`. */
   readonly base?: string;
   readonly onProgress?: (progress: ReplayProgress) => void;
+  /** Called for each of a member's own databases. One with a wrong sum is not used. */
+  readonly onFindings?: (path: string, findings: Findings) => void;
 }
 
 /** A database from which a replay may start. */
@@ -30,6 +34,8 @@ export interface BaseFile extends DatabasePoint {
   readonly path: string;
   /** The path to show: that of the original, if `path` is a copy of it. */
   readonly name: string;
+  /** Set for a member's own file. A backup is read for them only if it is used. */
+  readonly findings?: Findings;
 }
 
 /** The databases that were found, and why others cannot be used. */
@@ -41,7 +47,7 @@ export interface Databases {
 /** @param liveCopy where to copy the `db` of a running server. The caller removes the file */
 export async function findDatabases(
   d: ReplayDependencies,
-  { base, snapFolder }: Sources,
+  { base, snapFolder, walFolder, onFindings }: Sources,
   liveCopy: string,
 ): Promise<Databases> {
   if (base !== undefined) return { found: [await readBase(d, base)], unusable: [] };
@@ -49,12 +55,33 @@ export async function findDatabases(
   const unusable: string[] = [];
   for (const path of snapFolder === undefined ? [] : await databasesIn(d.disk, snapFolder)) {
     try {
-      found.push(await readOrCopy(d, path, liveCopy));
+      const file = await readOrCopy(d, path, liveCopy);
+      if (!isMemberFile(path)) {
+        found.push(file);
+        continue;
+      }
+      const findings = await findingsOf(d, file, walFolder);
+      onFindings?.(path, findings);
+      if (findings.wrongSum !== undefined) throw findings.wrongSum; // not even its consistent index can be trusted
+      found.push({ ...file, findings });
     } catch (error) {
       unusable.push(`${path} cannot be used: ${describeError(error)}`);
     }
   }
   return { found, unusable };
+}
+
+/** Whether it is a member's `db`, or one that a leader sent, and no snapshot of an archive. */
+function isMemberFile(path: string): boolean {
+  return baseName(path) === PART_NAMES.db || path.endsWith(".snap.db");
+}
+
+export async function findingsOf(
+  d: ReplayDependencies,
+  { path, name, findings }: BaseFile,
+  walDir: string | undefined,
+): Promise<Findings> {
+  return findings ?? readFindings(d, { path: name, walDir, copy: { disk: d.disk, path } });
 }
 
 async function readBase({ disk, clock }: ReplayDependencies, path: string, name = path): Promise<BaseFile> {
@@ -94,7 +121,7 @@ export function appliedBy(databases: readonly BaseFile[]): number {
 
 /** What a replay that reached the point started from, or why none reached it. */
 export type Reached =
-  | { readonly replayed: Replayed; readonly base: string | undefined }
+  | { readonly replayed: Replayed; readonly base: BaseFile | undefined }
   | { readonly replayed: undefined; readonly failures: readonly string[] };
 
 /** Replays to a point from the newest database that is older, or from nothing. */
@@ -102,7 +129,7 @@ export async function replayTo(
   d: ReplayDependencies,
   { walFolder, base: given, onProgress }: Sources,
   { found }: Databases,
-  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues"> & {
+  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues" | "pageSum"> & {
     readonly to: ReplayTarget | undefined;
     /** Whether the replay may start at the point itself, so that no entry is applied. */
     readonly mayStartThere: boolean;
@@ -126,7 +153,7 @@ export async function replayTo(
         ...(base === undefined ? {} : { base: base.path }),
         ...(onProgress === undefined ? {} : { onProgress }),
       });
-      if (replayed.reached) return { replayed, base: base?.name };
+      if (replayed.reached) return { replayed, base };
       failures.push(describeEnd(replayed));
     } catch (error) {
       if (!(error instanceof ReplayError)) throw error;

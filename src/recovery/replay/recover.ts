@@ -11,16 +11,26 @@ import { mebibytes } from "../../base/units.js";
 import { Backend } from "../../storage/mvcc/index.js";
 import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
 import { WalError } from "../../storage/wal/index.js";
-import { type LogHistory, readHistory } from "../../storage/wal/history.js";
+import { readHistory } from "../../storage/wal/history.js";
+import { describeFindings } from "../restore/findings.js";
 import { copyBase } from "./base.js";
 import { checkBaseKeys, maybeEndBefore } from "./check-base.js";
 import { maybeTermOf } from "./entry-term.js";
 import { ReplayError } from "./errors.js";
 import { withHeldLog } from "./held-log.js";
 import { cutHistory } from "./history-cut.js";
-import { describeEnd, findDatabases, liveCopyOf, notReached, replayTo, type BaseFile, type Sources } from "./reach.js";
+import {
+  describeEnd,
+  findDatabases,
+  findingsOf,
+  liveCopyOf,
+  notReached,
+  replayTo,
+  type BaseFile,
+  type Sources,
+} from "./reach.js";
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
-import { SCRATCH_ENGINE, StateMachine } from "./state-machine.js";
+import { scratchEngine, StateMachine } from "./state-machine.js";
 
 export interface RecoverDependencies extends ReplayDependencies {
   /** Passed in by the program, because the platform's implementation is fast. */
@@ -54,6 +64,8 @@ export interface Recovered {
   readonly logFault?: string;
   /** Set if a replay to the end has met a damaged end, which a start would cut off, too: one sentence with the place and the possible loss. */
   readonly damagedEnd?: string;
+  /** Set if the base shows a lost write: sentences. The result may then lack the effects of entries up to `index`. */
+  readonly warnings?: readonly string[];
   /** Keys whose lease does not exist in the file: they do not expire. */
   readonly keysWithoutLease: number;
 }
@@ -82,9 +94,13 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
 async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
   const { to, walFolder } = options;
   const databases = await findDatabases(d, options, liveCopyOf(database));
-  const log = options.isOfMember === true && walFolder !== undefined ? await maybeHistory(d, walFolder) : undefined;
+  const warningsOf = async (base: BaseFile | undefined): Promise<Pick<Recovered, "warnings">> => {
+    const warnings = base === undefined ? [] : describeFindings(base.name, await findingsOf(d, base, walFolder));
+    return warnings.length === 0 ? {} : { warnings };
+  };
   const given = options.base === undefined || walFolder === undefined ? undefined : databases.found[0]!;
-  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
+  // Only a backup can have a wrong sum by now, and it may be the last one.
+  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true, pageSum: "replace" });
   if (reached.replayed !== undefined) {
     const { index, term: recorded, revision, compactRevision, end } = reached.replayed;
     if (to === undefined && index === 0) throw notReached(to, ["the log has no committed entry"], databases);
@@ -92,14 +108,16 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     const term = recorded === 0 && index > 0 ? await maybeTermOf(d, walFolder!, index) : recorded;
     const match = given && (await checkBaseKeys(d, walFolder!, given));
     const logEnd = given?.consistentIndex === index ? await maybeEndBefore(d, walFolder!, given) : undefined;
-    const damagedEnd = to === undefined && end?.kind === "end" ? log?.damagedTail?.summary : undefined;
+    const isAtEnd = options.isOfMember === true && to === undefined && end?.kind === "end";
+    const damagedEnd = isAtEnd ? await maybeDamagedEnd(d, walFolder!) : undefined;
     return {
       index,
       term,
       revision,
       compactRevision,
-      base: reached.base,
+      base: reached.base?.name,
       keysWithoutLease: 0,
+      ...(await warningsOf(reached.base)),
       ...(match === "doubtful" ? { isBaseInDoubt: true } : {}),
       ...(damagedEnd === undefined ? {} : { damagedEnd }),
       ...(logEnd === undefined ? {} : { logEnd }),
@@ -110,15 +128,19 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     const history = databases.found.find(
       ({ revision, compactRevision }) => to.revision <= revision && to.revision >= compactRevision,
     );
-    if (history !== undefined) return cutOut(d, history, to.revision, database, options.onProgress);
+    if (history !== undefined)
+      return {
+        ...(await cutOut(d, history, to.revision, database, options.onProgress)),
+        ...(await warningsOf(history)),
+      };
   }
   throw notReached(to, reached.failures, databases);
 }
 
-/** Reads the log as a start does, so that `recover`, `doctor` and the start agree on it. Undefined if a start would refuse it. */
-async function maybeHistory(d: RecoverDependencies, walFolder: string): Promise<LogHistory | undefined> {
+/** Reads the log as a start does, so that `recover`, `doctor` and the start agree on its end. */
+async function maybeDamagedEnd(d: RecoverDependencies, walFolder: string): Promise<string | undefined> {
   try {
-    return await readHistory(d, walFolder);
+    return (await readHistory(d, walFolder)).damagedTail?.summary;
   } catch (error) {
     if (error instanceof WalError) return undefined; // the replay reports the damage if it needs that part
     throw error;
@@ -135,13 +157,13 @@ async function cutOut(
   await copyBase(d.disk, path, database, (bytesDone, bytesTotal) =>
     onProgress?.({ phase: "base", bytesDone, bytesTotal }),
   );
-  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: SCRATCH_ENGINE });
+  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: scratchEngine("replace") });
   try {
     await cutHistory(backend, revision);
   } finally {
     await backend.close();
   }
-  const machine = await StateMachine.open(d, database);
+  const machine = await StateMachine.open(d, database, { pageSum: "replace" });
   await machine.close();
   return {
     revision,

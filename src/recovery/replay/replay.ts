@@ -13,7 +13,7 @@ import { describeGap, readCommitted, type LogEnd, type LogRest } from "./committ
 import { ReplayError } from "./errors.js";
 import { withHeldLog } from "./held-log.js";
 import { changesAt, type KeyChange } from "./key-change.js";
-import { StateMachine, type StateMachineDependencies } from "./state-machine.js";
+import { StateMachine, type StateMachineDependencies, type StateMachineOptions } from "./state-machine.js";
 
 export type ReplayDependencies = StateMachineDependencies;
 
@@ -33,6 +33,8 @@ export interface ReplayOptions {
   readonly database: string;
   /** Path of a database to start from; without it the log must begin at entry 1. */
   readonly base?: string;
+  /** What to do about a wrong sum in the base. */
+  readonly pageSum?: StateMachineOptions["pageSum"];
   /** By default all committed entries are applied. */
   readonly to?: ReplayTarget;
   /** An index up to which entries are known to be committed, because some `db` has their effects. The log shows most of them itself. */
@@ -95,7 +97,7 @@ async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promis
       onProgress?.({ phase: "base", bytesDone, bytesTotal }),
     );
   }
-  const machine = await StateMachine.open(d, database, options.walFolder);
+  const machine = await StateMachine.open(d, database, options);
   try {
     const target = new Target(machine, options);
     const end = await applyLog(d, machine, options, target);

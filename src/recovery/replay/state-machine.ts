@@ -27,6 +27,8 @@ import type { Outcome } from "../../server/member/tables/outcome.js";
 import { openTables, type Tables } from "../../server/member/tables/tables.js";
 import { salvageHistory } from "../../storage/wal/history.js";
 import { confStateOfDatabase, isContradictory } from "./configuration.js";
+import type { PageSumRule } from "../../storage/bolt/load-state.js";
+import type { BoltEngine } from "../../storage/mvcc/bolt-interface.js";
 
 /** Small, because the file is written from front to back, and the process may have little memory. */
 const CACHE_BYTES = mebibytes(16);
@@ -39,8 +41,18 @@ const KEYS_PER_TURN_MAX = 10_000;
 /** Few entries need the order of the keys, and no client waits while new ones are sorted. This takes 6 MB. */
 const UNSORTED_KEYS_MAX = 500_000;
 
+/** Options of `StateMachine.open`. */
+export interface StateMachineOptions {
+  /** The log that continues the file; it decides if the file contradicts itself about the members. */
+  readonly walFolder?: string;
+  /** By default a wrong sum is rejected. A restore replaces it, and warns of it. */
+  readonly pageSum?: PageSumRule | undefined;
+}
+
 /** A storage engine for files that are synced only when they are closed. */
-export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES, pageSum: "check" });
+export function scratchEngine(pageSum: PageSumRule = "check"): BoltEngine {
+  return makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES, pageSum });
+}
 
 /** Tokens are not replayed: nobody logs in. */
 export const NO_TOKENS: Tokens = {
@@ -120,17 +132,16 @@ export class StateMachine {
   /**
    * Opens the tables in `path`, and creates the file when it is missing. It is synced only by `close`.
    *
-   * @param walFolder the log that continues the file; it decides if the file contradicts itself about the members
    * @throws MvccError, BoltError for a damaged file
    */
   static async open(
     { disk, clock, openFileMemory }: StateMachineDependencies,
     path: string,
-    walFolder?: string,
+    { walFolder, pageSum }: StateMachineOptions = {},
   ): Promise<StateMachine> {
     const d = { disk, clock, log: silentLog };
     const backend = await Backend.open(d, path, {
-      engine: SCRATCH_ENGINE,
+      engine: scratchEngine(pageSum),
       batchIntervalMs: BATCH_INTERVAL_MS,
       batchBytesMax: BATCH_BYTES_MAX,
     });

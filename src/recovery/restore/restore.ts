@@ -50,6 +50,7 @@ import { SERVERS, type EtcdVersion } from "../../base/versions/index.js";
 import { createWal, type WalDependencies } from "../../storage/wal/index.js";
 import { newCluster, urlsToResolve, type ClusterOptions, type NewCluster } from "./cluster.js";
 import { RestoreError } from "./errors.js";
+import { describeFindings, findingsIn, type Findings } from "./findings.js";
 import { copyDatabase, type Digest } from "./snapshot-file.js";
 
 export interface RestoreDependencies extends WalDependencies {
@@ -86,6 +87,8 @@ export interface RestoreOptions extends ClusterOptions {
 export interface Restored {
   readonly memberId: bigint;
   readonly clusterId: bigint;
+  /** Sentences on a lost write that the snapshot shows. A restore never refuses for that: the snapshot may be the last one. */
+  readonly warnings: readonly string[];
 }
 
 const TERM = 1;
@@ -116,7 +119,7 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
     const log = innerLog ?? joinPath(await makeTemporaryFolder(d.disk, options.walDir!, made), PART_NAMES.wal);
     for (const folder of made) options.onFolder?.(folder);
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
-    const formerUrls = await makeDatabase(d, dbPath, cluster, options);
+    const { formerUrls, findings } = await makeDatabase(d, dbPath, cluster, options);
     if (copyOf !== undefined)
       await writeOrigin(d.disk, dataDir, { ...copyOf, peerUrls: [...new Set([...copyOf.peerUrls, ...formerUrls])] });
     await makeFolders(d.disk, parentPath(log));
@@ -128,11 +131,12 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
     }
     await publish(d.disk, partOf(dataDir), partOf(options.dataDir), made);
     if (exists) await d.disk.removeTree(dataDir);
+    const warnings = describeFindings(options.snapshot, findings);
+    return { memberId: cluster.self.id, clusterId: cluster.clusterId, warnings };
   } catch (error) {
     for (const folder of made) await d.disk.removeTree(folder).catch(() => undefined); // the first failure is the one to report
     throw error;
   }
-  return { memberId: cluster.self.id, clusterId: cluster.clusterId };
 }
 
 type Targets = Pick<RestoreOptions, "dataDir" | "walDir">;
@@ -194,16 +198,18 @@ async function publish(disk: Disk, unfinished: string, final: string, made: stri
 
 // ---- db -------------------------------------------------------------------------------------------------------------
 
-/** Returns the peer URLs of the members in the snapshot. */
+/** `formerUrls` are the peer URLs of the members in the snapshot. */
 async function makeDatabase(
   d: RestoreDependencies,
   path: string,
   cluster: NewCluster,
   options: RestoreOptions,
-): Promise<string[]> {
+): Promise<{ readonly formerUrls: string[]; readonly findings: Findings }> {
   await copyDatabase(d, options.snapshot, path, options.skipHashCheck);
-  const database = await openBolt(d, path, { create: false, sync: false }); // `close` syncs, and the file is not in use before that
+  // `close` syncs, and the file is not in use before that.
+  const database = await openBolt(d, path, { create: false, sync: false, pageSum: "replace" });
   try {
+    const findings = await findingsIn(d, database, { path: options.snapshot });
     const transaction = database.beginWrite();
     const former = formerMembers(transaction);
     replaceMembers(transaction, cluster);
@@ -220,7 +226,7 @@ async function makeDatabase(
     meta.put(META_KEYS.consistentIndex, uint64(cluster.members.length));
     meta.put(META_KEYS.term, uint64(TERM));
     await transaction.commit();
-    return former.peerUrls;
+    return { formerUrls: former.peerUrls, findings };
   } finally {
     await database.close();
   }

@@ -40,9 +40,13 @@ export async function snapshotStatus(
   const { problems } = await boltStats(d, path);
   if (problems.length > 0) {
     const list = problems.map(({ code, detail }) => `${code}: ${detail}`).join("\n");
+    const isOnlySum = problems.every(({ code }) => code === "BOLT_PAGE_SUM");
+    const advice = isOnlySum
+      ? "\nIf you have no other snapshot, keep this one: a restore accepts it with a warning"
+      : "";
     throw new RestoreError(
       "RESTORE_SNAPSHOT_INVALID",
-      `snapshot file integrity check failed. ${problems.length} errors found.\n${list}`,
+      `snapshot file integrity check failed. ${problems.length} errors found.\n${list}${advice}`,
     );
   }
   return withDatabaseFile(d, path, async (read) => {

@@ -1,10 +1,16 @@
 /** The data of the v2 API in a data directory. It is in the newest snapshot and in the log after that, never in `db`. */
-import { layoutOf } from "../../storage/data-directory/index.js";
+import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { Entry, Snapshot } from "../../base/proto/raft.js";
 import { mayChangeV2Store, V2Replay } from "../../server/member/snapshots/v2-replay.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
 import { scanWal, validSnapshotEntries, type ScannedRecord } from "../../storage/wal/index.js";
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
 
 /** Paths in the v2 store, in order: `/1/a` is the key `/a`, and users and roles are below `/2`. An empty folder counts as a key. */
 export interface V2Content {
@@ -19,17 +25,26 @@ export interface V2Content {
  *
  * @throws WalError, SnapshotError
  */
-export async function readV2Content(
-  d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
-  dataDir: string,
-  separateWalDir?: string,
-): Promise<V2Content> {
-  const { walDir, snapDir } = layoutOf(dataDir, separateWalDir);
+export async function readV2Content(d: Dependencies, dataDir: string, separateWalDir?: string): Promise<V2Content> {
+  const { data, snapshot } = await readV2Store(d, layoutOf(dataDir, separateWalDir));
+  return { paths: pathsIn(data), pathsInSnapshot: pathsIn(snapshot?.data) };
+}
+
+/** No key of the v2 API has ever had a higher index than this, also none that was deleted since. @throws WalError, SnapshotError */
+export async function readV2Index(d: Dependencies, layout: Layout): Promise<number> {
+  const { data } = await readV2Store(d, layout);
+  return data === undefined ? 0 : V2Store.decode(data).index;
+}
+
+async function readV2Store(
+  d: Dependencies,
+  { walDir, snapDir }: Layout,
+): Promise<{ readonly data: Uint8Array | undefined; readonly snapshot: Snapshot | undefined }> {
   const snapshots = new SnapshotStore(d, snapDir, { readOnly: true });
   const snapshot = await snapshots.loadNewest(await validSnapshotEntries(d, walDir));
   // All entries count, because the record of a commit may reach the disk after the response.
   const data = await v2StoreAt(snapshot, scanWal(d, walDir, { fromIndex: snapshot?.metadata.index ?? 0 }), Infinity);
-  return { paths: pathsIn(data), pathsInSnapshot: pathsIn(snapshot?.data) };
+  return { data, snapshot };
 }
 
 /** The data of a snapshot, with the keys of the v2 API as they were at entry `last`, or before the first entry that the log lacks. */

@@ -55,10 +55,10 @@ const LAST_TRANSACTION: TableLoss = {
   text: "The last transaction may be lost, with its changes of keys, leases, users and roles.",
 };
 
-const UNKNOWN_PAGE: TableLoss = {
+const unknownPage = (isProven: boolean): TableLoss => ({
   bucket: BUCKETS.meta,
-  text: "The disk has lost a write, and nothing shows of which page: any key, lease, user or role may be missing or out of date.",
-};
+  text: `The disk ${isProven ? "has" : "may have"} lost a write, and nothing shows of which page: any key, lease, user or role may be missing or out of date.`,
+});
 
 const noCounts = (): Record<Fate, number> => Object.fromEntries(FATES.map((fate) => [fate, 0])) as Record<Fate, number>;
 
@@ -97,7 +97,7 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   if (tables.isWhole(BUCKETS.lease)) dropExpired(ledger, tables);
   tables.mend(facts, ledger.leases.values(), input.cluster);
   if (found.age === "unproven" && !input.isContinued) tables.losses.push(LAST_TRANSACTION);
-  if (found.hasUnknownPage) tables.losses.push(UNKNOWN_PAGE);
+  if (found.lostWrite !== "none") tables.losses.push(unknownPage(found.lostWrite === "proven"));
   const isExact = ledger.inexactUntil === 0 && tables.losses.length === 0 && ledger.losses().next().done === true;
   if (!isExact && log !== undefined) {
     const pending = new PendingEntries(ledger, tables.losses.length === 0);
@@ -106,7 +106,10 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   const compactAt = compactionOf(state, ledger);
   const loss = isExact
     ? null
-    : lossOf(ledger, tables, compactAt !== undefined && compactAt !== state.scheduled ? compactAt : null);
+    : {
+        ...lossOf(ledger, tables, compactAt !== undefined && compactAt !== state.scheduled ? compactAt : null),
+        ...(found.lostWrite === "none" ? {} : { isUnbounded: true as const }),
+      };
   return {
     report: {
       damage: found.damage,

@@ -29,7 +29,7 @@ function revisionsText(revisions: readonly LostRevisions[]): string {
 }
 
 /** The loss as one phrase that follows "loses". */
-export function lossSummary({ revisions, counts, tables, opensAccess, compactedAt }: SalvageLoss): string {
+export function lossSummary({ revisions, counts, tables, opensAccess, compactedAt, isUnbounded }: SalvageLoss): string {
   const unnamed = revisions.filter(({ areKeysNamed }) => !areKeysNamed);
   const doubtful = counts.stale + counts.revived + counts.unverified;
   const parts = [
@@ -38,7 +38,8 @@ export function lossSummary({ revisions, counts, tables, opensAccess, compactedA
     counts.lost > 0 ? `up to ${counted(counts.lost, "key")} known by name` : "",
     doubtful > 0 ? `possibly the newest state of ${counted(doubtful, "key")}` : "",
     counts.renumbered > 0 ? `the version numbers of ${counted(counts.renumbered, "key")}` : "",
-    tables.length > 0
+    isUnbounded ? "possibly changes of any key, lease, user or role" : "",
+    tables.length > 0 && !isUnbounded
       ? `possibly rows of the bucket${tables.length === 1 ? "" : "s"} ${tables.map(({ bucket }) => bucket).join(", ")}`
       : "",
     compactedAt === null ? "" : `the history up to revision ${compactedAt}`,

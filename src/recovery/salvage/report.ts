@@ -43,6 +43,8 @@ export interface SalvageLoss {
   /** At most `LISTED_KEYS_MAX` of them, the worst first. */
   readonly keys: readonly KeyLoss[];
   readonly tables: readonly TableLoss[];
+  /** Set if a page of unknown place may be wrong, so that the keys that are not listed may be wrong, too. */
+  readonly isUnbounded?: true;
   /** Whether authentication is off although it was on, or may have been. */
   readonly opensAccess: boolean;
   /** The history is marked as compacted up to this revision, so that no watcher misses a change unnoticed; null if it stays as it is. */

@@ -2,11 +2,11 @@
 import { utf8FromText } from "../../base/text.js";
 import { DiskError, parentPath, type DiskFile } from "../../base/platform/index.js";
 import { publishFile } from "../../base/platform/publish.js";
-import { findWrongSum } from "../../storage/bolt/offline.js";
 import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
 import { replay, type ReplayDependencies } from "../replay/replay.js";
+import { NO_FINDINGS, readFindings, type Findings } from "../restore/findings.js";
 import { SalvageError } from "./errors.js";
 import { hasTree, type State } from "./file/state.js";
 import { survey, type Survey } from "./file/survey.js";
@@ -81,8 +81,13 @@ export async function withSalvage<Value>(
     const pace = new Pace(d.clock, options.onProgress);
     const found = await surveyFile(d, await open(path), options, pace);
     const sources: State[] = [];
-    for (const source of options.sources ?? [])
-      sources.push(await readSource(await open(source), found.state, cluster, pace));
+    for (const source of options.sources ?? []) {
+      const file = await open(source);
+      const { wrongSum } = await findingsOf(d, source, undefined);
+      // Its rows would be taken as proof of what a key was, and the log would be applied to its consistent index.
+      if (wrongSum !== undefined) throw new SalvageError("SALVAGE_SOURCE", `${wrongSum.detail}. Name another source`);
+      sources.push(await readSource(file, found.state, cluster, pace));
+    }
     const { state, previous } = found;
     const base = log && (await findBase(d, sources, log, state.index));
     const range = log && rangeAround(log, state.index);
@@ -110,6 +115,15 @@ export async function withSalvage<Value>(
   }
 }
 
+async function findingsOf(d: SalvageDependencies, path: string, log: SalvageLog | undefined): Promise<Findings> {
+  try {
+    return await readFindings(d, { path, walDir: log?.walFolder });
+  } catch (error) {
+    if (error instanceof DiskError) return NO_FINDINGS; // the walk reports a page that cannot be read as damage
+    throw error;
+  }
+}
+
 async function surveyFile(
   d: SalvageDependencies,
   file: DiskFile,
@@ -117,14 +131,7 @@ async function surveyFile(
   pace: Pace,
 ): Promise<Survey> {
   const damaged = new DamagedFile(file, path, await file.size());
-  const [meta] = damaged.metas;
-  const wrongSum =
-    meta &&
-    (await findWrongSum({ file, path, clock: d.clock, meta }).catch((error: unknown) => {
-      if (error instanceof DiskError) return undefined; // the survey reports a page that cannot be read as damage
-      throw error;
-    }));
-  const found = await survey(damaged, pace, logWitness(d, path, log, pace), wrongSum?.detail);
+  const found = await survey(damaged, pace, logWitness(d, path, log, pace), await findingsOf(d, path, log));
   if (log === undefined) return found;
   const isBeforeLog = found.age === "outdated" && found.state.index + 1 < (log.history.ranges.at(-1)?.low ?? 0);
   if (hasTree(found.state) && !isBeforeLog) return found;

@@ -30,16 +30,17 @@ import { orNothing, type DatabaseContent, type Refusal } from "./read-database.j
 import { refusalOf, type DirectoryFacts } from "./read-directory.js";
 
 /**
- * All but `lossy` say only that no loss can be seen. `unchecked.ts` lists what the files cannot show.
+ * All but `doubtful` and `lossy` say only that no loss can be seen. `unchecked.ts` lists what the files cannot show.
  *
  * - `healthy` a start finds nothing to repair
  * - `repairable` it succeeds, and repairs the directory without a visible loss
+ * - `doubtful` it succeeds, but `db` has a sign of damage. The other kinds may come with such `signs`, too
  * - `blocked` the files are intact, but one of the `conditions` keeps the member from serving
  * - `diverged` its content differs from that of other members
  * - `rebuildable` it fails, but nothing is lost
  * - `lossy` entries are lost, or may be
  */
-export type VerdictKind = "healthy" | "repairable" | "blocked" | "diverged" | "rebuildable" | "lossy";
+export type VerdictKind = "healthy" | "repairable" | "doubtful" | "blocked" | "diverged" | "rebuildable" | "lossy";
 
 /** What is lost. `entries` is null when their indexes are not known. */
 export interface Loss {
@@ -94,13 +95,15 @@ export function judge(facts: DirectoryFacts): Verdict {
     return { ...verdict, kind: "blocked", conditions, lost: null, recovery: undefined };
   }
   const isUsable = !IS_INTACT.test(verdict.refusal?.code ?? "");
-  return withConditions(verdict, isUsable ? findConditions(facts) : []);
+  const judged = withConditions(verdict, isUsable ? findConditions(facts) : []);
+  const seemsSound = judged.kind === "healthy" || judged.kind === "repairable";
+  return seemsSound && facts.signs.length > 0 ? { ...judged, kind: "doubtful" } : judged;
 }
 
 /** The verdict with further conditions. Those of the files, if they are worse, determine its kind. */
 export function withConditions(verdict: Verdict, conditions: readonly Condition[]): Verdict {
   if (conditions.length === 0) return verdict;
-  const kind = verdict.kind === "healthy" || verdict.kind === "repairable" ? "blocked" : verdict.kind;
+  const kind = ["healthy", "repairable", "doubtful"].includes(verdict.kind) ? "blocked" : verdict.kind;
   return { ...verdict, kind, conditions: [...verdict.conditions, ...conditions] };
 }
 

@@ -3,7 +3,7 @@ import { Alarms } from "../../server/alarm/alarms.js";
 import { CodedError } from "../../base/errors.js";
 import { SLICE_MS_MAX } from "../../base/limits.js";
 import { utf8FromText } from "../../base/text.js";
-import { openBolt, type ReadTransaction } from "../../storage/bolt/index.js";
+import { openBolt, type BoltError, type ReadTransaction } from "../../storage/bolt/index.js";
 import {
   databaseFacts,
   loadProgress,
@@ -68,6 +68,8 @@ export type DatabaseReading =
       readonly bytes: number;
       readonly refusal: Refusal;
       readonly content: DatabaseContent | undefined;
+      /** Set if its sum is the only fault: what a start finds once the sum is replaced. No verdict may rest on it. */
+      readonly ifKept?: DatabaseContent;
     }
   | { readonly state: "ok"; readonly bytes: number; readonly content: DatabaseContent };
 
@@ -89,24 +91,24 @@ export async function readDatabase(
   const bytes = found.size;
   if (bytes === 0) return { state: "empty", bytes };
   let content: DatabaseContent | undefined;
+  let wrongSum: BoltError | undefined;
   try {
     await (await platform.disk.open(path, "write")).close();
     const database = await openBolt(platform, path, {
       readOnly: true,
-      pageSum: "check",
+      pageSum: "replace", // which changes nothing in a file that is only read
       cacheBytes: CACHE_BYTES,
       ...(txid === undefined ? {} : { txid }),
     });
+    wrongSum = database.replacedSum;
     const read = database.beginRead();
     try {
       const table = tableOf(read);
       content = describe(table, read);
       const checked = await checkTables(platform, path, table, read, onProgress);
-      return {
-        state: "ok",
-        bytes,
-        content: { ...content, ...checked },
-      };
+      const whole = { ...content, ...checked };
+      if (wrongSum === undefined) return { state: "ok", bytes, content: whole };
+      return { state: "damaged", bytes, refusal: refusalFor(wrongSum), content: undefined, ifKept: whole };
     } finally {
       read.end();
       await database.close();
@@ -119,9 +121,14 @@ export async function readDatabase(
       return { state: "damaged", bytes, refusal, content: undefined };
     }
     if (error.code === "BOLT_LOCKED") return { state: "locked", bytes };
-    const refusal = { code: String(error.code), detail: error.detail };
-    return { state: "damaged", bytes, refusal, content };
+    // A start gets no further than to a wrong sum.
+    if (wrongSum !== undefined) return { state: "damaged", bytes, refusal: refusalFor(wrongSum), content: undefined };
+    return { state: "damaged", bytes, refusal: refusalFor(error), content };
   }
+}
+
+function refusalFor({ code, detail }: CodedError<string>): Refusal {
+  return { code, detail };
 }
 
 function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent {

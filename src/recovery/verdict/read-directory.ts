@@ -22,6 +22,7 @@ import { decodeWalMetadata } from "../../base/proto/wal.js";
 import type { MemberLocation } from "./other-location.js";
 import { readAlarms } from "./read-alarms.js";
 import { withHeldLog } from "../replay/held-log.js";
+import { readFindings, type Sign } from "../restore/findings.js";
 import { readRemains, type SalvageReport, type Remains } from "../salvage/index.js";
 import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
 import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
@@ -73,6 +74,10 @@ export interface DirectoryFacts {
   readonly snapshots: readonly SnapshotReading[];
   readonly db: DatabaseReading;
   readonly previous: PreviousReading | undefined;
+  /** Those in `db`, or in its previous transaction if a start goes back to that. */
+  readonly signs: readonly Sign[];
+  /** Whether a start succeeds once the wrong sum of `db` is replaced. */
+  readonly startsIfKept: boolean;
   /** The alarms that are active after the last entry of the log. */
   readonly alarms: readonly AlarmMember[];
   readonly fileSystem: FileSystemFacts;
@@ -168,6 +173,12 @@ export async function readLayout(
     db,
     remains,
     previous,
+    signs: await readSigns(platform, layout, db.state === "ok" ? db : previous),
+    startsIfKept:
+      db.state === "damaged" &&
+      db.ifKept !== undefined &&
+      log.state === "ok" &&
+      (await isStartable((await gatherStartFacts(platform, layout, log.history, db.ifKept.facts)).facts)),
     alarms:
       db.state === "locked"
         ? []
@@ -177,6 +188,15 @@ export async function readLayout(
     start,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
+}
+
+async function readSigns(
+  platform: Pick<Platform, "disk" | "clock">,
+  { dbPath, walDir }: Layout,
+  state: { readonly content: DatabaseContent; readonly txid?: number } | undefined,
+): Promise<readonly Sign[]> {
+  if (state?.content.firstGap === undefined) return []; // spares nearly every directory a second reading
+  return (await readFindings(platform, { path: dbPath, walDir, txid: state.txid })).signs;
 }
 
 async function readStart(

@@ -6,13 +6,35 @@ import { contentOf, isOnlyVoter, type Verdict } from "./judge.js";
 import type { DirectoryFacts } from "./read-directory.js";
 
 export interface Unchecked {
-  readonly check: "db" | "log-end" | "db-against-log" | "older-pages" | "revisions" | "values" | "other-members";
+  readonly check: "db" | "log-end" | "older-pages" | "revisions" | "values" | "other-members";
   /** What is unknown and why, as a clause that begins with "whether". */
   readonly text: string;
 }
 
+interface OpenQuestion extends Pick<Unchecked, "check"> {
+  readonly whether: string;
+  readonly why: string;
+}
+
 export function findUnchecked(facts: DirectoryFacts, verdict: Verdict): Unchecked[] {
-  if (facts.db.state === "locked") return [{ check: "db", text: "whether db is intact: a server has locked it" }];
+  return findQuestions(facts, verdict).map(({ check, whether, why }) => ({
+    check,
+    text: `whether ${whether}: ${why}`,
+  }));
+}
+
+/** The same as one line, because people stop reading a list that every intact directory prints. Empty if there is nothing to say. */
+export function uncheckedLines(facts: DirectoryFacts, verdict: Verdict): string[] {
+  const questions = findQuestions(facts, verdict);
+  const clauses = questions.map(({ check, whether, why }) => {
+    const isExplained = questions.length === 1 || (check === "log-end" && mayHideLoss(facts, verdict));
+    return `whether ${whether}${isExplained ? `: ${why}` : ""}`;
+  });
+  return clauses.length === 0 ? [] : [`Not checked: ${clauses.join("; ")}.`];
+}
+
+function findQuestions(facts: DirectoryFacts, verdict: Verdict): OpenQuestion[] {
+  if (facts.db.state === "locked") return [{ check: "db", whether: "db is intact", why: "a server has locked it" }];
   if (facts.elsewhere !== undefined) return [];
   const found = [ofLastWrites(facts, verdict), ofPages(facts), ofGap(facts), ofValues(facts, verdict)];
   return found.filter((each) => each !== undefined);
@@ -23,9 +45,9 @@ export function mayHideLoss(facts: DirectoryFacts, { memberCount }: Verdict): bo
   return facts.start?.log.damagedTail !== undefined && (memberCount <= 1 || isOnlyVoter(facts));
 }
 
-function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): Unchecked | undefined {
+function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): OpenQuestion | undefined {
   if (verdict.memberCount > 1 && !isOnlyVoter(facts))
-    return { check: "other-members", text: "whether this member has all writes: only the other members show that" };
+    return { check: "other-members", whether: "this member has all writes", why: "only the other members show that" };
   if (facts.start === undefined || verdict.lost !== null) return undefined; // a loss says by itself what it knows of the end
   const { lastIndex, damagedTail } = facts.start.log;
   const why =
@@ -34,33 +56,47 @@ function ofLastWrites(facts: DirectoryFacts, verdict: Verdict): Unchecked | unde
       : damagedTail.kind === "short-file"
         ? "the file ends with a record, as it does after a repair, and after it was cut off"
         : "a crash leaves such a damaged end and loses nothing, but a damaged disk leaves the same";
-  return { check: "log-end", text: `whether writes after entry ${lastIndex} were acknowledged: ${why}` };
+  return { check: "log-end", whether: `writes after entry ${lastIndex} were acknowledged`, why };
 }
 
-function ofPages(facts: DirectoryFacts): Unchecked | undefined {
-  const pageSum = contentOf(facts)?.pageSum;
-  if (pageSum === undefined || pageSum === "original") return undefined;
-  const text =
-    pageSum === "none"
-      ? "whether the disk has lost a write to a page of db: etcd and earlier releases store no sum of its pages"
-      : "whether the disk lost a write to a page of db before it got a sum of its pages";
-  return { check: "older-pages", text };
+function ofPages(facts: DirectoryFacts): OpenQuestion | undefined {
+  const check = "older-pages";
+  switch (contentOf(facts)?.pageSum) {
+    case "none":
+      return {
+        check,
+        whether: "the disk has lost a write to db",
+        why: "etcd and earlier releases store no sum of its pages",
+      };
+    case "adopted":
+      return {
+        check,
+        whether: "the disk lost a write to db before that got a sum of its pages",
+        why: "an adopted sum proves nothing about earlier losses",
+      };
+    case "original":
+    case undefined:
+      return undefined;
+  }
 }
 
-function ofGap({ db }: DirectoryFacts): Unchecked | undefined {
-  if (db.state !== "ok" || db.content.firstGap === undefined) return undefined;
-  const why = "unless the keys came from `etcdctl migrate`, the disk has lost a write";
+/** A gap that is no sign. */
+function ofGap(facts: DirectoryFacts): OpenQuestion | undefined {
+  const content = contentOf(facts);
+  if (content?.firstGap === undefined || content.pageSum === "original" || facts.signs.length > 0) return undefined;
   return {
     check: "revisions",
-    text: `whether changes are lost: db lacks revisions before ${db.content.firstGap}, and ${why}`,
+    whether: "the gaps in the revisions are from `etcdctl migrate`",
+    why: `db lacks revisions before ${content.firstGap}, as it does after that command`,
   };
 }
 
-function ofValues(facts: DirectoryFacts, { recovery }: Verdict): Unchecked | undefined {
+function ofValues(facts: DirectoryFacts, { recovery }: Verdict): OpenQuestion | undefined {
   const isRebuilt = recovery?.from === "without-db" || recovery?.from === "log";
   if (isRebuilt || facts.db.bytes === 0 || contentOf(facts)?.hasAllChecksums === true) return undefined;
   return {
     check: "values",
-    text: "whether bytes of a value have changed: db may have pages from etcd, which have no checksums",
+    whether: "bytes of a value have changed",
+    why: "db may have pages from etcd, which have no checksums",
   };
 }

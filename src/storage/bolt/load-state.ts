@@ -37,7 +37,8 @@ export interface LoadedState {
 export function loadState(source: CheckSource, options: LoadOptions, log: Log): Promise<LoadedState> {
   const { meta } = source;
   if (meta.freeList !== undefined) return loadWithFreeList(source, meta.freeList, options);
-  if (options.searchesFreePages) return loadBySearch(source, options, log);
+  const checksSum = options.pageSum !== undefined && meta.treeSum !== undefined;
+  if (options.searchesFreePages || checksSum) return loadBySearch(source, options, log);
   const freeList = new FreeList(new PageSet(0));
   return Promise.resolve({ state: { meta, freeListSpan: 0 }, freeList, replacedSum: undefined });
 }

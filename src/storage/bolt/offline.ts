@@ -1,5 +1,5 @@
 /** Inspects a file that no server has open: for `walnut db check` and `walnut db stats`. Never writes. */
-import { checkFile, type BoltProblem, type BucketFigures, type CheckSource, type OnProgress } from "./check.js";
+import { checkFile, type BoltProblem, type BucketFigures, type OnProgress } from "./check.js";
 import type { BoltDependencies } from "./database.js";
 import { BoltError } from "./errors.js";
 import { openFile } from "./open.js";
@@ -81,14 +81,4 @@ async function inspect(
   } finally {
     await opened.file.close();
   }
-}
-
-/**
- * The error `BOLT_PAGE_SUM` if the pages of the newest state are all well-formed, but are not all the ones that were written. It takes no lock.
- *
- * @throws DiskError
- */
-export async function findWrongSum(source: CheckSource): Promise<BoltError | undefined> {
-  if (source.meta.treeSum === undefined) return undefined;
-  return (await checkFile(source)).errors.find(({ code }) => code === "BOLT_PAGE_SUM");
 }

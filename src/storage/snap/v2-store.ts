@@ -221,6 +221,11 @@ export class V2Store {
     return this.customPaths().length > 0;
   }
 
+  /** @internal The index of the last change. */
+  get index(): number {
+    return this.#tree.index;
+  }
+
   /** @internal The paths of those keys, users and roles, and of the empty folders among the keys, in order. */
   customPaths(): string[] {
     const below = (node: Node): Node[] => [...(node.children?.values() ?? [])];

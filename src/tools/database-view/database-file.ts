@@ -157,6 +157,11 @@ export class DatabaseFile implements PairSource {
     }
   }
 
+  /** A disk on which every path is the file as it was opened. */
+  get view(): Disk {
+    return oneFileDisk(this.#opened[0]!.file);
+  }
+
   get #read(): ReadTransaction {
     return this.#opened.at(-1)!.read;
   }

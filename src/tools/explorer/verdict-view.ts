@@ -46,6 +46,7 @@ export function verdictView({ wording }: ExplorerDependencies, { facts, verdict 
 function titleOf(facts: DirectoryFacts, verdict: Verdict): string {
   const { kind, refusal, starts, lost } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "In use by a server";
+  if (facts.signs.length > 0 && lost === null) return "Possibly damaged";
   if (kind === "healthy") return quorumOf(facts, verdict).othersNeeded === 0 ? "Healthy" : "The files are sound";
   if (kind === "repairable") return "Starts, and repairs itself";
   if (kind === "blocked") return "Cannot serve, but nothing is lost";

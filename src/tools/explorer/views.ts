@@ -22,7 +22,7 @@ export interface CommandsView {
 
 /** The verdict of `walnut doctor`. */
 export interface VerdictView {
-  readonly kind: "healthy" | "repairable" | "blocked" | "diverged" | "rebuildable" | "lossy";
+  readonly kind: "healthy" | "repairable" | "doubtful" | "blocked" | "diverged" | "rebuildable" | "lossy";
   /** The verdict in a few words. */
   readonly title: string;
   /** Which member and cluster the directory belongs to. */

@@ -13,7 +13,7 @@ export interface PointOptions extends Pick<RebuildOptions, "database" | "point" 
 
 export interface RebuiltPoint extends Rebuilt {
   readonly timeline: number;
-  /** Sentences about harmless damage, and about the point. */
+  /** Sentences about damage that does not prevent it, and about the point. */
   readonly warnings: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export async function rebuildPoint(
           `(revision ${rebuilt.revision}, ${timeText(rebuilt.at)}): choose an earlier point`,
       );
     }
-    const all = [...warnings, ...rebuilt.skipped.map(skippedWarning)];
+    const all = [...warnings, ...rebuilt.skipped.map(skippedWarning), ...rebuilt.findings];
     const head = rebuilt.snapshot.sequence > end.sequence ? await headOrFault(timeline, end) : undefined;
     if (head instanceof BackupError)
       all.push(

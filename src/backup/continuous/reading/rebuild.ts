@@ -11,6 +11,7 @@ import { KEY_ADVICE, newestPointAdvice, timeText, verifyAdvice } from "./advice.
 import { downloadSnapshot } from "./download.js";
 import { listNamed, missing, withUrl } from "./objects.js";
 import type { Timeline } from "./timeline.js";
+import { describeFindings, readFindings } from "../../../recovery/restore/findings.js";
 
 /** The state after an entry, after the entry that made a revision, or at a time in milliseconds since 1970. */
 export type BackupPoint = { readonly index: number } | { readonly revision: number } | { readonly time: number };
@@ -55,6 +56,8 @@ export interface Rebuilt {
   readonly snapshot: SnapshotName;
   /** Why newer snapshots were not used. Nothing is lost by that. */
   readonly skipped: readonly BackupError[];
+  /** Sentences on a write that the member's disk had lost before the snapshot was saved. */
+  readonly findings: readonly string[];
 }
 
 /** @throws BackupError; for damage, it names the newest point that can be restored. DiskError */
@@ -62,7 +65,9 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
   const options = given.index === undefined ? given : { ...given, point: { index: given.index } };
   const base = await downloadBase(d, timeline, options);
   await dropDigest(d, options.database);
-  const machine = await StateMachine.open(d, options.database);
+  const name = `the snapshot of entry ${base.snapshot.index}`;
+  const findings = describeFindings(name, await readFindings(d, { path: options.database }));
+  const machine = await StateMachine.open(d, options.database, { pageSum: "replace" });
   const reached = { at: base.snapshot.at };
   try {
     await applyFrames(timeline, base, machine, options, reached);
@@ -70,7 +75,16 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
     await options.onEnd?.(machine);
     const { snapshot, skipped } = base;
     const { index, term, revision, tables } = machine;
-    return { index, term, revision, compactRevision: tables.store.compactRevision, at: reached.at, snapshot, skipped };
+    return {
+      index,
+      term,
+      revision,
+      compactRevision: tables.store.compactRevision,
+      at: reached.at,
+      snapshot,
+      skipped,
+      findings,
+    };
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);

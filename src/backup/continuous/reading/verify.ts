@@ -41,6 +41,8 @@ export interface TestRestore extends Pick<KeysHash, "hash" | "revision"> {
   /** The last entries of the snapshots from which the state was restored. */
   readonly bases: readonly number[];
   readonly agree: boolean;
+  /** Set if those snapshots show a lost write: sentences. */
+  readonly warnings?: readonly string[];
 }
 
 export interface BackupReport {
@@ -223,9 +225,10 @@ async function restoreTwice(
   const { from, to: index } = reachable.at(-1)!;
   const bases = snapshots.filter((each) => each.isIntact && from <= each.index && each.index <= index).slice(-2);
   const results: (KeysHash & { readonly base: number })[] = [];
+  const warnings: string[] = [];
   for (const base of bases.toReversed()) {
     try {
-      await rebuild(d, timeline, {
+      const { findings } = await rebuild(d, timeline, {
         ...options,
         end,
         index,
@@ -235,6 +238,7 @@ async function restoreTwice(
           results.push({ hash, compactRevision, revision: store.revision, base: base.index });
         },
       });
+      warnings.push(...findings);
     } catch (error) {
       if (!(error instanceof BackupError) || error.code !== "BACKUP_WRONG_KEY") throw error;
       // The older snapshot may be for an earlier key.
@@ -244,5 +248,13 @@ async function restoreTwice(
   }
   const { hash, revision } = results[0]!;
   const agree = results.every((other) => other.hash === hash && other.revision === revision);
-  return { timeline: timeline.number, index, revision, hash, bases: results.map(({ base }) => base), agree };
+  return {
+    timeline: timeline.number,
+    index,
+    revision,
+    hash,
+    bases: results.map(({ base }) => base),
+    agree,
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
 }

@@ -11,6 +11,7 @@ import { after, END, FIRST, isBefore, revisionOf, rowsOf, type Row, type Stretch
 import { leavesOfOldRoots } from "./old-roots.js";
 import { pageOf, readRoot, readState, type Gap, type PageDamage, type Root, type State } from "./state.js";
 import { isTableRow } from "./table.js";
+import type { Findings } from "../../restore/findings.js";
 
 /** A leaf of the bucket `key` that only a scan finds: one below a damaged branch, or a free one. */
 export interface Orphan extends Stretch {
@@ -39,8 +40,8 @@ export interface Survey {
   readonly age: Age;
   /** Whether the last transaction was passed over, although it has applied entries that the log lacks. */
   readonly dropsLast: boolean;
-  /** Whether some page of `state`, which may be of any bucket, is not the one that was written. */
-  readonly hasUnknownPage: boolean;
+  /** Whether some page of `state`, which may be of any bucket, is not the one that was written. A gap that is filled does not rule that out. */
+  readonly lostWrite: "none" | "possible" | "proven";
   /** The state of the other meta page; read only if `state` is damaged. */
   readonly previous: State | undefined;
   readonly orphans: readonly Orphan[];
@@ -65,15 +66,12 @@ export interface LogWitness {
   acceptsPrevious(): Promise<boolean>;
 }
 
-/**
- * @param wrongSum a sentence, if the pages of the newest state are well-formed but do not have their sum
- * @throws SalvageError `SALVAGE_NOTHING`
- */
+/** @param findings those of the newest state @throws SalvageError `SALVAGE_NOTHING` */
 export async function survey(
   file: DamagedFile,
   pace: Pace,
   log: LogWitness,
-  wrongSum: string | undefined,
+  { wrongSum, signs }: Findings,
 ): Promise<Survey> {
   const roots = file.metas.map(({ root }) => readRoot(file, root));
   const damage = [...metaDamage(file), ...otherDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
@@ -84,7 +82,7 @@ export async function survey(
   let state = root === undefined ? emptyState(file) : await readState(file, root, pace, "walk");
   damage.push(...state.damage);
   // The sum does not tell which page it is.
-  if (wrongSum !== undefined) damage.push({ page: file.metas[0]!.root, bucket: null, detail: wrongSum });
+  if (wrongSum !== undefined) damage.push({ page: file.metas[0]!.root, bucket: null, detail: wrongSum.detail });
 
   const hasTwoRoots = roots.length === 2 && file.metas[0]!.root !== file.metas[1]!.root;
   let previous =
@@ -105,7 +103,7 @@ export async function survey(
     throw new SalvageError("SALVAGE_NOTHING", `${file.path} has no readable page with keys: ${why}`);
   }
   if (isAccepted)
-    return { ...scanned, state, age, dropsLast, previous, damage, hasUnknownPage: false, areOrphansCurrent: false };
+    return { ...scanned, state, age, dropsLast, previous, damage, lostWrite: "none", areOrphansCurrent: false };
 
   const last = lastRowOf(state);
   const end = last === undefined ? FIRST : after(last);
@@ -133,7 +131,7 @@ export async function survey(
     dropsLast,
     previous,
     damage,
-    hasUnknownPage: wrongSum !== undefined,
+    lostWrite: wrongSum === undefined ? (signs.length > 0 ? "possible" : "none") : "proven",
     areOrphansCurrent: free !== undefined && age === "newest",
   };
 }

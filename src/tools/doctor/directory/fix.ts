@@ -3,6 +3,7 @@ import type { Platform } from "../../../base/platform/index.js";
 import type { OnSalvageProgress } from "../../../recovery/salvage/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
 import { conditionOf } from "../../../recovery/verdict/conditions.js";
+import { keepDatabase } from "../../../recovery/verdict/keep-database.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { completeRepair, repairDirectory, type RepairOptions } from "../../../recovery/verdict/repair.js";
 import { completeSalvage, installSalvage } from "../../../recovery/verdict/salvage/install.js";
@@ -10,6 +11,8 @@ import { isSalvageUnplaced } from "./salvage/ways.js";
 
 export interface FixOptions extends RepairOptions {
   readonly acceptLoss: boolean;
+  /** Replaces a wrong sum of `db`, and does nothing else. */
+  readonly keepsDb?: boolean;
   /** Reads the directory again. */
   readonly examine: () => Promise<Examined>;
   /** Gives the files to the user of the server, if this process may. Returns whether it has changed any. */
@@ -52,6 +55,8 @@ async function nextStep(
   options: FixOptions,
 ): Promise<string[]> {
   const { disk } = platform;
+  if (options.keepsDb === true)
+    return facts.db.state === "damaged" && facts.db.ifKept !== undefined ? [await keepDatabase(platform, facts)] : [];
   if ((await completeRepair(disk, facts.layout)) || (await completeSalvage(disk, facts.layout)))
     return ["Completed a repair that had been interrupted."];
   const { recovery, lost, conditions } = verdict;

@@ -348,12 +348,11 @@ test("doctor, recover and a start agree on a log whose last write is torn, and n
   assert.deepEqual(await served(disk), before!.content);
 });
 
-test("a gap among revisions that the log has not just made stops no start, and doctor names it", async () => {
+test("a right sum that was never adopted outranks a gap in the revisions", async () => {
   const first = await startMember(machineOf(new SimDisk()));
   for (const key of ["a", "b", "c"]) await timePassesUntil(first, first.member.writes.put(putRequest(key, "v")));
   await stopMember(first);
   await stopMember(await startMember(machineOf(first.disk)));
-  // `etcdctl migrate` leaves such a file.
   const machine = machineOf(first.disk);
   const database = await timePassesUntil(machine, openBolt(machine.platform, DB));
   const write = database.beginWrite();
@@ -363,7 +362,7 @@ test("a gap among revisions that the log has not just made stops no start, and d
 
   const { facts, verdict } = await examine(first.disk.copy());
   assert.equal(verdict.kind, "healthy");
-  assert.match(findUnchecked(facts, verdict).find(({ check }) => check === "revisions")!.text, /before 4/);
+  assert.deepEqual(facts.signs, []);
   assert.deepEqual([...(await served(first.disk)).keys()], ["a", "c"]);
 });
 

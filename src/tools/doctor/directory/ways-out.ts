@@ -11,6 +11,7 @@ import { adviceFor } from "../../../recovery/verdict/other-location.js";
 import {
   areMembersInDoubt,
   isOnlyVoter,
+  lastKnownIndex,
   membersOf,
   type Recovery,
   type Verdict,
@@ -28,7 +29,7 @@ import { restoreWays, withBackupWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
 import type { KnownBackup } from "./ways/new-directory.js";
-import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
+import { behindBackup, byLoss, LOSES_NOTHING, losing, stateLoss, type WayOut } from "./ways/way-out.js";
 
 export { describeLoss, type WayOut } from "./ways/way-out.js";
 
@@ -58,7 +59,7 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Memb
   if (refusal?.code === "DATA_DIR_UNUSABLE" || conditionOf(conditions, "owner")) return [ownerWay(facts)];
   const full = conditionOf(conditions, "disk-full");
   if (full !== undefined) return spaceWays(facts, verdict, full.folder);
-  const ways = damageWays(facts, verdict, inferred, backup);
+  const ways = [...damageWays(facts, verdict, inferred, backup), ...keepWays(facts, verdict, backup)];
   const alarm = conditionOf(conditions, "alarm");
   const isAlarmNext = alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
   return byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways);
@@ -89,6 +90,20 @@ function damageWays(
   const ways = backup === undefined ? own : withBackupWays(facts, verdict, own, backup);
   if (!isInDoubt) return ways;
   return [...replacements, ...ways.map((way) => ({ ...way, title: `Only if no other member is left: ${way.title}` }))];
+}
+
+/** For a `db` that is refused only for its sum. */
+function keepWays(facts: DirectoryFacts, { starts, memberCount }: Verdict, backup: KnownBackup | undefined): WayOut[] {
+  if (starts || !facts.startsIfKept) return [];
+  const when =
+    memberCount > 1 ? "Only if no other member has a whole db, because this one may then differ from them:" : "Or";
+  const way: WayOut = {
+    action: "keep-db",
+    title: `${when} keep db as it is, and replace only the sum of its pages`,
+    ...losing("keys", "the write that the disk has lost: any key, lease, user or role may be missing or out of date"),
+    commands: [`${checkCommand(facts)} --fix --accept-loss --keep-db`],
+  };
+  return [backup === undefined ? way : behindBackup(way, lastKnownIndex(facts), backup.index)];
 }
 
 /** Where a start succeeds although something may be lost, it keeps all that the files have. */

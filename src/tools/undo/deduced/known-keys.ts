@@ -14,7 +14,7 @@ import { latin1FromBytes } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { Backend, Store, type KeySpan } from "../../../storage/mvcc/index.js";
 import type { ReplayDependencies } from "../../../recovery/replay/index.js";
-import { SCRATCH_ENGINE } from "../../../recovery/replay/state-machine.js";
+import { scratchEngine } from "../../../recovery/replay/state-machine.js";
 import type { Doubt } from "../timeline.js";
 
 /** The state of a key after a change. Numbers are 0 where they are not known. */
@@ -65,7 +65,7 @@ const HEAD_BYTES = 41;
 const DOUBTS = [undefined, "backup", "request"] as const;
 const PREVIOUS = [undefined, "missing", "confirmed"] as const;
 const KEYS_AT_ONCE = 1_024;
-const BACKEND_OPTIONS = { engine: SCRATCH_ENGINE, batchIntervalMs: 5_000, batchBytesMax: mebibytes(2) };
+const BACKEND_OPTIONS = { engine: scratchEngine(), batchIntervalMs: 5_000, batchBytesMax: mebibytes(2) };
 const UNSORTED_KEYS_MAX = 500_000;
 
 export class KnownKeys {

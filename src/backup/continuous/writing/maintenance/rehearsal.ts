@@ -27,7 +27,7 @@ export async function rehearse(d: BackupDependencies, options: RehearsalOptions)
   const { appliedIndex } = await source.status();
   await options.untilDurable(appliedIndex);
   let found: KeysHash | undefined;
-  const { index, skipped } = await rebuild(d, timeline, {
+  const { index, skipped, findings } = await rebuild(d, timeline, {
     database,
     end: await timeline.end(),
     index: appliedIndex,
@@ -41,6 +41,7 @@ export async function rehearse(d: BackupDependencies, options: RehearsalOptions)
     },
     onProgress: ({ bytes }) => pace(bytes),
   });
+  for (const finding of findings) d.log.warn("the snapshot in the backup shows a lost write", { finding });
   if (skipped[0] !== undefined) throw skipped[0];
   if (found?.hash === expected.hash) return { outcome: "restored", index };
   throw new BackupError(

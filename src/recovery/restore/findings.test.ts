@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimClock, SimDisk } from "../../../sim/index.js";
+import { silentLog } from "../../base/platform/index.js";
+import { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { utf8FromText } from "../../base/text.js";
+import { openBolt } from "../../storage/bolt/index.js";
+import { changeSum } from "../../storage/bolt/testing/change-sum.js";
+import { META_KEYS } from "../../storage/data-directory/index.js";
+import { revisionBytes } from "../../storage/mvcc/index.js";
+import { readFindings } from "./findings.js";
+
+const PATH = "/snapshot.db";
+
+interface File {
+  /** The revision of each row, and its version if that is not 1. */
+  readonly rows: readonly (number | readonly [number, number])[];
+  readonly compacted?: number;
+  readonly sum?: "right" | "wrong" | "none";
+}
+
+async function findingsOf({ rows, compacted, sum = "none" }: File) {
+  const d = { disk: new SimDisk(), clock: new SimClock(), log: silentLog };
+  const database = await openBolt(d, PATH, { syncFreeList: false });
+  const write = database.beginWrite();
+  for (const [modRevision, version] of rows.map((row) => (typeof row === "number" ? [row, 1] : row))) {
+    const pair = KeyValue.fromPartial({ key: utf8FromText(`k${modRevision}`), modRevision, version });
+    write
+      .createBucketIfNotExists(utf8FromText("key"))
+      .put(revisionBytes(modRevision, 0), KeyValue.encode(pair).finish());
+  }
+  const meta = write.createBucketIfNotExists(utf8FromText("meta"));
+  if (compacted !== undefined) meta.put(META_KEYS.scheduledCompaction, revisionBytes(compacted, 0));
+  await write.commit();
+  await database.close();
+  if (sum !== "right") d.disk.writeAll(PATH, changeSum(d.disk.readAll(PATH), sum));
+  const { wrongSum, signs } = await readFindings(d, { path: PATH });
+  assert.deepEqual(d.disk.openHandles(), []);
+  return wrongSum?.code ?? signs[0]?.revision;
+}
+
+const CASES: readonly (readonly [title: string, File, expected: string | number | undefined])[] = [
+  ["a file without a gap shows nothing", { rows: [2, 3, 4] }, undefined],
+  ["a wrong sum is a proof, also without a gap", { rows: [2, 3, 4], sum: "wrong" }, "BOLT_PAGE_SUM"],
+  ["a right sum that was never adopted outranks a gap", { rows: [2, 3, 9], sum: "right" }, undefined],
+  ["a gap in a file without a sum is a sign", { rows: [2, 3, 9] }, 9],
+  ["a gap that a compaction has left shows nothing", { rows: [2, 9, 10], compacted: 9 }, undefined],
+  ["a gap right after a compaction is a sign", { rows: [2, 11], compacted: 9 }, 11],
+  ["gaps among rows that all look migrated show nothing", { rows: [4, 7, 12, [13, 2]] }, undefined],
+  ["a gap after a server has written to migrated keys is a sign", { rows: [4, 7, [8, 2], 12] }, 12],
+  ["a gap before a row that migrate cannot write is a sign", { rows: [[7, 3], 8] }, 7],
+];
+
+for (const [title, file, expected] of CASES) test(title, async () => assert.equal(await findingsOf(file), expected));

@@ -1,0 +1,134 @@
+/**
+ * What a `db` or a snapshot shows of a write that its disk has lost. Such a write leaves only well-formed pages, so a tool that merely reads the file
+ * does not notice it. Every tool asks here, so that all report the same.
+ *
+ * A wrong sum of the pages is a proof. A file from etcd or an earlier release has no sum, and can only show a sign: a gap in its revisions.
+ */
+import { CodedError } from "../../base/errors.js";
+import { silentLog, type Clock, type Disk } from "../../base/platform/index.js";
+import { mebibytes } from "../../base/units.js";
+import { unlessRefused } from "../../server/member/start/unless-refused.js";
+import { openBolt, type BoltDatabase, type BoltError, type ReadTransaction } from "../../storage/bolt/index.js";
+import { dataDirOfDb, layoutOf } from "../../storage/data-directory/index.js";
+import { salvageHistory } from "../../storage/wal/history.js";
+import { readGaps } from "./revision-gaps.js";
+import { readV2Index } from "./v2-content.js";
+
+/** Something that damage leaves, but that does not prove it. It stops no start and no restore, and autopilot does not act on it. */
+export interface Sign {
+  readonly kind: "revision-gap";
+  /** The first revision after the missing changes. */
+  readonly revision: number;
+  /** What was seen, as a clause whose subject is the file. */
+  readonly text: string;
+}
+
+export interface Findings {
+  /** The proof, `BOLT_PAGE_SUM`. */
+  readonly wrongSum: BoltError | undefined;
+  readonly signs: readonly Sign[];
+}
+
+/** Where a file is. If `path` is the `db` of a data directory, the other files there may explain a gap. */
+export interface FilePlace {
+  readonly path: string;
+  readonly walDir?: string | undefined;
+}
+
+/** Options of `readFindings`. */
+export interface FindingsOptions extends FilePlace {
+  /** The file to read in place of `path`: a copy of it. */
+  readonly copy?: { readonly disk: Disk; readonly path: string };
+  /** The transaction to read, if not the newest. */
+  readonly txid?: number | undefined;
+}
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
+export const NO_FINDINGS: Findings = { wrongSum: undefined, signs: [] };
+
+const CACHE_BYTES = mebibytes(4);
+
+/** Finds nothing in a file that is locked or has a malformed page: whoever reads it gets that error. @throws DiskError */
+export async function readFindings(d: Dependencies, options: FindingsOptions): Promise<Findings> {
+  const { disk, path } = options.copy ?? { disk: d.disk, path: options.path };
+  const findings = await unlessRefused(async () => {
+    const database = await openBolt({ disk, clock: d.clock, log: silentLog }, path, {
+      readOnly: true,
+      loadFreeList: false,
+      pageSum: "replace",
+      cacheBytes: CACHE_BYTES,
+      txid: options.txid,
+    });
+    try {
+      return await findingsIn(d, database, options);
+    } finally {
+      await database.close();
+    }
+  });
+  return findings ?? NO_FINDINGS;
+}
+
+/** The same for a file that was opened with `pageSum: "replace"`. @throws DiskError */
+export async function findingsIn(d: Dependencies, database: BoltDatabase, place: FilePlace): Promise<Findings> {
+  if (database.replacedSum !== undefined) return { wrongSum: database.replacedSum, signs: [] };
+  const read = database.beginRead();
+  try {
+    return { wrongSum: undefined, signs: (await unlessRefused(() => findSigns(d, read, place))) ?? [] };
+  } finally {
+    read.end();
+  }
+}
+
+/**
+ * A server stores a row for every change since the last compaction. The only other writer is `etcdctl migrate` of etcd 3.4, so a gap is a sign unless
+ * that command can have left it.
+ */
+async function findSigns(d: Dependencies, read: ReadTransaction, place: FilePlace): Promise<Sign[]> {
+  if (read.state.meta.treeSum?.isAdopted === false) return []; // every page is proven to be the one that was written
+  const gaps = await readGaps(d.clock, read);
+  if (gaps.length === 0) return [];
+  const v2Index = await maybeV2Index(d, place);
+  const gap = gaps.find(({ revision, migrated }) =>
+    v2Index === undefined ? migrated !== "all rows" : migrated === "no" || revision > v2Index,
+  );
+  if (gap === undefined) return [];
+  const { revision } = gap;
+  const text = `lacks changes before revision ${revision} that no compaction has removed, so a disk may have lost a write`;
+  return [{ kind: "revision-gap", revision, text }];
+}
+
+/** The highest revision that `etcdctl migrate` can have written. Undefined for a snapshot and after a restore, because `db` has no v2 store. */
+async function maybeV2Index(d: Dependencies, { path, walDir }: FilePlace): Promise<number | undefined> {
+  const dataDir = dataDirOfDb(path);
+  if (dataDir === undefined) return undefined;
+  const layout = layoutOf(dataDir, walDir);
+  try {
+    const { history } = await salvageHistory(d, layout.walDir);
+    return history.restoredAt > 0 ? undefined : await readV2Index({ ...d, log: silentLog }, layout);
+  } catch (error) {
+    if (error instanceof CodedError) return undefined; // without a readable log, `db` is judged like a snapshot
+    throw error;
+  }
+}
+
+/** The headline of a sign. @param name of the file */
+export function describeSign(name: string, { text }: Sign): string {
+  return `Possibly damaged: ${name} ${text}.`;
+}
+
+export const SETTLE_SIGN = "To settle it, compare the keys with those of another member or a backup: walnut diff.";
+
+/** A line for each finding. @param name of the file */
+export function describeFindings(name: string, { wrongSum, signs }: Findings): string[] {
+  const proof =
+    `Damaged: one of the pages of ${name} is not the one that was written (BOLT_PAGE_SUM), so any key, lease, user or role may be ` +
+    "missing or out of date. Prefer another member or an older backup; walnut diff shows how their keys differ.";
+  return [
+    ...(wrongSum === undefined ? [] : [proof]),
+    ...signs.map((sign) => `${describeSign(name, sign)} ${SETTLE_SIGN}`),
+  ];
+}

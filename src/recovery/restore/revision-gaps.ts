@@ -1,0 +1,69 @@
+/** Finds the gaps in the revisions of a database, and whether the rows at each one look like those of `etcdctl migrate`. */
+import { SLICE_MS_MAX } from "../../base/limits.js";
+import type { Clock } from "../../base/platform/index.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { utf8FromText } from "../../base/text.js";
+import type { ReadTransaction } from "../../storage/bolt/index.js";
+import { databasePoint } from "../../storage/data-directory/index.js";
+import { BUCKETS, mainOf, revisionBytes, RevisionSequence, subOf } from "../../storage/mvcc/index.js";
+
+export interface RevisionGap {
+  /** That of the row after the gap. */
+  readonly revision: number;
+  /**
+   * Which rows `etcdctl migrate` can have written. It gives each key of the v2 store one row, with version 1, without a lease, and with the index of
+   * its last change as the revision. `all rows` means this row and all before it, as after a migration into an empty database.
+   */
+  readonly migrated: "no" | "this row" | "all rows";
+}
+
+/** The first entries of a v2 store are those of its founder. */
+const MIGRATED_REVISION_MIN = 3;
+const ROWS_PER_CLOCK_CHECK = 256;
+
+type Visit = (main: number, sub: number, value: Uint8Array, start: number, end: number) => void;
+
+/** The last gap of each kind. */
+export async function readGaps(clock: Clock, read: ReadTransaction): Promise<RevisionGap[]> {
+  const { compactRevision } = databasePoint(read);
+  // Nearly every file has no gap, and its rows up to the compaction need not be read to see that.
+  const recent = new RevisionSequence(compactRevision);
+  await visitRows(clock, read, compactRevision + 1, (main, sub, _, start, end) => {
+    recent.advance(main, sub, end - start);
+  });
+  if (recent.firstGap === undefined) return [];
+
+  const gaps = new Map<RevisionGap["migrated"], number>();
+  const sequence = new RevisionSequence(compactRevision);
+  const pair = new StoredPair();
+  let areAllMigrated = true;
+  await visitRows(clock, read, 0, (main, sub, value, start, end) => {
+    pair.read(value, start, end);
+    const isMigrated = main >= MIGRATED_REVISION_MIN && sub === 0 && pair.version === 1 && pair.lease === 0n;
+    areAllMigrated &&= isMigrated;
+    if (sequence.advance(main, sub, end - start)) return;
+    if (areAllMigrated) gaps.set("all rows", main);
+    else gaps.set(isMigrated ? "this row" : "no", main);
+  });
+  return [...gaps].map(([migrated, revision]) => ({ revision, migrated }));
+}
+
+async function visitRows(clock: Clock, read: ReadTransaction, revision: number, visit: Visit): Promise<void> {
+  const rows = read.bucket(utf8FromText(BUCKETS.key));
+  let next: Uint8Array | undefined = revisionBytes(revision, 0);
+  while (next !== undefined) {
+    const from: Uint8Array = next;
+    const began = clock.now();
+    let count = 0;
+    next = undefined;
+    rows?.forEachInPlace(from, (key, keyStart, keyEnd, value, start, end) => {
+      if (++count % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX) {
+        next = key.slice(keyStart, keyEnd);
+        return false;
+      }
+      visit(mainOf(key, keyStart), subOf(key, keyStart), value, start, end);
+      return true;
+    });
+    if (next !== undefined) await clock.yield();
+  }
+}

@@ -1,0 +1,187 @@
+/** Every command that reads a `db` says the same about a lost write: the proof by a wrong sum, and the sign of a gap in a file without a sum. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type TestContext } from "node:test";
+import { snapshotName } from "../../src/backup/archive/layout.js";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { utf8FromText } from "../../src/base/text.js";
+import { openBolt } from "../../src/storage/bolt/index.js";
+import { changeSum } from "../../src/storage/bolt/testing/change-sum.js";
+import { readDatabasePoint } from "../../src/storage/data-directory/index.js";
+import { revisionBytes } from "../../src/storage/mvcc/index.js";
+import { walnut } from "../support/binaries.js";
+import { CommandRunner } from "../support/command-runner.js";
+import { TestServers } from "../support/servers.js";
+
+const PUTS = 20;
+const PROOF = /not the one that was written/;
+const SIGN = /Possibly damaged: .*lacks changes before revision 13 [^]*To settle it/;
+
+interface Report {
+  readonly verdict: string;
+  readonly code: string | null;
+  readonly signs: readonly { readonly revision: number }[];
+  readonly waysOut: readonly { readonly action: string; readonly commands: readonly string[] }[];
+}
+
+/** A stopped member with a whole log. */
+async function stoppedMember(t: TestContext) {
+  const servers = TestServers.for(t);
+  const config = await servers.memberConfig();
+  const server = await servers.start(walnut(), config);
+  for (let i = 0; i < PUTS; i++) await server.client.put(`key-${i}`, "v".repeat(500));
+  await server.stop();
+  const runner = new CommandRunner(servers.folder);
+  t.after(() => runner.close());
+  const run = async (...args: string[]) => {
+    const { code, stdout, stderr } = await runner.start(args).ended;
+    return { code, stdout, text: stdout + stderr };
+  };
+  const dir = config.dataDir;
+  const db = join(dir, "member", "snap", "db");
+  return {
+    dir,
+    db,
+    run,
+    path: (name: string) => join(servers.folder, name),
+    expect: async (code: number, said: RegExp, ...args: string[]): Promise<string> => {
+      const output = await run(...args);
+      assert.match(output.text, said, args.join(" "));
+      assert.equal(output.code, code, `${args.join(" ")}: ${output.text}`);
+      return output.text;
+    },
+    report: async (path = dir) => JSON.parse((await run("doctor", path, "--json")).stdout) as Report,
+    setSum: (to: "wrong" | "none") => writeFileSync(db, changeSum(readFileSync(db), to)),
+    saveSnapshot: (path: string): string => {
+      const bytes = readFileSync(db);
+      writeFileSync(path, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
+      return path;
+    },
+    servedKeys: async (dataDir = dir): Promise<number> => {
+      const started = await servers.start(walnut(), { ...config, dataDir });
+      const keys = [];
+      for await (const { key } of started.client.keys()) keys.push(key);
+      await started.stop();
+      return keys.length;
+    },
+  };
+}
+
+test("an intact directory has no sign, and one line on what cannot be seen", async (t) => {
+  const { dir, expect, setSum, servedKeys } = await stoppedMember(t);
+  const unchecked = async (): Promise<string[]> =>
+    (await expect(0, /^Healthy/m, "doctor", dir)).split("\n").filter((line) => line.startsWith("Not checked"));
+  assert.doesNotMatch((await unchecked()).join(), /sum/);
+  setSum("none");
+  assert.equal((await unchecked()).length, 1);
+  await expect(0, /consistent$/m, "db", "check", dir);
+  await expect(0, /^Includes all log entries/m, "recover", dir, "--to", "end", "-o", "all.db");
+  await expect(0, /--keep-db is only for/, "doctor", dir, "--fix", "--accept-loss", "--keep-db");
+  assert.equal(await servedKeys(), PUTS);
+  assert.match((await unchecked()).join("\n"), /^[^\n]*lost a write to db before that got a sum[^\n]*$/);
+});
+
+test("each command reports a wrong sum, and recover replays the log in place of that db", async (t) => {
+  const { dir, db, path, expect, setSum, saveSnapshot } = await stoppedMember(t);
+  const good = saveSnapshot(path("good.db"));
+  setSum("wrong");
+  const before = readFileSync(db);
+  await expect(3, /^Does not start: BOLT_PAGE_SUM/m, "doctor", dir);
+  await expect(1, PROOF, "db", "check", dir);
+  await expect(1, PROOF, "snapshot", "status", db);
+  await expect(1, PROOF, "hashkv", db);
+  await expect(1, PROOF, "defrag", "--data-dir", dir);
+  await expect(1, PROOF, "export", dir);
+  await expect(1, PROOF, "sizes", dir);
+  await expect(1, PROOF, "history", dir, "key-3");
+  await expect(2, PROOF, "diff", dir, good);
+  await expect(0, PROOF, "undo", dir, "--from", "rev:5", "--to", "end");
+  assert.doesNotMatch(await expect(4, /any key, lease/, "db", "salvage", dir, "-o", "s.db"), /Nothing is lost/);
+  await expect(0, /is not used/, "recover", dir, "--to", "end", "-o", "replayed.db");
+  await expect(0, /No key differs/, "diff", "replayed.db", good);
+  await expect(1, /Name another source/, "db", "salvage", good, "--from", db, "-o", "s.db");
+  assert.ok(readFileSync(db).equals(before));
+});
+
+test("a snapshot with a wrong sum is restored with a warning, also as the base of a log and from an archive", async (t) => {
+  const { dir, path, expect, report, setSum, saveSnapshot, servedKeys } = await stoppedMember(t);
+  setSum("wrong");
+  const snapshot = saveSnapshot(path("wrong.db"));
+  await expect(0, PROOF, "snapshot", "restore", snapshot, "--data-dir", path("restored"));
+  assert.equal((await report(path("restored"))).verdict, "healthy");
+  assert.equal(await servedKeys(path("restored")), PUTS);
+  const text = await expect(0, PROOF, "recover", dir, "--base", snapshot, "--to", "end", "-o", "based.db");
+  assert.doesNotMatch(text, /Includes all/);
+  await expect(0, PROOF, "recover", snapshot, "--to", "rev:9", "-o", "cut.db");
+
+  const { consistentIndex, revision } = await readDatabasePoint(nodePlatform(), snapshot);
+  cpSync(join(dir, "member", "wal"), path("archive/wal"), { recursive: true });
+  cpSync(snapshot, path(`archive/snapshots/${snapshotName(consistentIndex, revision).name}`));
+  await expect(0, PROOF, "recover", path("archive"), "--to", "end", "-o", "archived.db");
+});
+
+test("the printed command keeps a db that is refused only for its sum, and comes after the ways that lose less", async (t) => {
+  const { dir, db, run, path, expect, report, setSum, servedKeys } = await stoppedMember(t);
+  setSum("wrong");
+  const before = readFileSync(db);
+  const { waysOut } = await report();
+  assert.deepEqual(
+    waysOut.map(({ action }) => action),
+    ["fix", "keep-db"],
+  );
+  await expect(1, /--keep-db needs/, "doctor", dir, "--fix", "--keep-db");
+
+  cpSync(dir, path("zeroed"), { recursive: true });
+  const zeroed = Buffer.from(before);
+  for (let at = before.indexOf("key-3"); at >= 0; at = zeroed.indexOf("key-3"))
+    zeroed.fill(0, at - (at % 4096), at - (at % 4096) + 4096);
+  writeFileSync(path("zeroed/member/snap/db"), zeroed);
+  assert.ok((await report(path("zeroed"))).waysOut.every(({ action }) => action !== "keep-db"));
+  await expect(3, /changed nothing/, "doctor", path("zeroed"), "--fix", "--accept-loss", "--keep-db");
+
+  const { code, text } = await run(...waysOut[1]!.commands[0]!.split(" ").slice(1));
+  assert.equal(code, 0, text);
+  assert.ok(
+    readFileSync(db)
+      .subarray(2 * 4096)
+      .equals(before.subarray(2 * 4096)),
+    "only the meta pages change",
+  );
+  assert.equal(await servedKeys(), PUTS);
+});
+
+test("each command reports a gap in a file without a sum, which stops neither a start nor a restore", async (t) => {
+  const { dir, db, path, expect, report, setSum, saveSnapshot, servedKeys } = await stoppedMember(t);
+  const good = saveSnapshot(path("good.db"));
+  const database = await openBolt(nodePlatform(), db);
+  const write = database.beginWrite();
+  for (const revision of [11, 12]) write.bucket(utf8FromText("key"))!.delete(revisionBytes(revision, 0));
+  await write.commit();
+  await database.beginWrite().commit(); // or a salvage would find the previous transaction whole
+  await database.close();
+  setSum("none");
+
+  assert.doesNotMatch(await expect(4, SIGN, "doctor", dir), /Healthy|Nothing is lost/);
+  await expect(4, /changed nothing/, "doctor", dir, "--fix", "--accept-loss");
+  await expect(1, SIGN, "db", "check", dir);
+  await expect(1, SIGN, "snapshot", "status", db);
+  await expect(1, SIGN, "hashkv", db);
+  await expect(1, SIGN, "export", dir);
+  await expect(1, SIGN, "sizes", dir);
+  await expect(1, SIGN, "history", dir, "key-3");
+  await expect(2, SIGN, "diff", dir, good);
+  await expect(0, SIGN, "undo", dir, "--from", "rev:18", "--to", "end");
+  await expect(0, SIGN, "snapshot", "restore", saveSnapshot(path("gap.db")), "--data-dir", path("restored"));
+  assert.doesNotMatch(await expect(4, SIGN, "recover", dir, "--to", "end", "-o", "r.db"), /Includes all/);
+  assert.doesNotMatch(await expect(4, /may have lost a write/, "db", "salvage", dir, "-o", "s.db"), /Nothing is lost/);
+
+  cpSync(join(dir, "member", "snap"), path("no-log/member/snap"), { recursive: true });
+  await expect(4, /Possibly damaged[^]*Does not start/, "doctor", path("no-log"), "--no-search");
+
+  await expect(0, SIGN, "defrag", "--data-dir", dir);
+  assert.equal(await servedKeys(), PUTS - 2);
+  const { verdict, signs } = await report();
+  assert.deepEqual([verdict, signs[0]!.revision], ["doubtful", 13], "an adopted sum does not hide the sign");
+});

@@ -86,7 +86,7 @@ const CHECKS_MAX = 600;
  * That is within the 5 s after which `etcdctl compact --physical` and `etcdctl defrag` give up.
  */
 const SHORT_CHECKS_MAX = 20;
-/** With more compactions in the queue, none waits for watchers: an overloaded server must still free space. */
+/** With more compactions in the queue, none waits for watchers, and only the first for responses: an overloaded server must still free space. */
 const WAITING_MAX = 3;
 
 /** Whether a compaction up to this revision would take events from a watcher that was synced. */
@@ -352,6 +352,8 @@ export class Compactor {
       if (revision <= this.#forcedUpTo || !this.loans.needsBefore(revision)) return;
       await this.#pause(CHECK_MS);
     }
+    // Compactions that come more often than once a minute would otherwise queue up, until the database is full.
+    if (this.#unfinished > WAITING_MAX) this.#forcedUpTo = this.#revision;
   }
 
   /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */

@@ -155,6 +155,18 @@ for (const isForced of [false, true]) {
   });
 }
 
+test("frequent compactions do not queue up behind a slow list, which arrives whole", async () => {
+  const { running, put, compact, whileReading, readRest } = await besideSlowReader({ replaced: "other" });
+  const compactions = [];
+  for (let i = 0; i < 6; i++) {
+    await put("other", 1);
+    compactions.push(compact(true));
+  }
+  await whileReading(Promise.all(compactions));
+  readRest();
+  await stopMember(running);
+});
+
 for (const [when, ask, readMs] of [
   ["before the first byte of a list", oneList, 0],
   ["during a list", oneList, 50],

@@ -20,6 +20,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { changeSum } from "../../src/storage/bolt/testing/change-sum.js";
 import { CREDENTIAL, HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
 import { Chromium } from "./chromium.js";
@@ -131,6 +132,24 @@ test("the terminal's warning of damage stands above every view, and each time ha
       await checkWidths(page, "a damaged file");
     }
     await checkHarmless(page, open.url);
+    assert.equal(await open.stop(), 1);
+  }
+});
+
+test("a lost write, which reading does not notice, is reported in the views of db and of the log", async (t) => {
+  const path = join(folder, "lost-write.etcd");
+  const db = join(path, "member", "snap", "db");
+  cpSync(healthy, path, { recursive: true });
+  writeFileSync(db, changeSum(readFileSync(db), "wrong"));
+  for (const [source, view] of [
+    [db, "keys"],
+    [path, `versions?key=${idOf("app/config")}`],
+    [path, "timeline"],
+  ] as const) {
+    const open = await startOpen(source);
+    t.after(() => open.stop());
+    const page = await browser.open(`${open.url}#/${view}`);
+    await page.until(has("#warnings", "is not the one that was written"));
     assert.equal(await open.stop(), 1);
   }
 });

@@ -7,11 +7,12 @@
 import { rm } from "node:fs/promises";
 import { copyDatabaseFile, isInUse } from "../../storage/data-directory/index.js";
 import { type DatabaseFile, isDamage, maybeSalvage, openDatabase } from "../database-view/index.js";
+import { oneFileDisk } from "../database-view/one-file-disk.js";
 import { changedTooFast, cloneFile } from "../database-view/stable-file.js";
 import { logSourceOf, type LogSource } from "../history/index.js";
 import { databaseOf, maybeDatabaseFile, maybeDatabaseOf, maybeLogOf, type FoundLog } from "../inspect/source-parts.js";
 import { findSource, type Source } from "../inspect/source.js";
-import { joinPath, type Disk } from "../../base/platform/index.js";
+import { DiskError, joinPath, type Disk } from "../../base/platform/index.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import type { ExplorerDependencies, ExplorerLocation, OnProgress } from "./dependencies.js";
@@ -107,12 +108,18 @@ export class DataSource {
     const log = found.log && (await logSourceOf(disk, found.log));
     const db = (await maybeDatabaseOf(disk, found.source))?.path;
     this.#isInUse = db !== undefined && (await isInUse(disk, db));
-    if (db === undefined || !this.#isInUse) return { log, db };
+    if (db === undefined) return { log, db };
+    const original = { path: db, walDir: this.place.walDir };
+    if (!this.#isInUse) {
+      await this.#check(original, db);
+      return { log, db };
+    }
     const copy = this.#copyPath;
     await cloneFile(db, copy).catch(async () => {
       const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
       if (!(await copyDatabaseFile(disk, db, copy, onCopy))) throw changedTooFast(db);
     });
+    await this.#check(original, copy);
     this.#copied = { log: log && { ...log, db: copy }, db: copy };
     return this.#copied;
   }
@@ -127,6 +134,7 @@ export class DataSource {
         const time = wallNow();
         this.#snapshot = await openDatabase(d, { client, endpoint }, onCopy);
         [this.#readAt, this.#revision] = [time, this.#snapshot.revision];
+        await d.checkFile?.({ path: endpoint }, this.#snapshot.view);
       }
       return work(this.#snapshot);
     }
@@ -148,6 +156,23 @@ export class DataSource {
       if (!isDamage(error) || db === path || !(await this.#salvage(db, onProgress))) throw error;
       this.#copied = { log: log && { ...log, db: path }, db: path };
       return workOn(path);
+    }
+  }
+
+  /** Looks for a lost write, as the other commands do. @param path of the original, or of its copy */
+  async #check(original: { readonly path: string; readonly walDir: string | undefined }, path: string): Promise<void> {
+    const { disk, checkFile } = this.#d;
+    if (checkFile === undefined) return;
+    try {
+      const file = await disk.open(path, "read");
+      try {
+        await checkFile(original, oneFileDisk(file));
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      // The log can be shown without db. A view that needs db gets this error itself.
+      if (!(error instanceof DiskError)) throw error;
     }
   }
 

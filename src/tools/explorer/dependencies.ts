@@ -23,6 +23,11 @@ export interface ExplorerDependencies {
   readonly wording: Wording;
   /** With it, the views show what is left of a damaged database. */
   readonly onDamage?: OnDamage;
+  /** Reports a lost write, which reading alone does not notice. @param view a disk that has the file under its name */
+  readonly checkFile?: (
+    file: { readonly path: string; readonly walDir?: string | undefined },
+    view: Disk,
+  ) => Promise<void>;
   /** What the terminal has printed. The caller adds to it, also during a read. */
   readonly warnings?: readonly WarningView[];
   /** How long the timeline waits for a server's newest revisions before it copies the database without them. Default: 800. */

@@ -1,5 +1,5 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
-import { judge, quorumOf, type Verdict } from "../../recovery/verdict/judge.js";
+import { judge, type Verdict } from "../../recovery/verdict/judge.js";
 import { readWithNearbyFolders } from "../doctor/directory/elsewhere/find.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
@@ -31,10 +31,11 @@ export async function examine(
 }
 
 export function verdictView({ wording }: ExplorerDependencies, { facts, verdict }: Examined): VerdictView {
+  const parts = wording.verdict(facts, verdict);
   return {
     kind: verdict.kind,
-    title: titleOf(facts, verdict),
-    ...wording.verdict(facts, verdict),
+    title: titleOf(facts, verdict, parts.summary),
+    ...parts,
     waysOut: waysOut(facts, verdict).map(({ title, loses, commands, template }) => ({
       title,
       loses,
@@ -43,11 +44,12 @@ export function verdictView({ wording }: ExplorerDependencies, { facts, verdict 
   };
 }
 
-function titleOf(facts: DirectoryFacts, verdict: Verdict): string {
+function titleOf(facts: DirectoryFacts, verdict: Verdict, [headline = ""]: readonly string[]): string {
   const { kind, refusal, starts, lost } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "In use by a server";
   if (facts.signs.length > 0 && lost === null) return "Possibly damaged";
-  if (kind === "healthy") return quorumOf(facts, verdict).othersNeeded === 0 ? "Healthy" : "The files are sound";
+  // The page calls a directory healthy only where doctor does.
+  if (kind === "healthy") return /^(Healthy|The files are sound):/.exec(headline)?.[1] ?? "Starts";
   if (kind === "repairable") return "Starts, and repairs itself";
   if (kind === "blocked") return "Cannot serve, but nothing is lost";
   const loss =

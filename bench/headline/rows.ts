@@ -33,21 +33,14 @@ function compare(theirs: readonly number[], ours: readonly number[]): Comparison
 
 /** The rows for the README, with their titles there. A rate becomes a time, so that less is better in each. */
 const HEADLINES = new Map([
-  ["one member, 100 puts of 256 B in flight", "1,000 puts to one member, 100 at a time"],
   ["leader killed: the longest call", "the longest call when the leader is killed"],
   ["three members, 16 puts of 2 KB in flight", "1,000 puts, 16 at a time"],
-  ["secure, three members, idle: CPU", "CPU time of an idle secure cluster"],
-  [
-    "secure, three members, 40 puts/s, the first minute: CPU a put",
-    "CPU time of a secure put, at 40 a second, in the first minute",
-  ],
   [
     "secure, three members, 40 puts/s, after five minutes: CPU a put",
     "CPU time of a secure put, at 40 a second, after five minutes",
   ],
   ["three members on a busy host, one put in flight", "1,000 puts, one at a time, on a busy host"],
   ["secure, three members, 40 puts/s: anonymous memory", "memory of a secure member after five minutes of puts"],
-  ["secure, at rest: anonymous memory", "memory of one secure member that is still empty"],
 ]);
 
 /** In Markdown, from the row in which Walnut is furthest ahead. */
@@ -60,11 +53,7 @@ export function headlinesOf(rows: readonly Row[], etcdName: string): string {
     return { ratio, text: `| ${[HEADLINES.get(title), ...cells, ratio.toFixed(2)].join(" | ")} |` };
   });
   const sorted = lines.sort((a, b) => a.ratio - b.ratio).map(({ text }) => text);
-  return [
-    `| three members, unless it says one; less is better | ${etcdName} | Walnut | ratio |`,
-    "|-|-:|-:|-:|",
-    ...sorted,
-  ].join("\n");
+  return [`| three members; less is better | ${etcdName} | Walnut | ratio |`, "|-|-:|-:|-:|", ...sorted].join("\n");
 }
 
 export const describeRatio = (ratio: Spread): string => describeSpread(ratio, (value) => value.toFixed(2));

@@ -39,7 +39,9 @@ async function send(message) {
 }
 
 async function serve(request, response) {
-  const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
+  const base = "http://127.0.0.1";
+  if (!URL.canParse(request.url, base)) return response.writeHead(400).end();
+  const { pathname, searchParams } = new URL(request.url, base);
   if (pathname === "/increment") return increment(searchParams, response);
   // What this member has applied so far, which may be behind the others.
   if (pathname !== "/raft") return response.end(`${replica.counter.value}\n`);
@@ -49,6 +51,8 @@ async function serve(request, response) {
   } catch {
     return response.writeHead(400).end(); // its sender has died in the middle, or is no member
   }
+  // Many bodies can be decoded, even an empty one.
+  if (message.to !== id || !ports.has(message.from)) return response.writeHead(400).end();
   replica.receive(message);
   response.writeHead(204).end();
 }

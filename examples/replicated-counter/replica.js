@@ -6,8 +6,8 @@ import { Counter } from "./counter.js";
 const TICK_MS = 50;
 const SNAPSHOT_EVERY = 25;
 
-/** What raft rejects in normal operation. The client repeats a proposal, and a member repeats a message. */
-const HARMLESS = ["RAFT_PROPOSAL_DROPPED", "RAFT_PEER_UNKNOWN"];
+/** What raft rejects without a change of its state. The client repeats a proposal, and a member repeats a message. */
+const HARMLESS = ["RAFT_PROPOSAL_DROPPED", "RAFT_PEER_UNKNOWN", "RAFT_LOCAL_MESSAGE", "RAFT_MESSAGE_MALFORMED"];
 
 /** Emits `applied` with each request that it has applied. */
 export class Replica extends EventEmitter {

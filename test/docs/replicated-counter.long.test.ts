@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
+import { decodeMessage, encodeMessage, MessageType } from "../../src/raft/index.js";
 import { PROJECT } from "../support/binaries.js";
 import { EXAMPLES } from "../support/examples.js";
 import { freePort } from "../support/ports.js";
@@ -45,10 +46,10 @@ class Members {
   }
 
   /** The counter's value; undefined if the member is down, or does not know the outcome. */
-  async ask(id: number, path: string): Promise<number | undefined> {
+  async ask(id: number, path: string, body: Uint8Array | null = null): Promise<number | undefined> {
     assert.equal(this.failures, "");
     try {
-      const response = await fetch(`http://127.0.0.1:${this.#ports[id - 1]}${path}`, { method: "POST" });
+      const response = await fetch(`http://127.0.0.1:${this.#ports[id - 1]}${path}`, { method: "POST", body });
       const text = await response.text();
       return response.ok ? Number(text) : undefined;
     } catch {
@@ -56,6 +57,25 @@ class Members {
     }
   }
 }
+
+test("a member of the replicated counter survives malformed requests", async (t) => {
+  const members = new Members([await freePort(), await freePort()]);
+  t.after(async () => {
+    await members.kill(IDS);
+    rmSync(members.folder, { recursive: true });
+  });
+  for (const id of [1, 2]) members.start(id);
+  assert.equal(await until(() => members.ask(1, "/increment?client=ada&number=1"), "an increment"), 1);
+
+  const empty = decodeMessage(new Uint8Array(0));
+  const withoutFields = Object.values(MessageType).map((type) => encodeMessage({ ...empty, type, from: 2n, to: 1n }));
+  const ofStranger = encodeMessage({ ...empty, type: MessageType.heartbeat, from: 9n, to: 1n, term: 99, commit: 99 });
+  for (const body of [Buffer.alloc(0), Buffer.from("hello"), Buffer.from("{}"), ofStranger, ...withoutFields]) {
+    await members.ask(1, "/raft", body);
+  }
+  await members.ask(1, "//");
+  assert.equal(await until(() => members.ask(1, "/increment?client=ada&number=2"), "another increment"), 2);
+});
 
 test("the replicated counter survives the death of one member and of all", async (t) => {
   const members = new Members([await freePort(), await freePort(), await freePort()]);

@@ -21,7 +21,7 @@ export interface SessionOptions {
   /** TTL of the lease in seconds; 60 when omitted or not positive. The server may grant more. */
   readonly ttlSeconds?: number | undefined;
   /** Uses an existing lease, for example that of a previous process. */
-  readonly leaseId?: bigint | undefined;
+  readonly leaseId?: bigint | string | undefined;
   /** Cancels the opening. */
   readonly signal?: AbortSignal | undefined;
 }

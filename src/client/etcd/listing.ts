@@ -8,7 +8,7 @@ import type { InvalidValueError } from "./invalid-values.js";
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
   /** Reads the store as it was at this revision; default: the newest. */
-  readonly revision?: number | undefined;
+  readonly revision?: number | string | undefined;
   /** Lets any member answer from its own data, which may be out of date: faster, and possible without a leader. */
   readonly serializable?: boolean | undefined;
 }

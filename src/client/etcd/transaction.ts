@@ -107,7 +107,7 @@ export class Transaction<
     key: string | Uint8Array,
     target: Exclude<ConditionTarget, "value">,
     operator: ConditionOperator,
-    operand: number,
+    operand: number | string,
   ): this;
   if(key: string | Uint8Array, target: ConditionTarget, operator: ConditionOperator, operand: unknown): this {
     const result = Object.hasOwn(OPERATORS, operator) ? OPERATORS[operator] : undefined;

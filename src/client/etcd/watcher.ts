@@ -1,5 +1,6 @@
 /** One watch of a program: its changes as an async iterator. */
 import { describeError } from "../../base/errors.js";
+import { exactNumber } from "../../base/exact-integers.js";
 import { type Event, Event_EventType, WatchCreateRequest } from "../../base/proto/index.js";
 import { isClosed } from "../errors.js";
 import { monotonicNow, within } from "../timers.js";
@@ -37,7 +38,7 @@ export interface WatchOptions extends CallOptions, InvalidValueOptions {
   /** First yields the present entries as puts, then every change since. */
   readonly current?: boolean | undefined;
   /** First yields the changes from this store revision on; default: only new changes. */
-  readonly fromRevision?: number | undefined;
+  readonly fromRevision?: number | string | undefined;
   /** Adds the previous entry to each change. */
   readonly previous?: boolean | undefined;
 }
@@ -95,7 +96,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
       throw new TypeError("watch: use either current or fromRevision");
     const request = { ...WatchCreateRequest.create(), ...view.range(keys), prevKv, fragment: true };
     const entries: Event[] = [];
-    request.startRevision = fromRevision ?? 0;
+    request.startRevision = exactNumber(fromRevision ?? 0, "the start revision of a watch");
     for await (const { kvs, revision } of current === true ? pagesOf(connection, request, options) : []) {
       for (const kv of kvs) entries.push({ type: Event_EventType.PUT, kv, prevKv: undefined });
       request.startRevision = revision + 1;

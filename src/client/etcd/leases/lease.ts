@@ -15,8 +15,8 @@ export interface LeaseOptions extends CallOptions {
 
 export const LEASE_OPTIONS = ["ttlSeconds"] as const;
 
-/** A lease of this client, or the ID of any. */
-export type LeaseLike = Lease | bigint;
+/** A lease of this client, or the ID of any, which may be text. */
+export type LeaseLike = Lease | bigint | string;
 
 const TTL_SECONDS_DEFAULT = 15;
 

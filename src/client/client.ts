@@ -1,6 +1,8 @@
 /**
  * An etcd client: a method for each call of etcd's API. `members/` chooses the member that gets a call, and `calls/`
  * sends it. A call for one endpoint (status, hash, defragmentation, snapshot) is sent only to that endpoint.
+ *
+ * An ID or a revision may be text. The encoder of the request converts it, or rejects the call with a `TypeError`.
  */
 import {
   type AlarmRequest,
@@ -120,8 +122,8 @@ export class Client {
     return this.#calls.toAny(LeaseDefinition, LeaseDefinition.methods.leaseGrant, request, options);
   }
 
-  leaseRevoke(id: bigint, options?: RequestOptions): Promise<LeaseRevokeResponse> {
-    return this.#calls.toAny(LeaseDefinition, LeaseDefinition.methods.leaseRevoke, { ID: id }, options);
+  leaseRevoke(id: bigint | string, options?: RequestOptions): Promise<LeaseRevokeResponse> {
+    return this.#calls.toAny(LeaseDefinition, LeaseDefinition.methods.leaseRevoke, { ID: id as bigint }, options);
   }
 
   leaseTimeToLive(request: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
@@ -139,7 +141,7 @@ export class Client {
    *
    * @throws RpcError when no member has renewed the lease for its TTL; with one endpoint, also when the stream fails
    */
-  leaseKeepAlive(id: bigint, signal?: AbortSignal): AsyncGenerator<LeaseKeepAliveResponse> {
+  leaseKeepAlive(id: bigint | string, signal?: AbortSignal): AsyncGenerator<LeaseKeepAliveResponse> {
     return keepLeaseAlive(this.#streams, this.renewals, exactLeaseId(id), signal);
   }
 
@@ -151,22 +153,22 @@ export class Client {
     return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberAdd, request);
   }
 
-  memberRemove(id: bigint): Promise<MemberRemoveResponse> {
-    return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberRemove, { ID: id });
+  memberRemove(id: bigint | string): Promise<MemberRemoveResponse> {
+    return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberRemove, { ID: id as bigint });
   }
 
   memberUpdate(request: MemberUpdateRequest): Promise<MemberUpdateResponse> {
     return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberUpdate, request);
   }
 
-  memberPromote(id: bigint): Promise<MemberPromoteResponse> {
-    return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberPromote, { ID: id });
+  memberPromote(id: bigint | string): Promise<MemberPromoteResponse> {
+    return this.#calls.toAny(ClusterDefinition, ClusterDefinition.methods.memberPromote, { ID: id as bigint });
   }
 
   /** @param endpoint the leader's: other members reject the call */
-  moveLeader(endpoint: string, target: bigint): Promise<MoveLeaderResponse> {
+  moveLeader(endpoint: string, target: bigint | string): Promise<MoveLeaderResponse> {
     return this.#calls.toEndpoint(endpoint, MaintenanceDefinition, MaintenanceDefinition.methods.moveLeader, {
-      targetID: target,
+      targetID: target as bigint,
     });
   }
 
@@ -206,8 +208,10 @@ export class Client {
     return this.#calls.toEndpoint(endpoint, MaintenanceDefinition, MaintenanceDefinition.methods.hash, {});
   }
 
-  hashKv(endpoint: string, revision: number): Promise<HashKVResponse> {
-    return this.#calls.toEndpoint(endpoint, MaintenanceDefinition, MaintenanceDefinition.methods.hashKV, { revision });
+  hashKv(endpoint: string, revision: number | string): Promise<HashKVResponse> {
+    return this.#calls.toEndpoint(endpoint, MaintenanceDefinition, MaintenanceDefinition.methods.hashKV, {
+      revision: revision as number,
+    });
   }
 
   defragment(endpoint: string, options?: CallOptions): Promise<DefragmentResponse> {
@@ -238,7 +242,12 @@ export class Client {
   /** Streams for watch requests, of which one at a time is open. Their answers are encoded `WatchResponse`s. */
   watchStreams(): WatchStreams {
     const read = RangeRequest.create({ key: Uint8Array.of(0), serializable: true, countOnly: true });
-    return this.#streams.forWatches(() => this.range(read));
+    const readRevision = async (key: Uint8Array): Promise<number> => {
+      // A watch takes an empty key for the smallest one, and a read rejects it.
+      const { header } = await this.range({ ...read, key: key.length > 0 ? key : read.key, serializable: false });
+      return header!.revision;
+    };
+    return { ...this.#streams.forWatches(() => this.range(read)), readRevision };
   }
 
   /** Ends all calls and watches, and closes the connections. */

@@ -10,6 +10,7 @@ import type { WatchResponse } from "../base/proto/index.js";
 import { kibibytes } from "../base/units.js";
 import { TOKEN_RENEWALS_MAX } from "./calls/login.js";
 import { isTransient, reasonOf } from "./errors.js";
+import { RestoreCheck } from "./watch-restores.js";
 import { Route, type Subscription } from "./watch-route.js";
 import { type ProgressTiming, type StreamOwner, WatchStream, type WatchStreams } from "./watch-stream.js";
 
@@ -31,6 +32,7 @@ export class SharedWatches {
   readonly #source: WatchStreams;
   readonly #startsEarly: boolean;
   readonly #timing: ProgressTiming;
+  readonly #restores: RestoreCheck;
   readonly #places = new Map<Subscription, { readonly stream: WatchStream; readonly route: Route }>();
   /** All streams, the oldest first. */
   readonly #streams = new Set<WatchStream>();
@@ -41,6 +43,7 @@ export class SharedWatches {
   readonly #owner: StreamOwner = {
     onFailed: (route, error) => this.#fail(route, error),
     onCanceled: (stream, route, answer) => void this.#onCanceled(stream, route, answer),
+    onBehind: (route) => this.#restores.add(route),
     onMovable: (route) => this.add(route.subscription),
     onBlocking: (routes) => this.#moveApart(routes),
   };
@@ -53,6 +56,7 @@ export class SharedWatches {
     this.#source = source;
     this.#startsEarly = startsEarly;
     this.#timing = timing;
+    this.#restores = new RestoreCheck(source, (route, cancellation) => this.#end(route, cancellation));
   }
 
   /**
@@ -129,6 +133,11 @@ export class SharedWatches {
     subscription.fail(error);
   }
 
+  #end({ subscription }: Route, cancellation: WatchResponse): void {
+    this.remove(subscription);
+    subscription.receive(cancellation, 0);
+  }
+
   /** Also called for a stream that was closed here, which has no watches left. */
   #onLoss(stream: WatchStream, error: Error): void {
     const mayContinue = survivorsOf(stream, error);
@@ -153,8 +162,7 @@ export class SharedWatches {
       this.#retire(stream);
       this.add(subscription, refusals * WATCH_RETRY_MS, refusals + 1);
     } else {
-      this.remove(subscription);
-      subscription.receive(answer, 0);
+      this.#end(route, answer);
     }
   }
 }

@@ -18,6 +18,8 @@ export interface Subscription {
   readonly request: WatchCreateRequest;
   /** The revision to continue at; 0 until the server has confirmed a watch of new changes. */
   next: number;
+  /** The highest store revision that its earlier streams have shown; 0 on the first. */
+  storeRevision: number;
   /** Gets each answer, a confirmation on each stream, and the error of each stream that is lost. */
   receive(news: WatchAnswer | Error, bytes: number): void;
   /** The last call, unless the server has canceled the watch. */
@@ -82,6 +84,11 @@ export class Route {
   /** Notes that the watch has received all events up to the revision of this answer. */
   advanceTo({ header }: WatchResponse): void {
     this.subscription.next = Math.max(this.subscription.next, (header?.revision ?? 0) + 1);
+  }
+
+  /** Notes a revision that the store has reached. Only a restore can take it back. */
+  noteStoreRevision(revision: number): void {
+    this.subscription.storeRevision = Math.max(this.subscription.storeRevision, revision);
   }
 
   #deliverEvents(answer: WatchResponse, bytes: number): void {

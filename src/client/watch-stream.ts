@@ -7,6 +7,8 @@
  * - A stream is always read, so that no watch waits for another.
  * - A stream asks for progress at intervals. So a proxy does not take it for dead, and a quiet watch does not have to
  *   resume at an old revision, which may be compacted. `watch-progress.ts` decides which answers to believe.
+ * - A stream whose server is silent sends one ping, and then waits. Each request would restart the timeout with which
+ *   a proxy ends the streams of a member that hangs.
  */
 import type { StreamCall } from "../net/channel/index.js";
 import { GrpcStatus } from "../net/grpc/status.js";
@@ -15,12 +17,14 @@ import { RpcError } from "./errors.js";
 import { pause, startTimer, stopTimer, type Timer } from "./timers.js";
 import { ProgressProof } from "./watch-progress.js";
 import { decodeWatchResponse } from "./watch-response.js";
-import type { Route } from "./watch-route.js";
+import { Route } from "./watch-route.js";
 
 /** The watch ID of the answer to a progress request, which concerns all watches of the stream. */
 export const ALL_WATCHES = -1;
 /** The ID that a stream asks for first. A member grants it, and the proxy chooses another. */
 const PROBE_ID = 2 ** 30;
+/** The ID of the watch that serves as a ping. */
+const PING_ID = PROBE_ID + 1;
 /** In a request, it lets the server choose the ID. */
 const ANY_ID = 0;
 
@@ -45,6 +49,8 @@ export interface WatchStreams {
   readonly open: (signal?: AbortSignal) => Promise<WatchCall>;
   /** The error that has ended the last stream, or prevented it, as an `RpcError`. */
   readonly asError: (thrown: unknown) => Error;
+  /** The store revision, from a linearizable read of this key. Without it, a restore is not noticed. */
+  readonly readRevision?: ((key: Uint8Array) => Promise<number>) | undefined;
 }
 
 /** Decides what becomes of a watch that does not stay on its stream. */
@@ -53,6 +59,8 @@ export interface StreamOwner {
   onFailed(route: Route, error: Error): void;
   /** The server has refused or ended the watch. */
   onCanceled(stream: WatchStream, route: Route, answer: WatchResponse): void;
+  /** The server that has confirmed this watch is behind the last one: it lags, or the cluster was restored. */
+  onBehind(route: Route): void;
   /** The stream is draining, and the revision of this watch is current: it can move without a risk. */
   onMovable(route: Route): void;
   /** These watches keep the server from reporting progress to the others: they need a stream of their own. */
@@ -76,6 +84,8 @@ export class WatchStream {
   #progressTimer: Timer | undefined;
   /** Since the stream has last asked by itself. */
   #hasProgressAnswer = false;
+  /** Whether the server has sent anything since the stream has last asked by itself. */
+  #contact: "heard" | "unheard" | "pinged" = "heard";
   /** The highest store revision that an answer has shown. */
   #newestRevision = 0;
   readonly #routes = new Set<Route>();
@@ -112,7 +122,10 @@ export class WatchStream {
     this.#state = { kind: "open", call };
     this.#planProgress(this.#timing.intervalMs, () => this.#askForProgress());
     this.#sendUnsent();
-    for await (const message of call) this.#onAnswer(await decodeWatchResponse(message), message.length);
+    for await (const message of call) {
+      this.#onAnswer(await decodeWatchResponse(message), message.length);
+      this.#onContact();
+    }
     throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
   }
 
@@ -138,6 +151,8 @@ export class WatchStream {
     this.#unsent.delete(route);
     if (before.kind !== "confirmed") return;
     this.#confirmed.delete(before.id);
+    // `etcd grpc-proxy` makes up the revision in its confirmations.
+    if (this.#server === "member") route.noteStoreRevision(this.#newestRevision);
     // After its last watch, the owner closes the whole stream.
     if (this.#routes.size > 0) this.#sendCancel(before.id);
   }
@@ -164,7 +179,7 @@ export class WatchStream {
 
   #sendUnsent(): void {
     for (const route of this.#unsent) {
-      if (this.#state.kind !== "open") return;
+      if (this.#state.kind !== "open" || this.#contact === "pinged") return;
       if (this.#server !== "member" && this.#unconfirmed.length > 0) return;
       this.#unsent.delete(route);
       try {
@@ -176,12 +191,12 @@ export class WatchStream {
   }
 
   /** @throws if the request is invalid or too large */
-  #sendCreate(route: Route): void {
+  #sendCreate(route: Route, id = ANY_ID): void {
     const { subscription, requestedRevision: startRevision } = route;
     const isFirst = this.#server === "unknown";
     // The test of `ProgressProof`: the stream has no watch yet.
     if (isFirst) this.#send({ $case: "progressRequest", value: {} });
-    const watchId = isFirst ? PROBE_ID : ANY_ID;
+    const watchId = isFirst ? PROBE_ID : id;
     this.#send({ $case: "createRequest", value: { ...subscription.request, watchId, startRevision } });
     route.state = { kind: "unconfirmed", requestsBefore: this.#proof.requests };
     this.#unconfirmed.push(route);
@@ -193,7 +208,7 @@ export class WatchStream {
   }
 
   #sendProgressRequest(): void {
-    if (this.#state.kind !== "open") return;
+    if (this.#state.kind !== "open" || this.#contact === "pinged") return;
     this.#proof.onRequest();
     this.#send({ $case: "progressRequest", value: {} });
   }
@@ -209,6 +224,7 @@ export class WatchStream {
 
   #askForProgress(): void {
     this.#hasProgressAnswer = false;
+    if (this.#contact === "heard") this.#contact = "unheard";
     this.#planProgress(this.#timing.answerMs, () => this.#checkProgress());
     // `etcd grpc-proxy` does not support the request.
     if (this.#server === "member") this.#sendProgressRequest();
@@ -218,9 +234,35 @@ export class WatchStream {
     this.#planProgress(this.#timing.intervalMs, () => this.#askForProgress());
     if (this.#server !== "member" || this.#hasProgressAnswer) return;
     const blocking = blockersAmong([...this.#confirmed.values()], this.#newestRevision);
-    if (blocking.length === 0) return; // a watch is still catching up, or the answer is late
-    this.#owner.onBlocking(blocking);
+    if (blocking.length > 0) {
+      this.#owner.onBlocking(blocking);
+      this.#sendProgressRequest();
+    }
+    if (this.#contact === "unheard") this.#ping();
+  }
+
+  /**
+   * A server may drop a request for progress, but it answers each request for a watch. So this copies a watch, which
+   * the user may make, and cancels the copy when it is confirmed.
+   */
+  #ping(): void {
+    const [model] = this.#confirmed.values();
+    if (model !== undefined) {
+      const copy = new Route({ ...model.subscription, next: 0 }, false, 0);
+      this.#sendCreate(copy, PING_ID);
+      this.remove(copy);
+    }
+    // Without a confirmed watch, the request for another one does as well.
+    if (this.#unconfirmed.length > 0) this.#contact = "pinged";
+  }
+
+  /** After a ping, sends the requests that were held back. */
+  #onContact(): void {
+    const wasPinged = this.#contact === "pinged";
+    this.#contact = "heard";
+    if (!wasPinged) return;
     this.#sendProgressRequest();
+    this.#sendUnsent();
   }
 
   #onAnswer(answer: WatchResponse, bytes: number): void {
@@ -231,6 +273,8 @@ export class WatchStream {
     if (route === undefined) return; // it was removed while this answer was on its way
     if (answer.canceled) {
       this.#confirmed.delete(answer.watchId);
+      // A server keeps a compacted watch until the client cancels it, and reports no progress on the stream meanwhile.
+      if (answer.compactRevision !== 0) this.#sendCancel(answer.watchId);
       this.#onCanceled(route, answer);
     } else {
       this.#deliver(route, answer, bytes);
@@ -255,6 +299,7 @@ export class WatchStream {
     } else {
       route.state = { kind: "confirmed", id, requestsBefore: state.requestsBefore, confirmedAt: revisionOf(answer) };
       this.#confirmed.set(id, route);
+      if (revisionOf(answer) < route.subscription.storeRevision) this.#owner.onBehind(route);
       this.#deliver(route, answer, bytes);
     }
   }

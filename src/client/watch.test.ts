@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
+import { until } from "../base/testing/until.js";
 import { GrpcStatus } from "../net/grpc/index.js";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../base/proto/index.js";
 import { RpcError } from "./errors.js";
@@ -80,7 +81,13 @@ test("watches that share a stream get their own answers; one that is removed ear
   const received: string[] = [];
   const [a, b, , d] = ["a", "b", "c", "d"].map((key) => {
     const request = WatchCreateRequest.fromPartial({ key: Buffer.from(key) });
-    const subscription = { request, next: 0, receive: () => received.push(key), fail: assert.ifError };
+    const subscription = {
+      request,
+      next: 0,
+      storeRevision: 0,
+      receive: () => received.push(key),
+      fail: assert.ifError,
+    };
     shared.add(subscription);
     return subscription;
   });
@@ -161,7 +168,13 @@ function scriptedStream() {
     await new Promise(setImmediate);
   };
   const add = (next: number) => {
-    const subscription = { request: WatchCreateRequest.create(), next, receive: () => undefined, fail: assert.ifError };
+    const subscription = {
+      request: WatchCreateRequest.create(),
+      next,
+      storeRevision: 0,
+      receive: () => undefined,
+      fail: assert.ifError,
+    };
     shared.add(subscription);
     return subscription;
   };
@@ -194,4 +207,77 @@ test("progress that was requested before a watch does not move it on, although i
   await send(9, { watchId: -1 });
   assert.equal(newer.next, 10);
   for (const each of [older, newer]) shared.remove(each);
+});
+
+/** Streams to a server that says only what the test tells it to. */
+function silentServer(readRevision?: () => Promise<number>) {
+  const streams: PassThrough[] = [];
+  const asked: string[] = [];
+  const open = (): Promise<WatchCall> => {
+    const server = new PassThrough({ objectMode: true });
+    streams.push(server);
+    return Promise.resolve({
+      [Symbol.asyncIterator]: () => server[Symbol.asyncIterator](),
+      cancel: () => void server.destroy(),
+      write: (bytes) => asked.push(WatchRequest.decode(bytes).requestUnion!.$case) > 0,
+    });
+  };
+  const source = { open, asError: (error: unknown) => error as Error, readRevision };
+  const send = async (revision: number, fields: Partial<WatchResponse>): Promise<void> => {
+    streams.at(-1)!.write(WatchResponse.encode({ ...answer(revision, []), ...fields }).finish());
+    await new Promise(setImmediate);
+  };
+  /** Confirms the first watch of a stream, as a member does. */
+  const confirm = async (count: number, revision: number): Promise<void> => {
+    await until(() => streams.length === count);
+    await send(revision, { created: true, watchId: 2 ** 30 });
+  };
+  return { source, streams, asked, send, confirm };
+}
+
+test("a stream whose server is silent sends one ping, and holds its requests back until the answer", async () => {
+  const timing = { intervalMs: 1, answerMs: 1 };
+  const { source, asked, send, confirm } = silentServer();
+  const shared = new SharedWatches(source, false, timing);
+  const [first, second] = [0, 1].map(() => new Watch(WatchCreateRequest.create(), shared));
+  await Promise.all([first!.read(), confirm(1, 4)]);
+  await until(() => asked.filter((each) => each === "createRequest").length === 2, "the ping");
+  asked.length = 0;
+
+  first!.requestProgress();
+  void second!.read();
+  // A stream that is answered shows that many intervals have passed.
+  const clock = silentServer();
+  const ticking = new Watch(WatchCreateRequest.create(), new SharedWatches(clock.source, false, timing));
+  await Promise.all([ticking.read(), clock.confirm(1, 4)]);
+  while (clock.asked.length < 20) await clock.send(4, { watchId: -1 });
+  assert.deepEqual(asked, []);
+
+  await send(4, { created: true, watchId: 2 ** 30 + 1 });
+  assert.deepEqual(asked.slice(0, 3), ["cancelRequest", "progressRequest", "createRequest"]);
+  for (const watch of [first!, second!, ticking]) watch.close();
+});
+
+test("a watch that resumes at an older revision ends after a restore, but not at a member that lags", async () => {
+  const reads = [new RpcError(GrpcStatus.unavailable, "etcdserver: no leader"), 9, 8];
+  const { source, streams, send, confirm } = silentServer(() => {
+    const next = reads.shift()!;
+    return next instanceof Error ? Promise.reject(next) : Promise.resolve(next);
+  });
+  const watch = new Watch(WatchCreateRequest.create({ startRevision: 10 }), source);
+  const answers = watch.answers();
+  const first = answers.next();
+  await confirm(1, 9);
+  streams[0]!.end();
+  await confirm(2, 5);
+  await until(() => reads.length === 1);
+  await send(10, { ...answer(10, [["a", 10]]), watchId: 2 ** 30 });
+  assert.equal(((await first).value as WatchResponse).events.length, 1);
+
+  const last = answers.next();
+  streams[1]!.end();
+  await confirm(3, 8);
+  const { canceled, cancelReason } = (await last).value as WatchResponse;
+  assert.equal(canceled, true);
+  assert.equal(cancelReason, "the cluster was restored or replaced: it is at revision 8, and was at 10");
 });

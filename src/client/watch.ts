@@ -43,6 +43,7 @@ export class Watch {
   #state: WatchState = { kind: "paused" };
   /** What the reader was told last. A move to another stream is no loss of the connection. */
   #isConnected = false;
+  #resumedAt = 0;
   #wake: (() => void) | undefined;
 
   /** @param streams `WatchStreams` give the watch a stream of its own */
@@ -54,6 +55,7 @@ export class Watch {
       // Walnut sends a notification before it compacts. With older versions of etcd, they are the only proof of progress.
       request: { ...request, progressNotify: true },
       next: exactNumber(request.startRevision ?? 0, "the start revision of a watch"),
+      storeRevision: 0,
       receive: (news, bytes) => this.#receive(news, bytes),
       fail: (error) => this.#end({ kind: "failed", error }),
     };
@@ -62,6 +64,11 @@ export class Watch {
   /** The revision at which the server is to continue. @internal */
   get next(): number {
     return this.#subscription.next;
+  }
+
+  /** What `next` was at the last confirmation that was passed to the reader. @internal */
+  get resumedAt(): number {
+    return this.#resumedAt;
   }
 
   /**
@@ -139,7 +146,10 @@ export class Watch {
   }
 
   #onAnswer(answer: WatchResponse, bytes: number): void {
-    if (answer.created) this.#isConnected = true;
+    if (answer.created) {
+      this.#isConnected = true;
+      this.#resumedAt = this.next;
+    }
     if (answer.watchId !== ALL_WATCHES) answer.watchId = this.#request.watchId;
     this.#keep(answer, bytes + OBJECT_BYTES * (1 + answer.events.length));
     if (answer.canceled) this.finish();

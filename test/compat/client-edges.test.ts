@@ -1,6 +1,7 @@
 /** Quiet watches, `close` and IDs from untyped programs, against Walnut and against old and new versions of etcd. */
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
+import type { WatchResponse } from "../../src/base/proto/index.js";
 import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { type Client, Etcd, Mutex, PutRequest, Session, WatchCreateRequest } from "../../src/client/index.js";
 import { SharedWatches } from "../../src/client/shared-watches.js";
@@ -77,6 +78,34 @@ const PARTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     const puts = [await root.put("quiet", ""), await root.put("next", "")];
     await until(() => quiet.isCanceled || (quiet.revisions.length > 0 && blockers[0]!.revisions.length > 0));
     assert.deepEqual([quiet.revisions, blockers[0]!.revisions], [[puts[0]!.revision], [puts[1]!.revision]]);
+  },
+
+  "a watch whose progress requests were dropped follows the store's revision again": async (scene) => {
+    const { root, relay, answersEarly } = scene;
+    const start = (await writeOthers(root)) + 1;
+    // Newer servers do not answer until this revision exists.
+    const quiet = new Reader(watchesOf(scene.connect(relay.urls[0]!).client), "dropped", start);
+    await until(() => quiet.connections === 1);
+    let messages = 0;
+    relay.onMessage = () => messages++;
+    await until(() => messages > 12);
+    const revision = await writeOthers(root);
+    if (!answersEarly) await until(() => quiet.watch.next > revision);
+    const put = await root.put("dropped", "");
+    await until(() => quiet.revisions.length > 0);
+    assert.deepEqual([quiet.revisions, quiet.connections], [[put.revision], 1]);
+  },
+
+  "a compacted watch does not stop the progress of the others": async ({ root }) => {
+    const watches = new SharedWatches(root.client.watchStreams());
+    const other = new Watch(WatchCreateRequest.create({ key: Buffer.from("not compacted") }), watches);
+    await other.read();
+    await root.client.compact({ revision: await writeOthers(root), physical: true });
+    const compacted = new Reader(watches, "compacted", 1);
+    await until(() => compacted.isCanceled);
+    other.requestProgress();
+    assert.equal(((await other.read()) as WatchResponse).watchId, -1);
+    other.close();
   },
 
   "nginx does not cut a quiet watch": async ({ root, connect, nginxUrl }) => {
@@ -181,11 +210,11 @@ const PARTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
   "IDs and revisions may be text or numbers, if they are exact": async ({ root }) => {
     const { client } = root;
     for (const [ID, given] of [
-      [77n, 77],
+      [77n, 77 as never],
       [2n ** 60n + 1n, `${2n ** 60n + 1n}`],
       [255n, "0xff"],
-    ] as [bigint, never][]) {
-      await client.leaseGrant({ ID: given, TTL: 600 });
+    ] as [bigint, string][]) {
+      await client.leaseGrant({ ID: given as never, TTL: 600 });
       await root.put("leased", "", { lease: given });
       assert.equal((await root.entry("leased"))?.leaseId, ID);
       for await (const renewal of client.leaseKeepAlive(given)) {
@@ -200,7 +229,7 @@ const PARTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     }
     const { revision } = await root.put("versioned", "old");
     await root.put("versioned", "new");
-    for (const given of [`${revision}`, BigInt(revision)] as never[]) {
+    for (const given of [`${revision}`, BigInt(revision) as never]) {
       assert.equal(await root.get("versioned", { revision: given }), "old");
       const watch = await root.watch("versioned", { fromRevision: given });
       assert.equal((await watch.next()).value?.value, "old");

@@ -188,8 +188,8 @@ async function* withErrorAsResponse(started: Watch): AsyncGenerator<WatchRespons
 
 /** The error that etcd's client reports for a cancelled watch. */
 function describeCancellation({ compactRevision, cancelReason }: WatchResponse): string {
-  if (compactRevision !== 0) return "etcdserver: mvcc: required revision has been compacted";
   if (cancelReason !== "") return cancelReason;
+  if (compactRevision !== 0) return "etcdserver: mvcc: required revision has been compacted";
   return "etcdserver: mvcc: required revision is a future revision";
 }
 

@@ -124,7 +124,8 @@ async function mirror(context: CommandContext, target: Client, flags: MirrorFlag
 }
 
 function endReason({ compactRevision, cancelReason }: WatchResponse): string {
-  return compactRevision === 0 ? cancelReason : "etcdserver: mvcc: required revision has been compacted";
+  const isCompacted = compactRevision !== 0 && cancelReason === "";
+  return isCompacted ? "etcdserver: mvcc: required revision has been compacted" : cancelReason;
 }
 
 /** Returns a function that converts a key of the source to that of the destination. */

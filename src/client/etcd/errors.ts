@@ -74,8 +74,9 @@ function describe(error: RpcError, isRead: boolean): [code: EtcdErrorCode, detai
 /** Why the server has canceled a watch. @param next the revision at which it was to continue */
 export function cancellationOf({ compactRevision, cancelReason }: WatchResponse, next: number): EtcdError {
   if (compactRevision > 0) {
-    const detail = `changes from revision ${next} on are requested, and the oldest kept is ${compactRevision}`;
-    return new EtcdError("REVISION_COMPACTED", `${detail}: read the keys again, then watch`);
+    const missing = `changes from revision ${next} on are requested, and the oldest kept is ${compactRevision}`;
+    // A server gives no reason for a compaction. `watch-restores.ts` does.
+    return new EtcdError("REVISION_COMPACTED", `${cancelReason || missing}: read the keys again, then watch`);
   }
   const code = cancelReason.includes("permission denied") ? "PERMISSION_DENIED" : "CALL_REJECTED";
   return new EtcdError(code, cancelReason || "the server canceled the watch");

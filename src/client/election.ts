@@ -54,7 +54,6 @@ export class Election {
   /** Changes the leader's value without a new election. @throws SessionError `ELECTION_NOT_LEADER`; RpcError */
   async proclaim(value: string | Uint8Array): Promise<void> {
     if (await this.place.put(bytesOf(value))) return;
-    this.place.forgetKey();
     throw new SessionError("ELECTION_NOT_LEADER", "election: not leader");
   }
 

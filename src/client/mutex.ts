@@ -47,7 +47,11 @@ export class Mutex {
     return this.place.takeOrLeave(undefined, false, options);
   }
 
-  /** Releases the lock, or leaves the queue. @throws RpcError; after an outage, the release is repeated in the background */
+  /**
+   * Releases the session's lock, or leaves the queue. The key stays while another `Mutex` of the session waits with it.
+   *
+   * @throws RpcError; after an outage, the release is repeated in the background
+   */
   unlock(): Promise<void> {
     return this.place.leave();
   }

@@ -1,4 +1,4 @@
-/** The keys of a queue of sessions, and the requests that read and change them. `session-queue.ts` sends them. */
+/** The keys of a queue of sessions, and the requests that read and change them. `session-key.ts` and `session-queue.ts` send them. */
 import { concatBytes } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
 import {
@@ -69,6 +69,8 @@ export function joinRequest(prefix: Uint8Array, key: Uint8Array, value: Uint8Arr
 export interface Joined {
   /** The store revision of the response. */
   readonly revision: number;
+  /** The create revision of the session's key. */
+  readonly created: number;
   /** The session's key, if it existed before the request. */
   readonly existing: KeyValue | undefined;
   readonly head: KeyValue | undefined;
@@ -76,7 +78,9 @@ export interface Joined {
 
 /** Reads the response to a `joinRequest`. */
 export function joinedOf(response: TxnResponse): Joined {
-  return { revision: response.header?.revision ?? 0, existing: pairIn(response, 0), head: pairIn(response, 1) };
+  const revision = response.header?.revision ?? 0;
+  const existing = pairIn(response, 0);
+  return { revision, created: existing?.createRevision ?? revision, existing, head: pairIn(response, 1) };
 }
 
 /** Changes the value of the key that was created at this revision. */

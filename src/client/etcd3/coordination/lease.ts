@@ -10,7 +10,7 @@ import { isRejection } from "../../errors.js";
 import { untilDeleted } from "../../key-changes.js";
 import { LeaseRenewal } from "../../lease-renewal.js";
 import { insist, isCurable } from "../../repeat.js";
-import type { Candidate } from "../../session-queue.js";
+import type { Candidate } from "../../session-key.js";
 import { monotonicNow } from "../../timers.js";
 import { PutBuilder } from "../builders/write-builders.js";
 import { emit } from "../../listeners.js";

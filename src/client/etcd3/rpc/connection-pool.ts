@@ -10,7 +10,7 @@ import type { Optional } from "../../../base/optional.js";
 import { KVDefinition } from "../../../base/proto/index.js";
 import type { Method as Codecs } from "../../calls/wire.js";
 import { type CallOptions, Client } from "../../index.js";
-import type { Candidate } from "../../session-queue.js";
+import type { Candidate } from "../../session-key.js";
 import { unlessAborted } from "../../timers.js";
 import { Watch } from "../../watch.js";
 import { type Method, methodOf } from "../../../base/proto/descriptors.js";

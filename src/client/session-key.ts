@@ -1,0 +1,225 @@
+/**
+ * The key of one session in the queue of a lock or an election. All `Mutex`es and `Election`s of that session and name
+ * share one `SessionKey`, which alone creates and deletes the key.
+ *
+ * The danger is a key that its program does not know of. The session keeps it alive, so it blocks the queue for ever.
+ * There is one rule: **the key is removed when nobody wants it.** A call wants it while it is under way. A holder wants
+ * the key that it was granted, but not one that has replaced it.
+ *
+ * Invariants:
+ * - A join, the request that may create the key, is never canceled, so that the key can be removed after its response.
+ * - A join without a response may be executed at any time. The key is then watched until the session ends.
+ * - A deletion names the key's create revision, and no join is sent until that key is gone. So a deletion that arrives
+ *   late never takes the key from a later call.
+ * - Joins and deletions are sent one after another. One that hangs is overtaken, so any response may be outdated.
+ */
+import type { Client } from "./client.js";
+import { hadNoEffect, reasonOf, RpcError } from "./errors.js";
+import { nextChange } from "./key-changes.js";
+import { deletionOf, type Joined, joinedOf, joinRequest, leaveRequest, pairAt } from "./queue-requests.js";
+import { insist, repeat } from "./repeat.js";
+import { monotonicNow, within } from "./timers.js";
+
+/** How long a request waits for the one before it. */
+const TURN_MS = 1_000;
+
+/** No key has this create revision, so a condition with it is always false. */
+export const NEVER_CREATED = -1;
+
+/** What a queue needs of a session. */
+export interface Candidate {
+  readonly client: Pick<Client, "txn" | "range" | "deleteRange" | "watch">;
+  readonly leaseId: bigint;
+  /** Aborted when the lease has ended, or is no longer renewed. */
+  readonly signal: AbortSignal;
+}
+
+/** What the session knows of its key. `created` is the key's create revision. */
+type KeyState =
+  | { readonly kind: "outside"; readonly created: typeof NEVER_CREATED } // no key is known
+  | { readonly kind: "queued"; readonly created: number } //  the key has no holder
+  | { readonly kind: "held"; readonly created: number } //    the program was told that the key is at the head
+  | { readonly kind: "leaving"; readonly created: number }; // a deletion is due, and cannot be called back
+
+const OUTSIDE: KeyState = { kind: "outside", created: NEVER_CREATED };
+
+/** The keys that are in use, by session and name. */
+const keysBySession = new WeakMap<Candidate, Map<string, SessionKey>>();
+
+export class SessionKey {
+  readonly #session: Candidate;
+  readonly #key: Uint8Array;
+  #state = OUTSIDE;
+  /** The calls that are under way. */
+  readonly #calls = new Set<object>();
+  /** Ends with the newest request, and never rejects. */
+  #lastTurn: Promise<unknown> = Promise.resolve();
+  /** The joins that are under way, or have failed so that they may still be executed. */
+  #unansweredJoins = 0;
+  #removalsUnderWay = 0;
+  #isWatching = false;
+
+  private constructor(session: Candidate, key: Uint8Array) {
+    this.#session = session;
+    this.#key = key;
+  }
+
+  /** The one object for this session and key. It is dropped when it has nothing to do, so only a call may keep it. */
+  static of(session: Candidate, key: Uint8Array): SessionKey {
+    const keys = keysBySession.get(session) ?? new Map<string, SessionKey>();
+    keysBySession.set(session, keys);
+    const sessionKey = keys.get(key.join()) ?? new SessionKey(session, key);
+    keys.set(key.join(), sessionKey);
+    return sessionKey;
+  }
+
+  /** Whether a call is under way, or the key has a holder. */
+  get isWanted(): boolean {
+    return this.#calls.size > 0 || this.#state.kind === "held";
+  }
+
+  /** From now on, this call wants the key. */
+  addCall(call: object): void {
+    this.#calls.add(call);
+  }
+
+  /** This call wants the key no longer. `removeIfUnwanted` must follow. */
+  endCall(call: object): void {
+    this.#calls.delete(call);
+  }
+
+  /** A call has seen this key at the head, and becomes its holder. @returns false if the key was replaced since */
+  hold(created: number): boolean {
+    if (this.#state.created !== created) return false;
+    this.#state = { kind: "held", created };
+    return true;
+  }
+
+  /** The holders of this key, or of any key, want it no longer. `removeIfUnwanted` must follow. */
+  release(created = this.#state.created): void {
+    if (this.#state.kind === "held" && this.#state.created === created) this.#state = { kind: "queued", created };
+  }
+
+  /** Creates the key unless it exists. @param signal of the call; it cancels only a join that was not sent yet */
+  join(prefix: Uint8Array, value: Uint8Array, signal: AbortSignal): Promise<Joined> {
+    return this.#inTurn(async () => {
+      await this.#deleteIfLeaving();
+      signal.throwIfAborted();
+      return this.#sendJoin(prefix, value);
+    });
+  }
+
+  /**
+   * Applies the rule. The result may be ignored.
+   *
+   * @throws RpcError of the first attempt; after an outage, the removal is repeated in the background
+   */
+  removeIfUnwanted(): Promise<void> {
+    // The last of these calls applies the rule when it ends.
+    if (this.#calls.size > 0) return Promise.resolve();
+    // Decided at once, so that a call directly after a release goes to the end of the queue.
+    this.#leaveIfUnwanted();
+    const attempt = (): Promise<void> => this.#inTurn(() => this.#attemptRemoval());
+    const firstAttempt = attempt();
+    this.#removalsUnderWay++;
+    void insist(firstAttempt, attempt).then(() => this.#endRemoval());
+    return firstAttempt;
+  }
+
+  #inTurn<Result>(send: () => Promise<Result>): Promise<Result> {
+    const result = within(this.#lastTurn, monotonicNow() + TURN_MS).then(send);
+    this.#lastTurn = Promise.allSettled([result]);
+    return result;
+  }
+
+  async #sendJoin(prefix: Uint8Array, value: Uint8Array): Promise<Joined> {
+    const { client, leaseId } = this.#session;
+    const before = this.#state;
+    this.#unansweredJoins++;
+    try {
+      const joined = joinedOf(
+        await client.txn(joinRequest(prefix, this.#key, value, leaseId), { timeoutMs: Infinity }),
+      );
+      this.#unansweredJoins--;
+      this.#noteKey(joined.created, before);
+      return joined;
+    } catch (error) {
+      const mayBeExecuted = error instanceof RpcError && !hadNoEffect(error);
+      if (!mayBeExecuted) this.#unansweredJoins--;
+      throw error;
+    }
+  }
+
+  /** @returns the revision of the read */
+  async #read(): Promise<number> {
+    const before = this.#state;
+    const { kvs, header } = await this.#session.client.range(pairAt(this.#key));
+    if (kvs[0] !== undefined) this.#noteKey(kvs[0].createRevision, before);
+    return header!.revision;
+  }
+
+  /**
+   * A response has shown a key. If that has replaced the known one, its holders no longer count.
+   *
+   * @param before the state when the request was sent
+   */
+  #noteKey(created: number, before: KeyState): void {
+    if (created === this.#state.created) return;
+    // A lower revision alone does not show that the response is outdated: a restore lowers revisions, too.
+    const isOutdated = this.#state !== before && created < this.#state.created;
+    if (!isOutdated) this.#state = { kind: "queued", created };
+  }
+
+  #leaveIfUnwanted(): void {
+    if (this.isWanted || this.#state.kind !== "queued") return;
+    this.#state = { kind: "leaving", created: this.#state.created };
+  }
+
+  async #attemptRemoval(): Promise<void> {
+    if (this.#calls.size === 0) {
+      if (this.#unansweredJoins > 0) void this.#watchForLateKeys();
+      // The key may be from a join without a response, or from an earlier process with this lease.
+      if (this.#state.kind === "outside") await this.#read();
+    }
+    this.#leaveIfUnwanted();
+    await this.#deleteIfLeaving();
+  }
+
+  async #deleteIfLeaving(): Promise<void> {
+    const state = this.#state;
+    if (state.kind !== "leaving") return;
+    const { client } = this.#session;
+    try {
+      await client.txn(leaveRequest(this.#key, state.created));
+    } catch (error) {
+      if (reasonOf(error) !== "DATABASE_FULL") throw error;
+      // Older versions of etcd reject each transaction while the database is full.
+      if (this.#state === state) await client.deleteRange(deletionOf(this.#key));
+    }
+    if (this.#state === state) this.#state = OUTSIDE;
+  }
+
+  /** A member that was cut off may execute a join much later, also after a holder's key was deleted. */
+  async #watchForLateKeys(): Promise<void> {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    const { client, signal } = this.#session;
+    try {
+      for (;;) {
+        const revision = await repeat(() => this.#read(), signal);
+        if (this.#state.kind === "queued") void this.removeIfUnwanted();
+        await nextChange(client, this.#key, revision, signal);
+      }
+    } catch {
+      // The session's end is the normal end. No repeat cures any other error: a late key then ends with the lease.
+      this.#isWatching = false;
+    }
+  }
+
+  /** Drops this object once it knows nothing and does nothing, since a session may use any number of names. */
+  #endRemoval(): void {
+    this.#removalsUnderWay--;
+    const isBusy = this.#calls.size + this.#removalsUnderWay + this.#unansweredJoins > 0 || this.#isWatching;
+    if (!isBusy && this.#state.kind === "outside") keysBySession.get(this.#session)!.delete(this.#key.join());
+  }
+}

@@ -1,0 +1,155 @@
+/** `Mutex` on a model of the server, with a network and a clock that the test controls. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { chooseSeed } from "../../support/random.js";
+import { advance, loadWithVirtualTime, resetTime, untilIdle } from "./virtual-time.js";
+
+const { playSchedule } = await loadWithVirtualTime(() => import("./schedule.js"));
+const { Mutex } = await import("../../../src/client/mutex.js");
+const { ModelLink } = await import("./model-link.js");
+const { createdIn, ModelServer } = await import("./model-server.js");
+
+const SCHEDULES = Number(process.env["WALNUT_SCHEDULES"] ?? 2_000);
+
+/** Two `Mutex`es of one session, and that of a rival. */
+function scene() {
+  resetTime();
+  const server = new ModelServer();
+  const link = new ModelLink(server, 1n);
+  const [mutex, sibling] = [new Mutex(link.session, "lock"), new Mutex(link.session, "lock")];
+  const rival = new Mutex(new ModelLink(server, 2n).session, "lock");
+  return { server, link, mutex, sibling, rival };
+}
+
+/** Calls `lock`, and aborts it once its request is sent. */
+async function giveUp(mutex: InstanceType<typeof Mutex>): Promise<void> {
+  const stop = new AbortController();
+  const failed = assert.rejects(mutex.lock({ signal: stop.signal }), { name: "AbortError" });
+  await untilIdle();
+  stop.abort();
+  await advance(3_000);
+  await failed;
+}
+
+test("no schedule gives two holders, or leaves a key that nobody wants", async () => {
+  const first = chooseSeed(process.env["WALNUT_SEED"]);
+  for (let seed = first; seed < first + SCHEDULES; seed++) await playSchedule(seed);
+});
+
+test("a free lock takes one request and its release another; a wait adds two reads and a watch", async () => {
+  const { link, mutex, rival } = scene();
+  await mutex.lock();
+  await mutex.unlock();
+  await rival.lock();
+  const waiting = mutex.lock();
+  await untilIdle();
+  await rival.unlock();
+  await waiting;
+  await mutex.unlock();
+  await advance(10_000);
+  assert.deepEqual(link.sent, ["join", "deletion", "join", "read", "watch", "read", "deletion"]);
+});
+
+test("a lock is released while the database is full", async () => {
+  const { server, mutex } = scene();
+  await mutex.lock();
+  server.isFull = true;
+  await mutex.unlock();
+  assert.equal(server.createdOf(mutex.key), 0);
+});
+
+test("a holder keeps the lock when its second call fails", async () => {
+  const { server, link, mutex } = scene();
+  await mutex.lock();
+  link.isStalled = true;
+  await giveUp(mutex);
+  link.heal();
+  await advance(10_000);
+  assert.equal(server.createdOf(mutex.key), createdIn(mutex.isHeld));
+});
+
+test("a call that fails leaves no key, although an earlier holder has never unlocked its deleted key", async () => {
+  const { server, link, mutex, sibling, rival } = scene();
+  await mutex.lock();
+  server.delete(mutex.key);
+  link.isStalled = true;
+  await giveUp(sibling);
+  link.heal();
+  await advance(10_000);
+  assert.equal(await rival.tryLock(), true);
+});
+
+test("an earlier holder whose second call fails spares the key of the present holder", async () => {
+  const { server, link, mutex, sibling, rival } = scene();
+  await mutex.lock();
+  server.delete(mutex.key);
+  await sibling.lock();
+  link.isStalled = true;
+  await giveUp(mutex);
+  link.heal();
+  await advance(10_000);
+  assert.equal(await rival.tryLock(), false);
+});
+
+test("unlock leaves the key to a call of another Mutex that is under way", async () => {
+  const { mutex, sibling, rival } = scene();
+  await mutex.lock();
+  await Promise.all([sibling.lock(), mutex.unlock()]);
+  assert.equal(await rival.tryLock(), false);
+  await sibling.unlock();
+  assert.equal(await rival.tryLock(), true);
+});
+
+test("a request that hangs blocks no later call, and its key is removed when it arrives", async () => {
+  const { server, link, mutex, rival } = scene();
+  link.isStalled = true;
+  const stop = new AbortController();
+  const failed = assert.rejects(mutex.lock({ signal: stop.signal }));
+  await untilIdle();
+  link.isStalled = false;
+  stop.abort();
+  const later = failed.then(() => mutex.lock()).then(() => mutex.unlock());
+  await advance(10_000);
+  await later;
+  const { revision } = server.header;
+  link.heal();
+  await untilIdle();
+  assert.equal(server.header.revision, revision + 2);
+  assert.equal(await rival.tryLock(), true);
+});
+
+test("any Mutex of the session releases the lock, unless its own key was replaced", async () => {
+  const { server, mutex, sibling } = scene();
+  await mutex.lock();
+  await sibling.unlock();
+  assert.equal(server.createdOf(mutex.key), 0);
+
+  await Promise.all([mutex.lock(), sibling.lock()]);
+  await sibling.unlock();
+  assert.equal(server.createdOf(mutex.key), 0);
+
+  await sibling.lock();
+  assert.notEqual(createdIn(mutex.isHeld), server.createdOf(mutex.key));
+  await mutex.unlock();
+  assert.equal(createdIn(sibling.isHeld), server.createdOf(mutex.key));
+});
+
+test("unlock takes a waiting Mutex out of the queue", async () => {
+  const { server, mutex, rival } = scene();
+  await rival.lock();
+  const failed = assert.rejects(mutex.lock(), { code: "SESSION_OVER" });
+  await untilIdle();
+  await mutex.unlock();
+  assert.equal(server.createdOf(mutex.key), 0);
+  await rival.unlock();
+  await failed;
+});
+
+test("a holder that locks again without waiting for its unlock goes to the end of the queue", async () => {
+  const { mutex, rival } = scene();
+  await mutex.lock();
+  const waiting = rival.lock();
+  await untilIdle();
+  assert.deepEqual(await Promise.all([mutex.unlock(), mutex.tryLock()]), [undefined, false]);
+  await waiting;
+});

@@ -3,7 +3,8 @@
  * and etcdctl do the same. Node restores the default action of every signal before any code runs, so `start/inherited-signals.ts` looks for the
  * traces of that, and passes the result in an environment variable.
  *
- * `npx` is itself a Node process, and leaves no such trace. There `nohup` is detected by standard input, which it makes write-only on a terminal.
+ * Without a result, `nohup` is detected by the variable `_`, in which bash and zsh name the program that they start. Everywhere, also under `npx`,
+ * it is detected by standard input: `nohup` makes that of a process on a terminal write-only.
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { constants } from "node:os";
@@ -25,7 +26,7 @@ let ignored: ReadonlySet<IgnorableSignal> = new Set();
  */
 export function keepIgnoredSignals(): void {
   if (process.platform !== "win32") process.on("SIGUSR1", () => undefined);
-  const names = (process.env[VARIABLE] ?? "").split(" ");
+  const names = (process.env[VARIABLE] ?? (isStartedByNohup() ? "HUP" : "")).split(" ");
   delete process.env[VARIABLE]; // child processes must not inherit it
   const found = new Set<IgnorableSignal>();
   if (names.includes("HUP") || hasInputOfNohup()) found.add("SIGHUP");
@@ -37,6 +38,10 @@ export function keepIgnoredSignals(): void {
 /** Whether child processes should ignore SIGHUP, too. */
 export function isHangupIgnored(): boolean {
   return ignored.has("SIGHUP");
+}
+
+function isStartedByNohup(): boolean {
+  return /(?:^|\/)nohup$/.test(process.env["_"] ?? "");
 }
 
 function hasInputOfNohup(): boolean {

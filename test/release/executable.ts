@@ -289,6 +289,38 @@ test("the executable on a machine without Node", async (t) => {
     assert.equal((await ended.stop("SIGHUP")).signal, "SIGHUP");
   });
 
+  await t.test("a command ends by SIGINT although its parent ignores SIGQUIT", async () => {
+    const member = root.start([WALNUT], AS_USER);
+    await member.prints(READY);
+    const watch = ["watch", "greeting", "--rev=1", "--", "/bin/sh", "-c", "kill -INT $PPID; exit 1"];
+    const { signal } = await root.start(["/bin/sh", "-c", 'trap "" QUIT; exec "$@"', "sh", WALNUT, ...watch], AS_USER)
+      .ended;
+    await member.stop();
+    assert.equal(signal, "SIGINT");
+  });
+
+  await t.test("without its native library, a command assumes nohup only if the shell names it", async () => {
+    const member = root.start([WALNUT], AS_USER);
+    await member.prints(READY);
+    const readOnly = new Root(); // this user can write to none of its folders
+    readOnly.addProgram(PACKAGES.executable, WALNUT);
+    readOnly.addProgram("/usr/bin/printenv");
+    readOnly.mountSystem();
+    const start = (args: string[], env = {}): Program =>
+      readOnly.start([WALNUT, ...args], { ...AS_USER, cwd: "/", env });
+    try {
+      const withoutShell = start(["lock", "a", "--", "printenv", "my.var"], { "my.var": "kept" });
+      assert.deepEqual([(await withoutShell.ended).code, withoutShell.stdout], [0, "kept\n"], withoutShell.describe());
+      readOnly.addProgram("/bin/sh");
+      assert.equal((await start(["lock", "a", "--", "missing"]).ended).code, 1);
+      const watch = ["watch", "greeting", "--rev=1", "--", "/bin/sh", "-c", "kill -HUP $PPID; exit 1"];
+      assert.deepEqual(await start(watch).ended, { code: null, signal: "SIGHUP" });
+      assert.deepEqual(await start(watch, { _: "/usr/bin/nohup" }).ended, { code: 1, signal: null });
+    } finally {
+      await member.stop();
+    }
+  });
+
   await t.test("under a small limit of threads it serves, or names the limit", async () => {
     root.addProgram("/usr/bin/prlimit");
     const under = (limit: number, ...args: string[]): Program =>

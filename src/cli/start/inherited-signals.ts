@@ -22,17 +22,28 @@ const ACTION_BYTES = 152;
 const FLAGS_OFFSET = 136;
 const SA_RESTORER = 0x0400_0000;
 
-/** Call it before any listener for a signal is added. */
+const LEAVES_TRACE = process.platform === "linux" && process.arch === "x64";
+
+/** For the npm package's command. Call it before any listener for a signal is added. */
 export function noteIgnoredSignals(): void {
   if (process.platform === "win32" || VARIABLE in process.env) return;
-  const known = IS_NODE ? maybeTracedSignals() : maybeShownSignals();
-  // The guess: `nohup` leaves no stream on the terminal, and to outlive one's terminal unasked is the lesser harm.
-  process.env[VARIABLE] = known ?? ([0, 1, 2].some((fd) => isatty(fd)) ? "" : "HUP");
+  if (!IS_NODE) note(maybeShownSignals());
+  else if (LEAVES_TRACE) note(maybeTracedSignals());
+  // `nohup` leaves no stream on the terminal. To outlive one's terminal unasked is the lesser harm.
+  else if (![0, 1, 2].some((fd) => isatty(fd))) note("HUP");
+}
+
+/** The same for the executable, which takes only what a trace proves: that of SIGQUIT does not prove that SIGINT is ignored. */
+export function noteIgnoredHangup(): void {
+  if (LEAVES_TRACE) note(maybeTracedSignals()?.replace("INT", ""));
+}
+
+function note(names: string | undefined): void {
+  if (names !== undefined) process.env[VARIABLE] ??= names;
 }
 
 /** The names of the ignored signals; undefined where no trace can be read. */
 function maybeTracedSignals(): string | undefined {
-  if (process.platform !== "linux" || process.arch !== "x64") return undefined;
   try {
     const sigaction = cLibrary().declare("int sigaction(int signal, const void *action, void *old)");
     const wasSet = (signal: number): boolean => {

@@ -8,10 +8,18 @@ export function setEcho(isShown: boolean): void {
   else spawnSync("stty", [isShown ? "echo" : "-echo"], { stdio: "inherit" });
 }
 
+let isInputUsed = false;
+
 /** Standard input, which comes in lines also while the echo is off. */
 export function standardInput(): AsyncIterable<Uint8Array> {
+  isInputUsed = true;
   if (process.platform !== "win32" || !process.stdin.isTTY) return process.stdin;
   return editedLines(process.stdin, () => process.stdin.isRaw);
+}
+
+/** For a command that has ended: an input that is still being read would keep the process until its writer closes it. */
+export function closeStandardInput(): void {
+  if (isInputUsed) process.stdin.destroy();
 }
 
 const CTRL_C = "\x03";

@@ -116,6 +116,24 @@ test("a command that reads and writes leaves its pipes and sockets blocking", as
   }
 });
 
+test("a command that has ended exits although its input stays open", async (t) => {
+  const servers = TestServers.for(t);
+  const server = await servers.start(walnut(), await servers.memberConfig());
+  for (const [command, lines, code, output] of [
+    ["txn", String.raw`\nput a b\n\n\n`, 0, /^SUCCESS\n\nOK\n$/],
+    ["txn", String.raw`nonsense\n`, 3, /^Error: malformed comparison: nonsense\n$/],
+    ["watch -i", String.raw`watch a --bad\n`, 128, /^Error: unknown flag: --bad\n$/],
+    ["watch -i", String.raw`watch a --rev=1 -- false\n`, 1, /error \(exit status 1\)\n$/],
+    ["user add ann --interactive=false", String.raw`secret\n`, 0, /^User ann created\n$/],
+  ] as const) {
+    const input = `< <(printf '${lines}'; exec tail --pid=$$ -s 0.1 -f /dev/null 2>&-)`;
+    const [shell, ...args] = inScript(`exec "$@" ${command} ${input} 2>&1`, server);
+    const ended = await run(shell!, args);
+    assert.equal(ended.code, code, command);
+    assert.match(ended.stdout, output);
+  }
+});
+
 test("a value of many pipe buffers passes through pipes whose other end is late", async (t) => {
   const servers = TestServers.for(t);
   const server = await servers.start(walnut(), await servers.memberConfig());

@@ -4,6 +4,7 @@ import { closestWord } from "../../base/closest-word.js";
 import { COMMANDS } from "../../base/versions/index.js";
 import { openClient, resolveGlobals, resolveOfflineGlobals, withPassword } from "../connection/global-flags.js";
 import { commandVersion, emulateFlagIn } from "../emulated-version.js";
+import { closeStandardInput } from "../hidden-input.js";
 import { createPrinter } from "../print/printer.js";
 import { hasRawBytes } from "../raw-text.js";
 import { arrangeArguments } from "./argument-order.js";
@@ -45,6 +46,8 @@ export async function runClientCommand(args: readonly string[], io: CommandIo = 
     const { lines, exitCode } = failureLines(error);
     for (const line of lines) io.err(`${line}\n`);
     return exitCode;
+  } finally {
+    closeStandardInput();
   }
 }
 

@@ -9,7 +9,7 @@ import { withoutPasswords } from "../given-passwords.js";
 import { note } from "../print/print.js";
 import { flagsOf, type OwnCommand, type OwnContext, takesPath } from "./command.js";
 import { commandAt, entryOf } from "./command-names.js";
-import { folderAsFileFault } from "./output-file.js";
+import { outputFileFault } from "./output-file.js";
 import { addEntry, emptyProgram, emulateOption } from "./parser.js";
 import { writeError } from "../output.js";
 import { offlinePlatform } from "../sources/source.js";
@@ -58,7 +58,7 @@ async function run(command: OwnCommand, parser: Parser): Promise<number | void> 
     if (option === undefined) continue;
     const path = String(flags[option.attributeName()]);
     const isOutputFile = long === "--output" && value === "file";
-    const fault = urlAsPathFault(path) ?? (isOutputFile ? folderAsFileFault(path) : undefined);
+    const fault = urlAsPathFault(path) ?? (isOutputFile ? outputFileFault(path) : undefined);
     const hint = long === "--base" && isBackupUrl(path) ? `. ${SNAPSHOT_OF_BACKUP}` : "";
     if (fault !== undefined) context.reject(`${long}: ${fault}${hint}`);
   }

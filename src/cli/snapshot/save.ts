@@ -8,7 +8,7 @@ import type { Client } from "../../client/index.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js";
 import { humanBytes } from "../command-line/go-text.js";
-import { folderAsFileFault } from "../command-line/output-file.js";
+import { outputFileFault } from "../command-line/output-file.js";
 import { createBar } from "../print/progress.js";
 import type { Run } from "../command-line/command.js";
 import { currentEndpoint } from "../connection/global-flags.js";
@@ -52,7 +52,7 @@ function outputOf({ outBinary }: CommandIo): Write {
 
 async function saveToFile(path: string, receive: (write: Write) => Promise<string>): Promise<string> {
   const final = resolve(localPath("<filename>", path));
-  const fault = folderAsFileFault(path);
+  const fault = outputFileFault(path, `the path of a file, or ${STANDARD_OUTPUT} for standard output`);
   if (fault !== undefined) throw interrupted(fault);
   const temporary = `${final}.part`;
   const disk = new NodeDisk();

@@ -4,6 +4,7 @@
  * A command whose reader has exited ends silently by SIGPIPE, like any program in a pipeline and like etcdctl. Other errors are reported once on
  * standard error. A server continues in either case.
  */
+import { once } from "node:events";
 import { fstatSync, writeSync } from "node:fs";
 import { removeTemporaryFolders } from "./temporary-folders.js";
 
@@ -66,6 +67,11 @@ export function writeOutput(data: string | Uint8Array): boolean {
     failed(error as NodeJS.ErrnoException);
   }
   return true;
+}
+
+/** Writes to standard output, and waits while its reader is slow. A failure ends the wait; `failed` reports it. */
+export async function writePacedOutput(data: string | Uint8Array): Promise<void> {
+  if (!writeOutput(data)) await once(process.stdout, "drain").catch(() => undefined);
 }
 
 /** Resolves when the system has taken the bytes. Rejects if they are lost, for a command whose output is its whole result. */

@@ -63,6 +63,20 @@ test("offline commands fail when their output cannot be written, even after a pa
   const memberConfig = await testServers.memberConfig();
   const server = await testServers.start(walnut(), memberConfig);
   for (let i = 0; i < 100; i++) await server.client.put(`key ${i}`, "x".repeat(100));
+  const { dataDir } = memberConfig;
+  for (const words of [
+    ["export", "--endpoints", server.address],
+    ["history", dataDir, "key 1"],
+    ["log", dataDir],
+    ["log", dataDir, "--json"],
+    ["wal", "dump", dataDir],
+  ]) {
+    const command = [...walnut().command, ...words];
+    assert.equal((await runInto("closed pipe", command)).signal, "SIGPIPE", words.join(" "));
+    const { code, stderr } = await runInto("full disk", command);
+    const error = "walnut: standard output cannot be written (ENOSPC): the output is incomplete\n";
+    assert.deepEqual([code, stderr], [1, error], words.join(" "));
+  }
   await server.stop();
   const stats = [...walnut().command, "db", "stats", memberConfig.dataDir];
   assert.deepEqual(await runInto("closed pipe", stats), { code: null, signal: "SIGPIPE", stderr: "" });

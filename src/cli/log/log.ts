@@ -19,7 +19,7 @@ import {
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { maybeEntryDespiteClock } from "../../backup/archive/arrival-times.js";
-import { isOutputLost, writeOutput } from "../output.js";
+import { isOutputLost, writePacedOutput } from "../output.js";
 import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
 import { checkBackupFlags, withCurrentLog, backupPointOf } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
@@ -131,7 +131,7 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
       },
       {
         write: async (lines) => {
-          await writeBytes(lines);
+          await writePacedOutput(lines);
           return !isOutputLost();
         },
         note,
@@ -167,8 +167,4 @@ function isAfter(from: Point, to: Point): boolean {
 function rejectOrder(): number {
   note("--from is after --to: give the earlier point to --from, and times with their date");
   return EXIT_FAILED;
-}
-
-async function writeBytes(bytes: Uint8Array): Promise<void> {
-  if (!writeOutput(bytes)) await new Promise((drained) => process.stdout.once("drain", drained));
 }

@@ -1,11 +1,10 @@
 /** Output of Walnut's own commands. It has no control characters, even in a pipe: that often ends on a terminal. */
-import { once } from "node:events";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { shellPath } from "../../base/shell-word.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { latin1FromBytes } from "../../base/text.js";
 import { withoutPasswords } from "../given-passwords.js";
-import { writeOutput, writeError } from "../output.js";
+import { writeOutput, writeError, writePacedOutput } from "../output.js";
 
 /** A number with its noun: `1 byte`, `2 bytes`. */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -17,7 +16,7 @@ export function print(...lines: readonly string[]): void {
 
 /** Writes whole lines, and waits while the reader is slow, so that an output of any size uses little memory. */
 export async function writeSlowly(text: string): Promise<void> {
-  if (!writeOutput(escapeLines(text))) await once(process.stdout, "drain");
+  await writePacedOutput(escapeLines(text));
 }
 
 const noteListeners = new Set<(text: string) => void>();

@@ -188,7 +188,7 @@ test("no NetworkPolicy is rendered unless the values ask for one, since it could
 });
 
 test("the values of an older release, as --reuse-values passes them, give the same objects as the defaults", async () => {
-  const older = { networkPolicy: null, tls: { mutual: null, authoritiesSecretName: null, extraHosts: null } };
+  const older = { tls: { mutual: null, authoritiesSecretName: null, extraHosts: null } };
   const newer = [
     "service",
     "podDisruptionBudget",
@@ -269,6 +269,18 @@ test("a null section of TLS, authentication or the backup is rejected, with the 
     assert.match(secured, flag);
     assert.doesNotMatch(JSON.stringify(await render(values, [`--set=${off}`])), flag);
   }
+});
+
+test("an empty networkPolicy in a second file is rejected, while its fields stay nullable", async (t) => {
+  const first = join(TestServers.for(t).folder, "first.yaml");
+  writeFileSync(first, JSON.stringify({ networkPolicy: { clients: [{ podSelector: {} }] } }));
+  const hasPolicy = async (second: object): Promise<boolean> =>
+    (await render(second, [`--values=${first}`])).some(({ kind }) => kind === "NetworkPolicy");
+  await assert.rejects(hasPolicy({ networkPolicy: null }), /: networkPolicy is null, .* To switch it off, set /);
+  assert.equal(await hasPolicy({ resources: null, podSecurityContext: null }), true);
+  assert.equal(await hasPolicy({ networkPolicy: { enabled: null } }), true);
+  assert.equal(await hasPolicy({ networkPolicy: { clients: null } }), false);
+  assert.equal(await hasPolicy({ networkPolicy: { clients: null, enabled: false } }), false);
 });
 
 test("helm template generates no authority, and takes an existing Secret", async () => {

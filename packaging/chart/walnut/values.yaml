@@ -41,9 +41,10 @@ podDisruptionBudget:
   enabled: true
 
 # Keeps other pods from the peer port, but may open ports that your own policies close. `auto` adds the policy only if `clients` is set.
-networkPolicy:
-  enabled: auto
-  clients: [] # who may reach the client port, as in `from` of a NetworkPolicy; everybody if empty
+# These defaults are comments, because Helm would otherwise hide from the chart that a later file has emptied the section.
+# networkPolicy:
+#   enabled: auto
+#   clients: [] # who may reach the client port, as in `from` of a NetworkPolicy; everybody if empty
 
 tls:
   mutual: false # TLS with client certificates on both ports, from authorities that the chart generates

@@ -96,7 +96,7 @@ now or later. `auto` therefore adds none unless the values list the clients. It 
 port would be open, or closed to the members.
 */}}
 {{- define "walnut.hasNetworkPolicy" -}}
-{{- /* With --reuse-values, a release of an older chart does not have this value. */}}
+{{- /* values.yaml has no default for this section. */}}
 {{- $enabled := dig "enabled" "auto" (.Values.networkPolicy | default dict) | toString -}}
 {{- $clients := (.Values.networkPolicy).clients -}}
 {{- if and $clients (eq $enabled "false") -}}

@@ -13,6 +13,11 @@ Renders nothing, and runs before the templates of the folder above. Helm removes
 {{- end -}}
 {{- end -}}
 
+{{- /* Like the sections below, but it may be missing, as in the values of an older release. It has no default, so Helm passes its null on. */ -}}
+{{- if and (hasKey .Values "networkPolicy") (kindIs "invalid" .Values.networkPolicy) -}}
+{{- fail "networkPolicy is null, or a heading without fields: remove it from your values. To switch it off, set networkPolicy.clients to null and networkPolicy.enabled to false" -}}
+{{- end -}}
+
 {{- /* The global values, and those that the chart does not know, belong to a parent. */ -}}
 {{- range $key := without (include "walnut.knownValues" . | fromJsonArray) "global" -}}
 {{- $value := index $.Values $key -}}

@@ -8,7 +8,7 @@ export function standsInFor(): "server" | "client" | undefined {
   return names.some((name) => name.startsWith("etcd")) ? "server" : undefined;
 }
 
-/** The program name that the `version` command prints first. */
+/** Which of the two clients the program acts as where they differ, as in the output of `version`. */
 export function clientName(): "etcdctl" | "etcdutl" {
   return programNames().some((name) => name.startsWith("etcdutl")) ? "etcdutl" : "etcdctl";
 }

@@ -8,7 +8,8 @@ import { humanBytes } from "../command-line/go-text.js";
 import { whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.js";
 import { sourceAt } from "../sources/source.js";
 import type { Run } from "../command-line/command.js";
-import { CommandFailure, describeCallError, ExitCode } from "../command-line/failure.js";
+import { CommandFailure, describeCallError, ExitCode, requiredFlags } from "../command-line/failure.js";
+import { clientName } from "../program-name.js";
 import { endpointsOf } from "../cluster/cluster.js";
 import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
 
@@ -58,6 +59,8 @@ export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDi
     await defragmentDirectory(dataDir, timeout ?? defragLockTimeoutMs, io);
     return;
   }
+  // etcdutl never touches a running member, which a defragmentation would pause.
+  if (clientName() === "etcdutl") requiredFlags({ "data-dir": undefined });
   let failed = false;
   for (const endpoint of await endpointsOf(context, cluster)) {
     const began = io.now();

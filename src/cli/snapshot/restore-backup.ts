@@ -8,7 +8,7 @@ import { parseInitialCluster } from "../../base/initial-cluster.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
 import { withRemovalAtExit } from "../temporary-folders.js";
 import { backupPointOf } from "../sources/sources.js";
-import { type SourceFlags, COPY_ADVICE } from "./restore-cluster.js";
+import { type SourceFlags, copyAdvice, flagsToRepeat } from "./restore-cluster.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 import { offlinePlatform } from "../sources/source.js";
 
@@ -25,7 +25,7 @@ export async function restoreFromUrl(
   flags: SourceFlags,
 ): Promise<RestoreReport> {
   const { lines, later, memberId, clusterId, storeUrl } = await restoreStateAt(url, options, flags);
-  const start = `with the same --name and --data-dir, and with --backup-url ${shellWord(storeUrl)}, which gets a new timeline`;
+  const start = `with the same ${flagsToRepeat(options)}, and with --backup-url ${shellWord(storeUrl)}, which gets a new timeline`;
   const advice =
     parseInitialCluster(options.initialCluster).size === 1
       ? `start it ${start}; with --autopilot, the other members of the server's --initial-cluster then join it`
@@ -34,7 +34,7 @@ export async function restoreFromUrl(
     lines: [
       ...lines,
       `${options.dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}`,
-      options.copyOf === undefined ? advice : COPY_ADVICE,
+      options.copyOf === undefined ? advice : copyAdvice(options),
       ...later.lines,
     ],
     commands: later.commands,

@@ -14,9 +14,17 @@ type ClusterSettings = Pick<
 >;
 
 /** What to do with the directory of a copy. */
-export const COPY_ADVICE =
-  "it is a copy, and never writes to its source's backup. Start it with this --data-dir: with the source's settings it runs alone, " +
-  "and with peer URLs of its own, further members can join it";
+export function copyAdvice({ walDir }: Pick<RestoreOptions, "walDir">): string {
+  return (
+    `it is a copy, and never writes to its source's backup. Start it with this --data-dir${walDir === undefined ? "" : " and --wal-dir"}: ` +
+    "with the source's settings it runs alone, and with peer URLs of its own, further members can join it"
+  );
+}
+
+/** The flags of a restore that the start of its member must repeat. */
+export function flagsToRepeat({ walDir }: Pick<RestoreOptions, "walDir">): string {
+  return walDir === undefined ? "--name and --data-dir" : "--name, --data-dir and --wal-dir";
+}
 
 /** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
 export async function restoredCluster(flags: RestoreFlags, clusterDir: string | undefined): Promise<ClusterSettings> {

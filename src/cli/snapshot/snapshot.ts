@@ -14,7 +14,7 @@ import { CommandFailure, ExitCode, localPath } from "../command-line/failure.js"
 import { parseUnsigned, quoteText } from "../command-line/go-text.js";
 import { findDatabaseFile, withPlainErrors, whenUnlocked, type TimeoutFlag } from "../sources/file-access.js";
 import { emulatedVersion } from "../emulated-version.js";
-import { type RestoreFlags, COPY_ADVICE, copyCluster, restoredCluster } from "./restore-cluster.js";
+import { type RestoreFlags, copyAdvice, copyCluster, flagsToRepeat, restoredCluster } from "./restore-cluster.js";
 import { sourceAt } from "../sources/source.js";
 import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
 import type { Platform } from "../../base/platform/index.js";
@@ -75,7 +75,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   for (const warning of warnings) io.err(`walnut: ${warning}\n`);
   io.err(
     `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +
-      `${flags.copy === true ? COPY_ADVICE : "start it with the same --name and --data-dir"}\n`,
+      `${flags.copy === true ? copyAdvice(options) : `start it with the same ${flagsToRepeat(options)}`}\n`,
   );
 };
 

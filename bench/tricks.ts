@@ -107,7 +107,6 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
     work: puts(3_000, 2048, 1),
     tricks: {
       compilers: replacing("chunk-role.cjs", "hasMaglev ?", "false ?"),
-      "plain-members": bundlerStep,
       "direct-calls": bundlerStep,
     },
   },

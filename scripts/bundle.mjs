@@ -13,7 +13,6 @@ import { entryPoints } from "./bundle/entry-points.mjs";
 import { withLazyModules } from "./bundle/lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./bundle/module-patterns.mjs";
 import { noticesOf, packagesOf } from "./bundle/packages.mjs";
-import { withPlainMembers } from "./bundle/plain-members.mjs";
 import { sbomOf } from "./bundle/sbom.mjs";
 import { threadCode, threadFiles } from "./bundle/thread-code.mjs";
 
@@ -107,18 +106,6 @@ const sources = {
       ...UNUSED.map((name) => `unused:${name}`),
     ];
     rejectUnmatched(patterns, [...this.getModuleIds()].map(nameOf));
-  },
-};
-
-/** For the modules that requests pass through. Keys, tokens and the objects that programs hold stay private, so that they are never printed. */
-const plainMembers = {
-  name: "plain-members",
-  transform: {
-    filter: {
-      id: /[/\\]dist[/\\]src[/\\](base|raft|storage|net[/\\](?!tls|channel)|server[/\\](?!auth|credentials|member.access))/,
-      code: "this.#",
-    },
-    handler: (code) => (without === "plain-members" ? null : { code: withPlainMembers(code), map: null }),
   },
 };
 
@@ -216,7 +203,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [awsSdk, sources, plainMembers],
+  plugins: [awsSdk, sources],
 });
 const { output } = await bundle.generate({
   dir: folder,

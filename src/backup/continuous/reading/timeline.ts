@@ -40,6 +40,23 @@ export interface StoredFrame extends Frame {
   readonly key: string;
 }
 
+/** How far a reader that begins at a snapshot has come. */
+type Reading =
+  /** All frames so far had only entries that the snapshot has. */
+  | { readonly kind: "within-snapshot" }
+  /** Some of those frames cannot be read. The next readable one shows whether that has cost an entry. */
+  | { readonly kind: "passing-over"; readonly fault: BackupError }
+  /** Every further frame is needed. */
+  | { readonly kind: "beyond-snapshot" };
+
+/** The frames `[next, last]` are still to be read. */
+interface Progress {
+  next: number;
+  readonly last: number;
+  /** Why the current pass could not read the frame `next`, if an object has it. */
+  fault: BackupError | undefined;
+}
+
 const READS_IN_FLIGHT_MAX = 8;
 /** More frames than two passes of upkeep merge. */
 const LOOK_BACK_FRAMES = 1024;
@@ -107,26 +124,30 @@ export class Timeline {
 
   /** The objects with one frame, from where upkeep has stopped removing them. */
   async allUnmerged(): Promise<(StoredObject & { readonly name: number })[]> {
-    const known = await this.#knownSequence(0);
-    for (let back = LOOK_BACK_FRAMES; ; back *= 4) {
-      const frames = await this.unmerged(known - back);
-      if (frames[0]?.name !== known - back) return frames;
+    const known = await this.#knownSequence("oldest");
+    // A listing that begins with the very frame that was asked for may have begun too late.
+    for (let lookBack = LOOK_BACK_FRAMES; ; lookBack *= 4) {
+      const from = known - lookBack;
+      const frames = await this.unmerged(from);
+      if (frames[0]?.name !== from) return frames;
     }
   }
 
   /** The last frame that there must be, by the listings. */
   async end(): Promise<BackupEnd> {
-    const known = await this.#knownSequence(-1);
-    return { timelineId: this.record.id, sequence: (await this.unmerged(known)).at(-1)?.name ?? known };
+    const known = await this.#knownSequence("newest");
+    const later = await this.unmerged(known);
+    return { timelineId: this.record.id, sequence: later.at(-1)?.name ?? known };
   }
 
   /**
    * The last frame that the merged objects and one snapshot show. The newest frame is never merged, so one follows each merged object. The frames
    * before a snapshot count even if they are lost: later entries under their numbers would be skipped by readers of that snapshot.
    */
-  async #knownSequence(snapshotAt: 0 | -1): Promise<number> {
+  async #knownSequence(which: "oldest" | "newest"): Promise<number> {
     const [merged, snapshots] = await Promise.all([this.merged(), this.snapshots()]);
-    const beforeSnapshot = (snapshots.at(snapshotAt)?.sequence ?? 1) - 1;
+    const snapshot = which === "oldest" ? snapshots[0] : snapshots.at(-1);
+    const beforeSnapshot = snapshot === undefined ? 0 : snapshot.sequence - 1;
     return merged.reduce((last, { name }) => Math.max(last, name.last + 1), beforeSnapshot);
   }
 
@@ -137,18 +158,22 @@ export class Timeline {
    * @throws BackupError
    */
   async checkEnd(end: BackupEnd, snapshot: Cursor, index: number): Promise<void> {
-    if (snapshot.sequence === end.sequence + 1) await this.#checkNotReused(end, index);
-    if (snapshot.sequence <= end.sequence + 1 && snapshot.index <= index) return;
-    if ((await this.end()).sequence <= end.sequence)
-      throw missing(this.#d.store, logKey(this.number, end.sequence + 1));
+    const afterEnd = end.sequence + 1;
+    if (snapshot.sequence === afterEnd) await this.#checkNotReused(end, index);
+    const reachesSnapshot = snapshot.sequence <= afterEnd && snapshot.index <= index;
+    if (reachesSnapshot) return;
+    const hasGrown = (await this.end()).sequence > end.sequence;
+    if (!hasGrown) throw missing(this.#d.store, logKey(this.number, afterEnd));
   }
 
   /** After the loss of the newest frames, a writer of an earlier release uses their numbers again. */
   async #checkNotReused(end: BackupEnd, index: number): Promise<void> {
     const last = (await this.allUnmerged()).findLast(({ name }) => name <= end.sequence);
-    const frame = last && (await this.#maybeFrame(last.name).catch(undefinedIfUnreadable));
+    if (last === undefined) return;
+    const frame = await this.#maybeFrame(last.name).catch(undefinedIfUnreadable);
+    if (frame === undefined || frame.header.position.index <= index) return;
     const reuse = `it has entries after ${index}, but its number is from before the snapshot`;
-    if (frame && frame.header.position.index > index) throw withUrl(this.#d.store, frame.key, damaged(reuse));
+    throw withUrl(this.#d.store, frame.key, damaged(reuse));
   }
 
   /** @throws BackupError */
@@ -171,13 +196,17 @@ export class Timeline {
    * @throws BackupError, after all frames before the fault
    */
   async *frames(from: Cursor, end: BackupEnd): AsyncGenerator<StoredFrame> {
-    let { index } = from;
+    let reached = from.index;
     for await (const frame of this.#framesFrom(from, end.sequence)) {
       const { first, position } = frame.header;
-      if (position.index <= index && index === from.index) continue;
-      if (index === from.index ? first > index + 1 : first !== index + 1) throw this.gapBefore(frame, index);
-      if (position.index > index) yield frame;
-      index = position.index;
+      const hasNewEntries = position.index > reached;
+      // Until the first frame with new entries, frames may overlap with the snapshot.
+      const mayOverlap = reached === from.index;
+      if (mayOverlap && !hasNewEntries) continue;
+      const follows = mayOverlap ? first <= reached + 1 : first === reached + 1;
+      if (!follows) throw this.gapBefore(frame, reached);
+      if (hasNewEntries) yield frame;
+      reached = position.index;
     }
   }
 
@@ -190,31 +219,39 @@ export class Timeline {
   async entries({ header, payload, key }: StoredFrame): Promise<Entry[]> {
     const { codec, store } = this.#d;
     try {
-      return decodeEntries(header, await joinParts(codec.unpack([payload], header.isEncrypted), header.plainBytes));
+      const plain = await joinParts(codec.unpack([payload], header.isEncrypted), header.plainBytes);
+      return decodeEntries(header, plain);
     } catch (error) {
       throw withUrl(store, key, error);
     }
   }
 
-  /** The first frames after a snapshot's position may have only entries that the snapshot has. Their loss costs nothing. */
+  /**
+   * The first frames after a snapshot's position may have only entries that the snapshot has. Their loss costs nothing, so an unreadable one is passed
+   * over, if the next readable frame shows that no later entry was in it.
+   */
   async *#framesFrom(from: Cursor, last: number): AsyncGenerator<StoredFrame> {
-    let fault: BackupError | undefined;
-    let isNeeded = false;
-    for (let next = from.sequence; ;) {
+    let next = from.sequence;
+    let state: Reading = { kind: "within-snapshot" };
+    for (;;) {
       try {
         for await (const frame of this.#framesInSequence(next, last)) {
           const { sequence, first, position, successor } = frame.header;
-          const followsFault = fault !== undefined && !isNeeded;
+          const isSeal = successor !== undefined;
           // A seal after a damaged frame does not know that frame's entries.
-          isNeeded ||= position.index > from.index || successor !== undefined;
-          if (followsFault && (first > from.index + 1 || successor !== undefined)) throw fault!;
-          [fault, next] = [undefined, sequence + 1];
+          const mayFollowLoss = first > from.index + 1 || isSeal;
+          const before: Reading = state;
+          if (position.index > from.index || isSeal) state = { kind: "beyond-snapshot" };
+          if (before.kind === "passing-over" && mayFollowLoss) throw before.fault;
+          if (state.kind === "passing-over") state = { kind: "within-snapshot" };
+          next = sequence + 1;
           yield frame;
         }
         return;
       } catch (error) {
-        if (!isUnreadable(error) || isNeeded) throw error;
-        fault ??= error;
+        if (!isUnreadable(error) || state.kind === "beyond-snapshot") throw error;
+        const fault: BackupError = state.kind === "passing-over" ? state.fault : error;
+        state = { kind: "passing-over", fault };
         next = await this.#firstListedAfter(next);
         if (next > last) throw fault;
       }
@@ -228,42 +265,65 @@ export class Timeline {
     return Math.min(single?.name ?? Infinity, merged?.name.first ?? Infinity);
   }
 
+  /**
+   * Reads the frames `[first, last]` in passes: first from the merged objects, then from the single ones. A frame that is missing may have been merged
+   * since the listing, and one that is damaged may be in another object, too. So only a whole pass without progress is a failure.
+   */
   async *#framesInSequence(first: number, last: number): AsyncGenerator<StoredFrame> {
-    let next = first;
-    // A frame that is missing may have been merged since the listing, so it counts as missing only if a new listing does not help. One that is
-    // damaged may be in another object, too.
-    for (let stuckAt = 0; next <= last; stuckAt = next) {
-      let fault: BackupError | undefined;
-      for (const { key, name } of await this.merged()) {
-        if (next < name.first || next > name.last) continue;
-        try {
-          for await (const frame of this.framesOf(key, name, next)) {
-            yield frame;
-            fault = undefined;
-            if (++next > last) return;
-          }
-        } catch (error) {
-          if (!isUnreadable(error)) throw error;
-          if (next <= name.last) fault = error;
-        }
-      }
-      try {
-        for await (const frame of inOrder(range(next, last), READS_IN_FLIGHT_MAX, (at) => this.#maybeFrame(at))) {
-          if (frame === undefined) break;
-          yield frame;
-          next++;
-        }
-      } catch (error) {
-        if (!isUnreadable(error)) throw error;
-        fault = error;
-      }
-      if (next === stuckAt) throw fault ?? missing(this.#d.store, logKey(this.number, next));
+    const progress: Progress = { next: first, last, fault: undefined };
+    let nextAfterPreviousPass = 0;
+    while (progress.next <= last) {
+      progress.fault = undefined;
+      yield* this.#mergedFrames(progress);
+      yield* this.#singleFrames(progress);
+      if (progress.next === nextAfterPreviousPass) throw this.#stuck(progress);
+      nextAfterPreviousPass = progress.next;
     }
   }
 
+  #stuck({ next, fault }: Progress): BackupError {
+    return fault ?? missing(this.#d.store, logKey(this.number, next));
+  }
+
+  /** Advances as far as merged objects have the next frame. */
+  async *#mergedFrames(progress: Progress): AsyncGenerator<StoredFrame> {
+    for (const { key, name } of await this.merged()) {
+      if (progress.next < name.first || progress.next > name.last) continue;
+      try {
+        for await (const frame of this.framesOf(key, name, progress.next)) {
+          yield frame;
+          progress.fault = undefined;
+          progress.next++;
+          if (progress.next > progress.last) return;
+        }
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        // Damage after the object's last frame has cost nothing.
+        if (progress.next <= name.last) progress.fault = error;
+      }
+    }
+  }
+
+  /** Advances as far as the next frame has an object of its own. */
+  async *#singleFrames(progress: Progress): AsyncGenerator<StoredFrame> {
+    const sequences = range(progress.next, progress.last);
+    try {
+      for await (const frame of inOrder(sequences, READS_IN_FLIGHT_MAX, (sequence) => this.#maybeFrame(sequence))) {
+        if (frame === undefined) return;
+        yield frame;
+        progress.next++;
+      }
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      progress.fault = error;
+    }
+  }
+
+  /** Reads the object to its end, so that bytes after its frame count as damage. */
   async #maybeFrame(sequence: number): Promise<StoredFrame | undefined> {
+    const key = logKey(this.number, sequence);
     let found: StoredFrame | undefined;
-    for await (found of this.framesOf(logKey(this.number, sequence), { first: sequence, last: sequence }));
+    for await (const frame of this.framesOf(key, { first: sequence, last: sequence })) found = frame;
     return found;
   }
 
@@ -290,7 +350,8 @@ export class Timeline {
       for await (const frame of frames) {
         const { timelineId, sequence } = frame.header;
         if (timelineId !== this.record.id) throw damaged("it belongs to another backup");
-        if (sequence !== next || next++ > last) throw damaged(`it is out of order: it has frame ${sequence}`);
+        if (sequence !== next || sequence > last) throw damaged(`it is out of order: it has frame ${sequence}`);
+        next++;
         yield { ...frame, key };
       }
       if (next <= last) throw damaged(`it is truncated before frame ${next}`);
@@ -304,8 +365,12 @@ export class Timeline {
 async function lastWithFrames(d: TimelineDependencies, newest: number): Promise<number> {
   const merging = listNamed(d.store, folderOf("merged", newest), maybeMergedName);
   const [merged, snapshots] = await Promise.all([merging, listManifests(d, newest)]);
-  const after = logKey(newest, Math.max(merged.at(-1)?.name.last ?? 0, (snapshots.at(-1)?.sequence ?? 0) - 2));
-  return (await listNamed(d.store, "log/", maybeTimelineOf, after)).at(-1)?.name ?? 0;
+  const lastMerged = merged.at(-1)?.name.last ?? 0;
+  // The listing should still include the last frame before the snapshot.
+  const beforeSnapshot = (snapshots.at(-1)?.sequence ?? 0) - 2;
+  const after = logKey(newest, Math.max(lastMerged, beforeSnapshot));
+  const timelines = await listNamed(d.store, "log/", maybeTimelineOf, after);
+  return timelines.at(-1)?.name ?? 0;
 }
 
 function* range(first: number, last: number): Generator<number> {

@@ -27,8 +27,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/log/ready-loop.js",
-        "await wal.save(hardState, message.entries, { alone });",
-        "void wal.save(hardState, message.entries, { alone });",
+        "await wal.save(hardState, message.entries);",
+        "void wal.save(hardState, message.entries);",
       ),
     ],
   },
@@ -39,8 +39,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/log/ready-loop.js",
-        "await wal.save(hardState, message.entries, { alone });",
-        "void wal.save(hardState, message.entries, { alone });",
+        "await wal.save(hardState, message.entries);",
+        "void wal.save(hardState, message.entries);",
       ),
     ],
   },

@@ -91,7 +91,7 @@ const STALLS: readonly FaultKind[] = ["slow-disk", "slow-disks", "move-leader"];
 function withStallsOnly(plan: SeedPlan, random: SeededRandom): SeedPlan {
   return {
     ...plan,
-    options: { ...plan.options, syncOnLoop: false, leasesPauseInStalls: true },
+    options: { ...plan.options, leasesPauseInStalls: true },
     starves: false,
     links: CALM_HABITS,
     auth: undefined,
@@ -131,7 +131,6 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       segmentsKept: random.pick([1, 2, 5]),
       batchIntervalMs: random.pick([5, 20, 100, 100]),
       batchWritesMax: random.pick([1, 3, 20, 1_000]),
-      syncOnLoop: random.oneIn(2),
       strictReconfigCheck: random.oneIn(2),
       appliedKeysPerTurnMax: random.pick([0, 1, 3, 500]),
       watchProgressMs: random.pick([100, 500, 2_000]),

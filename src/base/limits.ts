@@ -44,22 +44,6 @@ export const LOG_SAMPLING_THEREAFTER = 100;
 export const SLOW_FSYNC_MS = 1_000;
 
 /**
- * A save is written on the event loop (docs/decisions/durable-writes.md) if no other work is waiting and it is not larger than this:
- * about 0.5 ms of disk time.
- */
-export const LOOP_WRITE_BYTES_MAX = kibibytes(512);
-
-/**
- * Maximum number of entries in a save that is written on the event loop. If more arrive together, further ones are expected: reading them
- * during the disk's work gains more than avoiding the thread pool.
- */
-export const LOOP_WRITE_ENTRIES_MAX = 8;
-
-/** A durable write that takes longer is a stall: for `LOOP_WRITE_PAUSE_MS` no more are made on the event loop, so that it is not blocked again. */
-export const LOOP_WRITE_STALL_MS = 5;
-export const LOOP_WRITE_PAUSE_MS = 1_000;
-
-/**
  * Watch responses that are queued for a client that observes an election and does not read them; later ones stay in the store and are read from it.
  */
 export const OBSERVER_RESPONSES_QUEUED_MAX = 16;

@@ -44,11 +44,11 @@ interface Acknowledged {
 }
 
 /** Runs puts and deletes one after the other, with restarts in between, and records every acknowledged request. */
-async function record(syncOnLoop: boolean): Promise<{ disk: SimDisk; acknowledged: Acknowledged[] }> {
+async function record(): Promise<{ disk: SimDisk; acknowledged: Acknowledged[] }> {
   const disk = new SimDisk();
   const atOnce = countWritesAtOnce(disk);
   const acknowledged: Acknowledged[] = [];
-  let running: RunningMember = await startMember(machineOf(disk), { ...OPTIONS, syncOnLoop });
+  let running: RunningMember = await startMember(machineOf(disk), { ...OPTIONS, syncOnLoop: true });
   for (let i = 0; i < PUTS; i++) {
     const key = `key-${i % KEYS}`;
     const value = i % 7 === 6 ? undefined : `value-${i}-${"y".repeat(60)}`;
@@ -63,12 +63,11 @@ async function record(syncOnLoop: boolean): Promise<{ disk: SimDisk; acknowledge
     if (i === 60) await running.clock.run(31_000); // and once for a purge
     if (i === 40) {
       await stopMember(running);
-      running = await startMember(machineOf(disk), { ...OPTIONS, syncOnLoop });
+      running = await startMember(machineOf(disk), OPTIONS);
     }
   }
   await stopMember(running);
-  if (syncOnLoop) assert.ok(atOnce.count > PUTS / 2, `only ${atOnce.count} writes blocked the event loop`);
-  else assert.equal(atOnce.count, 0);
+  assert.equal(atOnce.count, 0, "`syncOnLoop` is accepted, and no write blocks the event loop");
   return { disk, acknowledged };
 }
 
@@ -135,14 +134,10 @@ function contentAfter(acknowledged: readonly Acknowledged[]): Map<string, string
   return content;
 }
 
-for (const syncOnLoop of [false, true]) {
-  const how = syncOnLoop ? "that writes on the event loop" : "that writes in the thread pool";
-  test(`after a power loss at any disk operation, a member ${how} has all acknowledged requests and no others`, (t) =>
-    failEverywhere(t, syncOnLoop));
-}
+test("after a power loss at any disk operation, a member has all acknowledged requests and no others", failEverywhere);
 
-async function failEverywhere(t: TestContext, syncOnLoop: boolean): Promise<void> {
-  const { disk, acknowledged } = await record(syncOnLoop);
+async function failEverywhere(t: TestContext): Promise<void> {
+  const { disk, acknowledged } = await record();
   let states = 0;
   let again = 0;
   for (let at = 0; at <= disk.journal.length; at += STEP) {

@@ -139,10 +139,7 @@ export interface MemberOptions {
   readonly leaseRevocationsPerSecond: number;
   /** Whether the time of leases stops while the leader's disk is stalled or its process does not run (docs/internals/leases.md). */
   readonly leasesPauseInStalls: boolean;
-  /**
-   * Whether a log write may block the event loop when every pending request waits for that write. That is a little faster, but a disk that hangs
-   * then stops the whole process, including its health checks and the renewal of leases (docs/decisions/durable-writes.md).
-   */
+  /** Accepted and ignored: no log write blocks the event loop (docs/decisions/durable-writes.md). */
   readonly syncOnLoop: boolean;
 }
 

@@ -21,7 +21,7 @@ const TWO_31 = 0x8000_0000;
 const TWO_32 = 0x1_0000_0000;
 
 /** Upper limit of the bytes around an entry's data: frame, record header, entry header, padding. */
-export const ENTRY_OVERHEAD_MAX = 64;
+const ENTRY_OVERHEAD_MAX = 64;
 
 /** A checksum as it appears in error messages and outputs. */
 export const checksumText = (crc: number): string => `0x${crc.toString(16).padStart(8, "0")}`;

@@ -39,7 +39,7 @@ function after(model: Model, given: HardState | undefined, entries: readonly Ent
 
 const plain = ({ type, term, index, data }: Entry) => [type ?? 0, term, index, Buffer.from(data).toString("hex")];
 
-test("random saves, valid or not, alone or in one write, are kept or rejected", async () => {
+test("random saves, valid or not, are kept or rejected", async () => {
   let rejected = 0;
   for (let seed = 1; seed <= 150; seed++) {
     const [random, fixture] = [new SeededRandom(seed), new WalFixture()];
@@ -50,7 +50,7 @@ test("random saves, valid or not, alone or in one write, are kept or rejected", 
       const saves = [];
       for (let count = 0; count < 5 && wal.failed === undefined; count++) {
         const { given, entries, isSound } = drawSave(random, model);
-        const saved = wal.save(given, entries, { alone: random.oneIn(2) });
+        const saved = wal.save(given, entries);
         if (wal.failed === undefined) model = after(model, given, entries);
         else rejected++;
         saves.push(isSound || wal.failed === undefined ? saved : assert.rejects(saved));

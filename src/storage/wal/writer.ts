@@ -7,27 +7,19 @@
  *   and waits in memory for the next save that is);
  * - collected saves are written as one save, first all entries and then the last state: a reader distinguishes a torn write from
  *   corruption by that order (`records-after-damage.ts`);
- * - there is one write at a time, and its bytes do not change until it has finished; a save with `alone` may be written
- *   immediately, on this thread, when no other is in progress or waiting;
+ * - there is one write at a time, and its bytes do not change until it has finished;
  * - after a failed write or sync nothing is written, synced or acknowledged any more: the operating system may report a second
  *   sync as successful although data was lost.
  */
 import { describeError, invariant, InvariantError } from "../../base/errors.js";
-import {
-  LOOP_WRITE_BYTES_MAX,
-  LOOP_WRITE_PAUSE_MS,
-  LOOP_WRITE_STALL_MS,
-  PURGE_INTERVAL_MS,
-  SEGMENT_BYTES,
-  SLOW_FSYNC_MS,
-} from "../../base/limits.js";
+import { PURGE_INTERVAL_MS, SEGMENT_BYTES, SLOW_FSYNC_MS } from "../../base/limits.js";
 import { mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
 import type { Entry, HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
-import { ENTRY_OVERHEAD_MAX, RecordEncoder } from "./encoder.js";
+import { RecordEncoder } from "./encoder.js";
 import { WalError, type WalErrorCode } from "./errors.js";
 import type { LogRules } from "./log-rules.js";
 import { SaveCheck } from "./save-check.js";
@@ -86,10 +78,7 @@ export interface WrittenLog {
 
 /** Options of one `WalWriter.save`. */
 export interface SaveOptions {
-  /**
-   * Nothing else in the process has work until this save is durable. Then it may be written on the caller's thread, which blocks
-   * until it is on the disk; this saves about 30 µs. False when omitted.
-   */
+  /** Accepted and ignored: no save blocks the caller's thread. */
   readonly alone?: boolean | undefined;
 }
 
@@ -142,8 +131,6 @@ export class WalWriter {
   #isCutting = false;
   /** When encoding the next write began. */
   #encodingSince = 0;
-  /** End of the last durable write that took longer than the event loop may be blocked; initially long ago. */
-  #stalledAt = Number.NEGATIVE_INFINITY;
   #queue: Waiting[] = [];
   #running: Promise<void> | undefined;
   #failed: WalError | undefined;
@@ -206,7 +193,7 @@ export class WalWriter {
    *
    * @throws TypeError or InvariantError for what `openWal` would not return; WalError `FSYNC_FAILED`, `WAL_WRITE_FAILED`, and `WAL_POISONED` from then on; `WAL_CLOSED`
    */
-  save(hardState: HardState | undefined, entries: readonly Entry[], { alone }: SaveOptions = {}): Promise<void> {
+  save(hardState: HardState | undefined, entries: readonly Entry[], _options: SaveOptions = {}): Promise<void> {
     const rejection = this.#rejection();
     if (rejection !== undefined) return rejection;
     const given = hardState === undefined || isEmpty(hardState) ? undefined : copyOf(hardState);
@@ -217,8 +204,9 @@ export class WalWriter {
     }
     if (given === undefined && entries.length === 0 && this.#running === undefined) return Promise.resolve();
     const save: Save = { kind: "save", hardState: given, entries: entries.slice() };
-    if (entries.length === 0 && this.#running === undefined && !this.#mustSync(save)) return this.#saveNow(save);
-    return alone === true && this.#mayWriteNow(entries) ? this.#saveNow(save) : this.#push(save);
+    if (this.#running !== undefined || this.#mustSync(save)) return this.#push(save);
+    this.#recordState(save);
+    return Promise.resolve();
   }
 
   /** Appends a snapshot record; always synced, because it determines what may be deleted. */
@@ -385,47 +373,6 @@ export class WalWriter {
     this.#queue = [];
     for (const { reject } of queued) reject(this.#poisoned());
     return error instanceof InvariantError ? error : this.#failed;
-  }
-
-  // ---- a save on this thread ----
-
-  /** Whether nothing is in progress or waiting, no new segment can become necessary, and the disk was fast recently. */
-  #mayWriteNow(entries: readonly Entry[]): boolean {
-    if (this.#running !== undefined || this.#queue.length > 0 || this.#dirty) return false;
-    this.#encodingSince = this.#clock.now();
-    if (this.#encodingSince - this.#stalledAt < LOOP_WRITE_PAUSE_MS) return false;
-    let bytesMax = (entries.length + 1) * ENTRY_OVERHEAD_MAX; // a state is smaller than ENTRY_OVERHEAD_MAX
-    for (const { data } of entries) bytesMax += data.length;
-    if (bytesMax > LOOP_WRITE_BYTES_MAX) return false;
-    return this.#offset + bytesMax < Math.min(this.#segmentBytes, this.#fileSize);
-  }
-
-  #saveNow(save: Save): Promise<void> {
-    try {
-      for (const entry of save.entries) this.#encodeEntry(entry);
-      const mustSync = this.#recordState(save);
-      if (!mustSync) return Promise.resolve();
-      this.#encodePendingState();
-      if (this.#writeDurablyNow()) return Promise.resolve();
-    } catch (error) {
-      return Promise.reject(this.#fail(error));
-    }
-    return this.#push({ kind: "sync" }); // writes what is already encoded
-  }
-
-  /** Like `#writeDurably`, but synchronous; returns false, without effect, when the file cannot do that now. */
-  #writeDurablyNow(): boolean {
-    const bytes = this.#encoder.view();
-    const started = this.#clock.now();
-    try {
-      if (!this.#tail.file.writeDurablyNow([bytes], this.#offset)) return false;
-    } catch (error) {
-      throw this.#failure("FSYNC_FAILED", "write and sync", error);
-    }
-    this.#noteEncoded(started);
-    this.#noteSync(started);
-    this.#advance(bytes.length);
-    return true;
   }
 
   // ---- one commit ----
@@ -595,10 +542,8 @@ export class WalWriter {
   }
 
   #noteSync(started: number): void {
-    const now = this.#clock.now();
-    const took = now - started;
+    const took = this.#clock.now() - started;
     this.#onSync?.(took);
-    if (took > LOOP_WRITE_STALL_MS) this.#stalledAt = now;
     if (took <= this.#slowSyncMs) return;
     this.#log.warn("slow fdatasync", { took: `${took}ms`, "expected-duration": `${this.#slowSyncMs}ms` });
   }

@@ -110,7 +110,6 @@ class Follower {
           this.acknowledged.push(...messages.filter(isAcknowledgement).map(({ index }) => index)),
       },
       clock: this.#machine.clock,
-      options: { syncOnLoop: false },
       member: { fail: (error: unknown) => this.#failures.push(error) },
     } as unknown as ReadyLoopDependencies);
     this.#loop.connect({

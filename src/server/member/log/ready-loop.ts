@@ -9,7 +9,7 @@
  * Batching: everything received during one turn of the event loop is put into one Ready, and the WAL writer collects everything that arrives
  * during a write into the next one. Nothing waits for a timer.
  */
-import { LOOP_WRITE_ENTRIES_MAX, SLICE_MS_MAX } from "../../../base/limits.js";
+import { SLICE_MS_MAX } from "../../../base/limits.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import {
   equalHardStates,
@@ -32,7 +32,6 @@ import type { LinearizableReads } from "../keys/linearizable-reads.js";
 import { callText } from "../keys/request-text.js";
 import type { SlowRequests } from "../keys/slow-requests.js";
 import type { FailureHandler } from "../lifecycle.js";
-import type { MemberOptions } from "../options.js";
 import type { PeerLinks } from "../peers/peer-links.js";
 import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
 import type { SnapshotInstaller } from "../snapshots/snapshot-installer.js";
@@ -59,7 +58,6 @@ export interface ReadyLoopDependencies {
   readonly snapshots: SnapshotStore;
   readonly links: PeerLinks;
   readonly clock: Clock;
-  readonly options: Pick<MemberOptions, "syncOnLoop">;
   readonly member: FailureHandler;
 }
 
@@ -152,14 +150,12 @@ export class ReadyLoop implements ReadyScheduler {
         else outgoing.push(message);
       }
       if (outgoing.length > 0) links.send(outgoing); // first, so that all members write to disk in parallel
-      if (write !== undefined) this.#startPersisting(write, outgoing.length === 0);
+      if (write !== undefined) this.#startPersisting(write);
     }
     if (this.#applyQueue.length > 0) this.#applySlice();
   }
 
-  #startPersisting(message: Message, mayBeAlone: boolean): void {
-    const alone =
-      mayBeAlone && this.#dependencies.options.syncOnLoop && this.#isOnlyPendingWork(message.entries.length);
+  #startPersisting(message: Message): void {
     this.#writes++;
     const { snapshot } = message;
     const before = this.#installing;
@@ -167,21 +163,14 @@ export class ReadyLoop implements ReadyScheduler {
       snapshot !== undefined
         ? this.#install(message, snapshot, before)
         : before === undefined
-          ? this.#persist(message, alone)
-          : before.then(() => this.#persist(message, false));
+          ? this.#persist(message)
+          : before.then(() => this.#persist(message));
     // Writes after a snapshot keep their order: each waits for the previous one until the queue is empty.
     if (snapshot !== undefined || before !== undefined) this.#waitFor(written);
     written.then(this.#afterWrite, (error: unknown) => {
       this.#fail(error);
       this.#writeEnded();
     });
-  }
-
-  /** Whether the save of this many entries is all that pending requests wait for. Then it may block the event loop, which saves a thread switch. */
-  #isOnlyPendingWork(entryCount: number): boolean {
-    const { proposals, confirmations } = this.#parts;
-    if (this.#applyQueue.length > 0 || confirmations.hasPending) return false;
-    return entryCount <= LOOP_WRITE_ENTRIES_MAX && proposals.size <= entryCount;
   }
 
   #waitFor(written: Promise<void>): void {
@@ -213,11 +202,11 @@ export class ReadyLoop implements ReadyScheduler {
   }
 
   /** The order of effects of a write. The WAL completes saves in the order of their calls. */
-  async #persist(message: Message, alone: boolean): Promise<void> {
+  async #persist(message: Message): Promise<void> {
     if (this.#stopped) return;
     const { wal, storage } = this.#dependencies;
     const hardState = hardStateOf(message);
-    await wal.save(hardState, message.entries, { alone }); // durable before any member, including this one, counts it
+    await wal.save(hardState, message.entries); // durable before any member, including this one, counts it
     this.#guard(() => {
       if (hardState !== undefined) {
         storage.setHardState(hardState);

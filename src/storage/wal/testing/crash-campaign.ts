@@ -63,7 +63,7 @@ class ScenarioRunner {
   async save(hardState: HardState | undefined, entries: readonly Entry[]): Promise<void> {
     const step = { hardState, entries, requested: this.#now, acknowledged: Number.POSITIVE_INFINITY };
     this.saves.push(step);
-    await this.wal.save(hardState, entries, { alone: this.#random.oneIn(2) });
+    await this.wal.save(hardState, entries);
     step.acknowledged = this.#now;
   }
 

@@ -280,7 +280,6 @@ const TRACES = {
   "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
   "own path": /createRequire\)\(typeof __filename/,
   "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
-  "plain members": /this\.\$applyQueue\b/,
   "constant imports": /invariant: common\$invariant/,
   "inline invariants": /\) \|\| \S*invariant\(false, /,
   "positions of log lines": /"\d+":"[\w/-]+\.ts:\d+"/,

@@ -5,7 +5,7 @@ import { UNKNOWN_ID } from "./history/own-history.js";
 import { ownSide } from "./history/sides.js";
 import { askFor, waitFor, type Wait } from "./journal.js";
 import { managesMembers, otherSideWait } from "./members/waits.js";
-import { forceEffect, offer, setAsideEffect, type Offerer } from "./orders/choices.js";
+import { forceChoice, offer, setAsideChoice, type Offerer } from "./orders/choices.js";
 import { REPEAT_WINDOW_MS } from "./recent-events.js";
 import { FOLDERS_KEPT, type AsideCause, type FolderAside } from "./set-aside.js";
 import { isEmpty, maybeHistoryOf, runningOf, type Answer } from "./survey.js";
@@ -85,15 +85,17 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
   if (facts.waitedMs < facts.quorumTimeoutMs) return waitFor("no-quorum", reason);
   if (cause === "damaged" || answers.some(({ cluster }) => cluster !== undefined))
     return askFor("no-quorum", `${reason}. \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
-  return offer(
-    facts,
-    "no-quorum",
-    `${reason}. ${ownSide(own)}. Start the other members, and go on only if they are gone for good`,
-    {
-      "set-aside": backupUrl && setAsideEffect(`restores the backup at ${backupUrl} once all members are empty`),
-      continue: forceEffect(own, backupUrl && "any newer entries from the backup"),
-    },
-  );
+  const advice = "Start the other members, and go on only if they are gone for good";
+  // The backup was not read, so it is unknown whether it can be restored here.
+  const restore = setAsideChoice({
+    condition: "If the others are gone for good",
+    member: "may-restore",
+    others: "the others",
+  });
+  return offer(facts, "no-quorum", { finding: reason, sides: [ownSide(own)], advice }, [
+    ...(backupUrl === undefined ? [] : [restore]),
+    forceChoice(own, backupUrl && "any newer entries from the backup"),
+  ]);
 }
 
 /** Returns a wait if files were moved aside too often, for any cause. */

@@ -4,9 +4,9 @@ export { AutopilotError } from "./errors.js";
 export { AUTOPILOT_METRICS, Journal, type JournalContent, type JournalRow } from "./journal.js";
 export type { Ports } from "./run.js";
 export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type AutopilotSettings } from "./settings.js";
-export type { Order, OrderKind } from "./orders/order.js";
+export type { Choice, Order, OrderKind, Promised } from "./orders/order.js";
 export { giveOrder } from "./orders/order-files.js";
-export { planOrder } from "./orders/plan-order.js";
+export { planOrder, type PlannedOrder } from "./orders/plan-order.js";
 export {
   awaitDataDir,
   awaitReceiver,

@@ -1,6 +1,7 @@
 /** What autopilot did, and what it waits for: each is a line in the log, a count in the metrics and a row for `walnut doctor --endpoints`. */
 import type { AutopilotAction, WaitCause } from "../base/autopilot-codes.js";
 import type { Clock, Log } from "../base/platform/index.js";
+import type { WaitBrief } from "../base/wait-brief.js";
 import type { Choice } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
 
@@ -12,6 +13,8 @@ export interface Wait {
   readonly reason: string;
   /** `reason` without its `choices`. */
   readonly situation?: string | undefined;
+  /** The parts of `situation`, for a wait that may have choices. */
+  readonly brief?: WaitBrief | undefined;
   /** For a member that gets no answer: the names of the others, and what `reason` says after them. */
   readonly unreached?: { readonly names: string; readonly rest: string } | undefined;
   /** The backup URLs of other members that `reason` names. Only root may see them. */
@@ -50,7 +53,7 @@ export interface JournalContent {
   readonly actions: readonly JournalRow[];
   /** At most one for each part; `at` is when it began. */
   readonly waits: readonly (JournalRow &
-    Pick<Wait, "needsPerson" | "choices" | "situation" | "unreached" | "backupUrls" | "storeError">)[];
+    Pick<Wait, "needsPerson" | "choices" | "situation" | "brief" | "unreached" | "backupUrls" | "storeError">)[];
 }
 
 export const AUTOPILOT_METRICS = {
@@ -116,10 +119,11 @@ export class Journal {
     const last = this.#waits.get(part);
     if (wait === undefined) this.#waits.delete(part);
     else if (last?.reason !== wait.reason) {
-      const { cause, reason, needsPerson, choices, situation, unreached, backupUrls, storeError } = wait;
+      const { cause, reason, needsPerson, choices, situation, brief, unreached, backupUrls, storeError } = wait;
       const details = {
         ...(choices && { choices }),
         ...(situation !== undefined && { situation }),
+        ...(brief && { brief }),
         ...(unreached && { unreached }),
         ...(backupUrls && { backupUrls }),
         ...(storeError && { storeError }),

@@ -1,8 +1,15 @@
 /** Breaks sentences into lines for a terminal. */
+import { escapeLine } from "../base/control-characters.js";
 
 /** Lines of at most `width` characters, unless a word is longer. Line breaks in the text are kept. */
 export function wrapped(text: string, width: number): string[] {
   return text.split("\n").flatMap((paragraph) => wrappedParagraph(paragraph, width));
+}
+
+/** Wraps a text after `start`. A line break in a member's name or in a server's error must not begin a line that looks like a command. */
+export function paragraph(start: string, text: string, width: number): string[] {
+  const lines = wrapped(escapeLine(text), width - start.length);
+  return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
 }
 
 function wrappedParagraph(text: string, width: number): string[] {

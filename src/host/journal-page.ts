@@ -100,8 +100,10 @@ export class JournalPage {
         ...shown(wait),
         backupUrls: undefined,
         storeError: undefined,
-        ...(!mayRead && { situation: undefined, unreached: undefined }),
-        choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
+        ...(!mayRead && { situation: undefined, brief: undefined, unreached: undefined }),
+        choices: wait.choices?.map(({ kind, command, effect, when, loses }) =>
+          mayRead ? { kind, command, effect, when, loses } : { kind },
+        ),
       })),
     };
   }

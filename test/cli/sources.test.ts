@@ -99,7 +99,7 @@ function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp):
   return { ...readsDatabase(words, newest, archived), server: prints(newest), backup: prints(newest) };
 }
 
-const UNCONFIRMED = prints(/data ends at entry \d+/, /Nothing was changed/, 2);
+const UNCONFIRMED = prints(/last entry +\d+/, /Nothing was changed/, 2);
 const NO_MEMBER = fails(/(has no member's data|is a URL, not a path): name the --data-dir/);
 /** The source is accepted, and the command goes on to look for the member. */
 const NO_RECEIVER = prints(/^$/, /no member waits for a restore/, 1);

@@ -66,8 +66,8 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ]),
   canary("restores-for-stranger", "members at other URLs take the backup", ({ rival }) => rival === "autopilot", [
     `${RESTORE}/decide-restore`,
-    "if (gone.length < majorityOf(view.voters.length))",
-    'if (gone.length === 0) return { kind: "restore" }; if (false)',
+    "if (!isRestorableAt(addresses, view.voters))",
+    'if (!isRestorableAt(addresses, view.voters)) return { kind: "restore" }; if (false)',
   ]),
   canary("owner-is-silent", "an idle owner does not answer a clone", ({ rival }) => rival === "clone", [
     "backup/continuous/owner-check",

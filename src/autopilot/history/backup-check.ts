@@ -8,6 +8,7 @@ import { memberIdText } from "../../storage/membership/member.js";
 import { BackupError, isUnreadable, UNCOUNTED, type Ownership } from "../../backup/service/index.js";
 import type { BackupComparison, BackupService, StoredMember, WriteCounts } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
+import { OVERDUE_MS } from "../journal.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 import type { Notes } from "./notes.js";
@@ -81,7 +82,7 @@ export class BackupCheck {
 
   /** Adds what a person needs to choose between the log and the backup. It may read many megabytes. @throws the cause of the run's end */
   async weigh(facts: BackupFacts): Promise<BackupFacts> {
-    const counts = await this.#countWrites(facts.end!.revision ?? 0);
+    const counts = await this.#countWrites(facts.end!);
     if (counts.backup !== undefined) return { ...facts, counts };
     const last = await this.#orFailure(this.#service.entriesAfter(facts.end!.clusterId, facts.end!.index - 1));
     return { ...facts, counts, lacksKey: "code" in last && last.code === "BACKUP_WRONG_KEY" };
@@ -95,11 +96,19 @@ export class BackupCheck {
     return typeof owner === "string" ? { ...facts, owner } : { ...this.#unknown(owner), owner: "unasked" };
   }
 
-  /** Whether a leader of this member's cluster answers through the store. Silence takes `OWNER_SILENT_MS`. @throws the cause of the run's end */
-  async isClusterAlive(): Promise<boolean> {
+  /**
+   * Whether a leader of this member's cluster answers through the store, or the cluster that has replaced it. Silence takes `OWNER_SILENT_MS`.
+   * A store that fails or hangs must not block a person's decision, and counts as silence.
+   *
+   * @throws the cause of the run's end
+   */
+  async isOwnerAlive(replaced?: BackupFacts): Promise<boolean> {
     this.#question = new OwnerQuestion(); // an answer to an earlier question does not show that the owner still runs
     for (;;) {
-      const owner = await this.#askOwner();
+      const owner = await this.#run.within(
+        OVERDUE_MS,
+        this.#askOwner(replaced?.end?.successor ?? replaced?.end?.clusterId),
+      );
       if (owner !== "asking") return owner === "rejected";
       await this.#run.pause(this.#run.context.timing.busyRoundMs);
     }
@@ -148,22 +157,27 @@ export class BackupCheck {
   }
 
   /** Counting is expensive, so the backup's writes since a recent count are taken from its revision. */
-  async #countWrites(revision: number): Promise<WriteCounts> {
+  async #countWrites({ revision = 0, at }: NonNullable<BackupFacts["end"]>): Promise<WriteCounts> {
     const { clock } = this.#run.context.platform;
     const last = this.#counted;
-    if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX)
+    if (last !== undefined && clock.now() - last.at < COUNTS_MS_MAX) {
+      const { backup, backupSpan } = last.counts;
+      if (!backup || revision <= last.revision) return last.counts;
       return {
         ...last.counts,
-        backup: last.counts.backup && last.counts.backup + Math.max(0, revision - last.revision),
+        backup: backup + revision - last.revision,
+        backupSpan: backupSpan && [backupSpan[0], at],
       };
+    }
     const counts = await this.#orFailure(this.#service.countWrites(this.#files()));
     if ("code" in counts) return UNCOUNTED;
     if (counts.backup !== 0) this.#counted = { counts, at: clock.now(), revision };
     return counts;
   }
 
-  #askOwner(): Promise<Ownership["phase"] | Failure> {
-    const owner = { clusterId: memberIdText(this.#member.clusterId), needsLeader: true };
+  #askOwner(clusterId?: string): Promise<Ownership["phase"] | Failure> {
+    const ownId = memberIdText(this.#member.clusterId);
+    const owner = { clusterId: clusterId ?? ownId, needsLeader: (clusterId ?? ownId) === ownId };
     return this.#orFailure(this.#question.poll(this.#service, owner));
   }
 

@@ -109,6 +109,7 @@ const LAST_RESORTS: [title: string, facts: Partial<LastResortFacts>, outcome: st
   ["nothing can be read", { own: historyOf(0, 0, { clusterId: "0" }) }, "wait would-lose! set-aside"],
   ["they have a later entry", { own: historyOf(1, 11) }, "wait would-lose! set-aside"],
   ["they are another cluster's", { own: historyOf(1, 5, { clusterId: "5" }) }, "wait would-lose! set-aside"],
+  ["the backup has all, but other addresses", { isProven: true, addresses: [] }, "wait would-lose! set-aside"],
   ["there is no backup", { found: { kind: "empty" } }, "exit"],
   ["the store is down", { found: new BackupError("BACKUP_UNREACHABLE", "no") }, "wait backup-unreachable"],
 ];
@@ -121,9 +122,10 @@ for (const [title, facts, outcome] of LAST_RESORTS) {
       clusterId: "4d",
       index: 10,
       at: 0,
-      voters: [],
+      voters: [["http://m1:2380"]],
     } as const;
     const usual = {
+      addresses: [{ name: "m1", peerUrls: ["http://m1:2380"] }],
       dataDir: "/data",
       own: historyOf(1),
       finding: "",

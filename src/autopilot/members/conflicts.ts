@@ -7,7 +7,7 @@ import { ownSide, peerSide } from "../history/sides.js";
 import type { CountWrites } from "../history/write-counts.js";
 import type { Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
-import { byLoss, offer, setAsideEffect, type Offerer, type CountedChoice } from "../orders/choices.js";
+import { byLoss, continueChoice, lossText, offer, setAsideChoice, type Offerer } from "../orders/choices.js";
 import type { MemberHistory } from "../report.js";
 import type { Run } from "../run.js";
 import { namesOf, type Answer, type MemberAddress } from "../survey.js";
@@ -35,36 +35,39 @@ export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, ot
   const [name, history] = [namesOf([peer]), peer.report!.history!];
   const sides = { own: sideOf(own), other: sideOf(history), toldMs };
   const byHand = `To keep this member's data, stop ${name} and the other members of its side, run \`walnut autopilot set-aside\` on their data directories, and start them again`;
-  const situation = [
-    `this member and ${name} have different histories of one cluster, because at least one of them was forced to go on alone or was restored`,
+  const state =
     facts.isServing === true
       ? "Both sides acknowledge writes that the other side never gets, so stop the clients. No member is added or removed"
-      : "This member does not serve, and keeps its files",
-    ownSide(own, members),
-    peerSide(peer),
-    other === undefined ? byHand : "One command on one member settles this for all members that run",
-  ];
-  const choices: CountedChoice[] = [
-    {
-      kind: "set-aside",
-      effect: `keeps the history of ${name}. It ${setAsideEffect(`joins ${name}`)}. The other members of this side do the same`,
-      lostWrites: ownWrites,
-    },
-    {
-      kind: "continue",
-      effect:
-        other &&
-        `keeps this member's history. ${name} and the other members of its side move their files to folders that are never deleted, and join this member. Writes that only they have are no longer served`,
-      lostWrites: other?.count,
-    },
+      : "This member does not serve, and keeps its files";
+  const brief = {
+    finding: `this member and ${name} have different histories of one cluster, because at least one of them was forced to go on alone or was restored. ${state}`,
+    sides: [ownSide(own, members), peerSide(peer)],
+    question: "Which of the two histories do your clients need?",
+    advice: other === undefined ? byHand : "One command on one member settles this for all members that run",
+  };
+  const join = setAsideChoice({
+    condition: `If they need that of ${name}`,
+    member: "joins",
+    others: name,
+    lostWrites: ownWrites,
+  });
+  const keep = continueChoice({
+    condition: "If they need this member's",
+    lostWrites: other?.count,
+    loses: lossText(other?.count, `the side of ${name} has`),
+    more: `${name} and the other members of its side move their files to folders that are never deleted, and join this member`,
+  });
+  const choices = [
+    { ...join, does: `${join.does}. The other members of this side do the same` },
+    ...(other ? [keep] : []),
   ];
   // If the write counts do not decide, compare the revisions, then which side serves, and last a value that both sides see alike.
   const revision = own.revision + (facts.unappliedWrites ?? 0);
   const lead = revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
   // A member that serves gets new entries all the time, so its offer is bound to the fork.
-  const state = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
-  const effects = byLoss(lead > 0 ? choices.toReversed() : choices);
-  return { ...offer({ dataDir, own: state }, "forked", situation.join(". "), effects, "side"), sides };
+  const atFork = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
+  const ranked = byLoss(lead > 0 ? choices.toReversed() : choices);
+  return { ...offer({ dataDir, own: atFork }, "forked", brief, ranked, "side"), sides };
 }
 
 /** Counts the writes on both sides for `conflictWait`. @throws the cause of the run's end */

@@ -5,10 +5,10 @@ import { memberIdText, type Member } from "../../storage/membership/member.js";
 import type { BackupFacts } from "../history/backup-check.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
-import { forceEffect, offer, setAsideEffect, type Offerer } from "../orders/choices.js";
+import { forceChoice, offer, type Offerer } from "../orders/choices.js";
 import { isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
-import { hasLeader, listsWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
+import { hasLeader, joinChoice, listsWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
 
 export interface QuorumFacts extends Offerer {
   readonly self: Self;
@@ -82,7 +82,7 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
   if (better === undefined) return undefined;
   return askFor(
     NO_QUORUM,
-    `${lossOf(facts)} If a majority is gone for good, continue from ${namesOf([better])}, which has all the data that this member has: ` +
+    `${lossOf(facts)}. If a majority is gone for good, continue from ${namesOf([better])}, which has all the data that this member has: ` +
       "`walnut doctor --endpoints` with the client URLs prints the command",
   );
 }
@@ -95,7 +95,7 @@ function lossOf(facts: QuorumFacts): string {
     ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not answer it at ${peerUrls.join(",")}`),
     ...(empty.length === 0 ? [] : [`there is no data at ${namesOf(empty)}`]),
   ];
-  return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first.`;
+  return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first`;
 }
 
 /** For a member that has had no leader for longer than an election takes. @param backup undefined without one */
@@ -106,14 +106,13 @@ export function decideLeaderless(facts: QuorumFacts, backup: BackupFacts | undef
     const wait = twoClustersWait([self, ...foreign]);
     const serving = foreign.find(hasLeader);
     if (serving === undefined) return wait;
-    const situation = `${wait.reason}. ${ownSide(own, members)}. ${peerSide(serving)}`;
-    return offer(facts, wait.cause, situation, { "set-aside": setAsideEffect(`joins ${namesOf([serving])}`) });
+    const brief = { finding: wait.reason, sides: [ownSide(own, members), peerSide(serving)] };
+    return offer(facts, wait.cause, brief, [joinChoice(namesOf([serving]))]);
   }
   const objection = objectionToForce(facts, () => true);
   if (objection?.cause === "no-election") return listsWait(list, answers) ?? objection;
   if (objection !== undefined) return objection;
   const sides = [ownSide(own, members), ...(backup?.end === undefined ? [] : [backupSide(backup.end)])];
-  return offer(facts, NO_QUORUM, `${lossOf(facts)} ${sides.join(". ")}. Go on only if a majority is gone for good`, {
-    continue: forceEffect(own, backup && `any newer entries from the backup at ${backup.url}`),
-  });
+  const alone = forceChoice(own, backup && `any newer entries from the backup at ${backup.url}`);
+  return offer(facts, NO_QUORUM, { finding: lossOf(facts), sides }, [alone]);
 }

@@ -10,6 +10,7 @@ import {
   empty,
   historyOf,
   leaderless,
+  listOf,
   memberOf,
   outcomeOf,
   addressOf,
@@ -20,6 +21,7 @@ import {
   starting,
   THREE,
 } from "../testing/answers.js";
+import { maybeBarred } from "../restore/decide-restore.js";
 import { decideReturn, type Return, type ReturnFacts } from "./decide-return.js";
 
 const hasSeen = (storedIndex: number, clusterId = CLUSTER): Answer => {
@@ -281,12 +283,69 @@ test("a way that loses nothing is named before any command", () => {
 test("beside a backup that was written from other addresses, keeping the only disk comes first, whatever the counts", () => {
   const end = { ...END, voters: [["https://clone:2380"]] };
   const counts = { own: 0, backup: 2, holder: "elsewhere" } as const;
-  for (const relation of ["forked", "replaced"] as const) {
-    const wait = decide(gone, backup(relation, { end, counts })) as Wait;
-    assert.equal(outcomeOf(wait), `wait ${relation}! continue set-aside`);
-    const [keep, giveUp] = wait.choices!.map(({ effect }) => effect);
-    assert.match(keep!, /writes that came from https:\/\/clone:2380 .* loses 2 client writes$/);
-    assert.match(giveUp!, /stays empty and down.* came from http:\/\/m3:2380/);
-    assert.doesNotMatch(wait.reason, /loses no client write/);
-  }
+  const wait = decide(gone, backup("forked", { end, counts })) as Wait;
+  assert.equal(outcomeOf(wait), KEEP_OWN);
+  const [keep, giveUp] = wait.choices!.map(({ effect }) => effect);
+  assert.match(keep!, /loses 2 client writes/);
+  assert.match(giveUp!, /stays empty and down/);
+  assert.match(wait.situation!, /http:\/\/m3:2380.*https:\/\/clone:2380/);
+});
+
+test("a machine that a restore at other addresses has replaced is not told to take the backup", () => {
+  const end = { ...END, clusterId: "5", voters: [["https://new:2380"]] };
+  const wait = decide(gone, backup("replaced", { end, counts: { own: 0, backup: 7, holder: "elsewhere" } })) as Wait;
+  assert.deepEqual(
+    wait.choices!.map(({ promise }) => promise),
+    [
+      { member: "stays-down", backup: undefined, lostWrites: 0, unlessOwnerRuns: false },
+      { member: "serves", backup: "continued", lostWrites: 7, unlessOwnerRuns: true },
+    ],
+  );
+});
+
+test("only after a fork does `continue` win against a cluster that runs", () => {
+  const yields = (relation: Relation): boolean | undefined =>
+    (decide([], { ...alone, ...backup(relation) }) as Wait).choices!.at(-1)!.promise!.unlessOwnerRuns;
+  assert.deepEqual([yields("behind"), yields("replaced"), yields("forked")], [true, true, false]);
+});
+
+const HERE = { ...END, voters: [["http://m3:2380"]] };
+
+test("the person is asked who made the backup's later writes, and no choice is called free of loss", () => {
+  const counts = { own: 0, backup: 2, backupSpan: [0, 60_000], holder: "copied-here" } as const;
+  const { reason } = decide([], { ...alone, ...backup("behind", { end: HERE, counts }) }) as Wait;
+  assert.match(
+    reason,
+    /2 client writes .* from 1970-01-01T00:00:00Z to 1970-01-01T00:01:00Z\. Did this cluster make them/,
+  );
+  assert.match(
+    reason,
+    /If this cluster made them[^`]*`walnut autopilot set-aside.* a clone [^`]*`walnut autopilot continue/,
+  );
+  for (const relation of ["behind", "forked", "replaced"] as const)
+    for (const writes of [0, 2]) {
+      const wait = decide([], { ...alone, ...backup(relation, { end: HERE, counts: { ...counts, backup: writes } }) });
+      assert.doesNotMatch((wait as Wait).reason, /loses no|nothing is lost/i);
+    }
+});
+
+test("`set-aside` promises a restore exactly where the restore is not barred", () => {
+  const promised = [listOf(3), listOf(4)].map((list) => {
+    const wait = decide([], { ...alone, list, ...backup("behind", { end: HERE }) }) as Wait;
+    const found = { ...HERE, kind: "backup", end: { timelineId: "t", sequence: 1 } } as const;
+    const barred = maybeBarred({ url: "s3://b", name: list.addresses[0]!.name, addresses: list.addresses }, found);
+    const { promise, effect } = wait.choices![0]!;
+    return [barred?.cause, promise!.member, effect.includes("restores the backup")];
+  });
+  assert.deepEqual(promised, [
+    [undefined, "restores", true],
+    ["other-cluster", "stays-down", false],
+  ]);
+});
+
+test("after a hand-over to a member's ID, the same command with the cluster's ID is named first", () => {
+  const reasonFor = (successor: string): string =>
+    (decide([], { ...alone, ...backup("replaced", { end: { ...HERE, successor } }) }) as Wait).reason;
+  assert.match(reasonFor("3"), /^[^`]*ID of the member m3[^`]*`walnut archive hand-over s3:\/\/b --cluster-id 4d`/);
+  assert.doesNotMatch(reasonFor("5"), /archive hand-over/);
 });

@@ -4,19 +4,27 @@
  */
 import { majorityOf } from "../../base/majority.js";
 import { memberIdText, parseMemberId } from "../../storage/membership/member.js";
-import { isContained, relate, sharesNoAddress } from "../../backup/service/index.js";
+import { isContained, relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
-import { backupSide, ownSide, peerSide } from "../history/sides.js";
+import { ownSide, peerSide } from "../history/sides.js";
 import { askFor, OVERDUE_MS, waitFor, type Wait } from "../journal.js";
-import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
-import type { OrderKind } from "../orders/order.js";
+import { continueChoice, forceChoice, offer, setAsideChoice } from "../orders/choices.js";
 import type { Orders } from "../orders/orders.js";
 import type { MemberHistory } from "../report.js";
 import type { Timing } from "../settings.js";
-import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
+import { hasAnswered, isEmpty, maybeHistoryOf, runningOf, sharesUrl, type Answer } from "../survey.js";
+import { asksOwner, offerBesideBackup, type BackupCause } from "./backup-choices.js";
 import { decideLeaderless, isOfCluster, objectionToForce, silentVoters, type QuorumFacts } from "./decide-quorum.js";
-import { duplicateWait, hasLeader, noAnswerWait, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
+import {
+  duplicateWait,
+  hasLeader,
+  joinChoice,
+  noAnswerWait,
+  otherSideWait,
+  tlsWait,
+  twoClustersWait,
+} from "./waits.js";
 
 export interface ReturnFacts extends QuorumFacts {
   /** Whether this member is the only voter according to its own data. */
@@ -55,12 +63,6 @@ const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only 
 const AWAITS_NEWER = waitFor("behind-backup", "this member is behind the backup, and waits for a member that is not");
 const FORKED = "has another history than this member";
 const REPLACED = "belongs to a new cluster that has replaced this one, as after a restore";
-const RESTORED_AGAIN = {
-  kind: "continue",
-  sentence:
-    "This member was just restored, with the cluster ID of an earlier cluster. To keep the restored data, continue. If clients such as " +
-    "Patroni reject a lower term, restore all members again with a new --initial-cluster-token instead",
-};
 
 /** Returns the removal if a member of this cluster has answered that this member was removed. */
 export function removalAmong(
@@ -117,10 +119,9 @@ function otherNameWait(facts: ReturnFacts): Wait | undefined {
       ? `Check --name and the volumes: each member needs its own name, address and directory. If this directory is only a copy, start ${name} on the original first`
       : `${holder.name} has the directory of ${self.name}, so the disks are swapped. Nothing is lost. Stop these members, give each its own disk back, ` +
         "and start them with unchanged settings";
-  const situation = `this member is ${self.name}, but its data directory is that of ${name}. ${advice}`;
-  return offer(facts, "other-name", situation, {
-    "set-aside": isCopy ? setAsideEffect("joins the others") : undefined,
-  });
+  const finding = `this member is ${self.name}, but its data directory is that of ${name}`;
+  const join = setAsideChoice({ condition: "If this directory is only a copy", member: "joins", others: "the others" });
+  return offer(facts, "other-name", { finding, sides: [], advice }, isCopy ? [join] : []);
 }
 
 /** Returns a wait if members that do not run yet have the data of other clusters, as after a restore on each machine. */
@@ -132,15 +133,12 @@ function severalClustersWait(facts: ReturnFacts, waiting: readonly Answer[]): Wa
   if (others.length === 0) return undefined;
   const sides = [{ name: self.name, ...own }, ...others.map((each) => ({ name: each.name, ...maybeHistoryOf(each)! }))];
   const { name } = sides.sort((a, b) => b.revision - a.revision || (a.name < b.name ? -1 : 1))[0]!;
-  const situation = [
-    "the listed members have the data of different clusters, as after a restore on more than one of them",
-    ownSide(own, members),
-    ...others.map(peerSide),
-    `Keep the data of one member, and run \`walnut autopilot set-aside\` on the others. No member has a higher revision than ${name}`,
-  ];
-  return offer(facts, "two-clusters", situation.join(". "), {
-    "set-aside": name === self.name ? undefined : setAsideEffect(`joins ${name}`),
-  });
+  const brief = {
+    finding: "the listed members have the data of different clusters, as after a restore on more than one of them",
+    sides: [ownSide(own, members), ...others.map(peerSide)],
+    advice: `Keep the data of one member, and run \`walnut autopilot set-aside\` on the others. No member has a higher revision than ${name}`,
+  };
+  return offer(facts, "two-clusters", brief, name === self.name ? [] : [joinChoice(name)]);
 }
 
 /** Returns a wait if the member of this directory already runs at another URL. */
@@ -220,14 +218,17 @@ function byMembers(facts: ReturnFacts): Return | undefined {
 
 /** The only voter waits for silent members, as its directory may be a copy from before they joined. */
 function longerListWait(facts: ReturnFacts, silent: readonly Answer[]): Wait {
-  const wait = noAnswerWait(
-    silent,
-    ". If they have never run, take them off the list of members: this member then serves, and nothing is lost. Otherwise start them, " +
-      "because this directory could be a copy from before they joined",
-  );
-  if (isEarly(facts)) return wait;
-  const effect = "serves this member's data without them. If they have ever run, their writes are no longer served";
-  return offer(facts, wait.cause, wait.reason, { continue: effect });
+  const advice =
+    "If they have never run, take them off the list of members: this member then serves, and nothing is lost. Otherwise start them, " +
+    "because this directory could be a copy from before they joined";
+  if (isEarly(facts)) return noAnswerWait(silent, `. ${advice}`);
+  const alone = continueChoice({
+    condition: "If they are gone for good, or must stay on the list",
+    loses: "any writes that they have, if they have ever run",
+    more: "It does not wait for the others",
+    unlessOwnerRuns: facts.backup !== "none" && asksOwner("no-answer"),
+  });
+  return offer(facts, "no-answer", { finding: noAnswerWait(silent, "").reason, sides: [], advice }, [alone]);
 }
 
 /** Whether the other members may only be slower to boot. */
@@ -273,10 +274,23 @@ function withoutAnswer(facts: ReturnFacts, backup: BackupFacts): Wait | undefine
   const finding = isRead
     ? `has no newer writes than this member, but the question whether its cluster still runs cannot be written to it (${detail})`
     : `cannot be read (${detail}), and may have newer writes than this member`;
-  const risk = isRead ? "First make sure that the other members do not run" : "Newer writes in the backup are lost";
-  const situation = `the backup at ${url} ${finding}. It is safest to wait for the store or to repair it: the member then goes on by itself`;
-  const effect = `does not wait for the backup store. It ${wouldForce ? forceEffect(facts.own) : "serves this member's data"}. ${risk}`;
-  return { ...offer(facts, BACKUP_UNREAD, situation, { continue: effect }), storeError: failure?.detail };
+  const brief = {
+    finding: `the backup at ${url} ${finding}`,
+    sides: [],
+    advice: "It is safest to wait for the store or to repair it: the member then goes on by itself",
+  };
+  const condition = isRead
+    ? "If you are sure that the other members do not run"
+    : "If the store will not come back in time";
+  const plain = continueChoice({ condition, loses: "any newer writes in the backup" });
+  const way = wouldForce ? forceChoice(facts.own) : plain;
+  const choice = {
+    ...way,
+    when: plain.when,
+    does: `does not wait for the backup store. It ${way.does}`,
+    loses: wouldForce && !isRead ? `${way.loses}, and ${plain.loses}` : way.loses,
+  };
+  return { ...offer(facts, BACKUP_UNREAD, brief, [choice]), storeError: failure?.detail };
 }
 
 /** A copy of the cluster may have written the newer entries, so the member takes them only from another member, or on a person's order. */
@@ -329,118 +343,11 @@ function isRestoredAgain(facts: ReturnFacts, { end }: BackupFacts): boolean {
   return end!.clusterId === facts.own.clusterId && isUnused(facts.own) && isMajority(facts, idsOf(unused));
 }
 
-function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: Wait["cause"], clause: string): Wait {
-  const { url, end, counts, lacksKey } = backup;
-  const { own, members, answers } = facts;
-  const finding = `the backup at ${url} ${clause}`;
-  if (!answers.every(isEmpty) && isEarly(facts))
+function backupWait(facts: ReturnFacts, backup: BackupFacts, cause: BackupCause, clause: string): Wait {
+  const finding = `the backup at ${backup.url} ${clause}`;
+  if (!facts.answers.every(isEmpty) && isEarly(facts))
     return waitFor(cause, `${finding}. This member is asking the other members for their state`);
-  const decided = isRestoredAgain(facts, backup) ? RESTORED_AGAIN : maybeDecided(facts, end!, cause);
-  const sides = [
-    `${finding}. This member does not serve, and changes nothing`,
-    ownSide(own, members),
-    backupSide(end!),
-  ];
-  const known = [facts.self, ...facts.list.addresses, ...members].flatMap(({ peerUrls }) => peerUrls);
-  // A clone keeps a member's ID. A cluster that has none of them left has replaced its machines one at a time.
-  const hasRetired =
-    end!.clusterId === own.clusterId &&
-    end!.memberIds?.every((id) => !members.some((each) => memberIdText(each.id) === id)) === true;
-  if (decided === undefined && !hasRetired && sharesNoAddress(known, end!.voters.flat()))
-    return elsewhereWait(facts, backup, cause, sides);
-  const situation = [...sides, decided?.sentence ?? losslessWay(backup)];
-  const choices = [
-    {
-      kind: "set-aside",
-      effect: lacksKey
-        ? undefined
-        : setAsideEffect("joins the others, or restores the backup once all members are empty"),
-      lostWrites: counts?.damage ? undefined : counts?.own,
-    },
-    {
-      kind: "continue",
-      effect:
-        "serves this member's data, and continues the backup from that data. Writes that only the backup has are no longer served, and the revision " +
-        "may go back, so restart the clients. First stop any members that have the backup's data",
-      lostWrites: counts?.backup,
-    },
-  ] as const;
-  // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
-  // A log that seems to be behind may end with a write of its own. Unapplied writes are only an estimate, so they count only after a known fork.
-  const revision = own.revision + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
-  const isLonger = end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
-  const effects = byLoss(isLonger || counts?.damage ? choices.toReversed() : choices);
-  return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
-}
-
-/**
- * The backup's newer writes came from machines that this member has never known. Autopilot restores no such backup here, so this may be the only
- * disk from which the cluster can serve, and the number of writes does not rank the choices.
- */
-function elsewhereWait(
-  facts: ReturnFacts,
-  { end, counts }: BackupFacts,
-  cause: Wait["cause"],
-  sides: readonly string[],
-): Wait {
-  const theirs = end!.voters.flat().join(", ");
-  const ours = [...new Set([facts.self, ...facts.members].flatMap(({ peerUrls }) => peerUrls))].join(", ");
-  const advice =
-    `The backup was last written from other addresses (${theirs}) than this cluster's (${ours}). If that was a clone or a test, stop it, ` +
-    "and continue here. If that cluster has replaced this one, leave this member stopped";
-  const effects = [
-    {
-      kind: "continue",
-      effect: `serves this member's data, and continues the backup from that data. The writes that came from ${theirs} are no longer served or backed up`,
-      lostWrites: counts?.backup,
-    },
-    {
-      kind: "set-aside",
-      effect:
-        "moves this member's files to a folder that is never deleted. This cluster then stays empty and down, because autopilot restores no " +
-        `backup from other addresses. Writes that came from ${ours}, and that the backup lacks, are no longer served`,
-      lostWrites: counts?.own || undefined, // "loses no client write" would hide that the cluster stops
-    },
-  ] as const;
-  return offer(facts, cause, [...sides, advice].join(". "), { ...byLoss([effects[0]]), ...byLoss([effects[1]]) });
-}
-
-function losslessWay({ failure, lacksKey, counts }: BackupFacts): string {
-  if (counts?.damage)
-    return `The backup is damaged, and may not restore (${counts.damage}). First run \`walnut archive verify\``;
-  if (lacksKey || failure?.code === "BACKUP_WRONG_KEY")
-    return "Nothing is lost if you bring the key: copy the newest cluster directory to this machine, or add the key to --backup-identity-file";
-  if (failure?.code === "BACKUP_UNREACHABLE" || failure?.code === "BACKUP_DENIED")
-    return "Nothing is lost if you repair the access to the store: this member then catches up by itself";
-  return "First check --backup-url and the mounts. If a volume or a member with the backup's data still exists, start that one";
-}
-
-/** The choice that agrees with what a person has already given up on other members. It comes first, whatever it loses. */
-function maybeDecided(
-  { own, members, answers }: ReturnFacts,
-  { clusterId, voters, memberIds = [] }: NonNullable<BackupFacts["end"]>,
-  cause: Wait["cause"],
-): { readonly kind: OrderKind; readonly sentence: string } | undefined {
-  if (cause === "behind-backup" && memberIds.includes(own.memberId)) return undefined; // there is only one history
-  const gaveUp = (cluster: string, ids: readonly string[]): Answer[] =>
-    answers.filter(({ report }) => report?.givenUp?.clusterId === cluster && ids.includes(report.givenUp.memberId));
-  const listed = gaveUp(clusterId, memberIds);
-  const fellows = gaveUp(
-    own.clusterId,
-    members.map(({ id }) => memberIdText(id)),
-  );
-  // Both histories list the member that a copy was made of. Only a forced start shows that its files had the other history.
-  const theirs = listed.filter(
-    (each) => !fellows.includes(each) || each.report!.givenUp!.forkCount !== (own.forks?.length ?? 0),
-  );
-  const ours = fellows.filter((each) => !listed.includes(each));
-  if (theirs.length >= majorityOf(voters.length) && ours.length === 0)
-    return {
-      kind: "continue",
-      sentence: `An operator has already set the backup's history aside on ${namesOf(theirs)}`,
-    };
-  if (ours.length === 0 || theirs.length > 0) return undefined;
-  return { kind: "set-aside", sentence: `An operator has already set this member's history aside on ${namesOf(ours)}` };
+  return offerBesideBackup({ ...facts, isRestoredAgain: isRestoredAgain(facts, backup) }, backup, cause, finding);
 }
 
 function goOn(facts: ReturnFacts): Return {

@@ -6,18 +6,21 @@ import { BackupCheck, maybeAwaitedIndex, STORE_TIMEOUT_MS, type BackupFacts } fr
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
-import { backupSide } from "../history/sides.js";
+import { backupSide, sideText } from "../history/sides.js";
 import { countInLog } from "../history/write-counts.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { maybeHistoryOf, withUnlisted } from "../survey.js";
+import { asksOwner } from "./backup-choices.js";
 import { obeyDecision, waitWithCounts } from "./conflicts.js";
 import { NO_QUORUM } from "./decide-quorum.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 const CLUSTER_ALIVE =
-  "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them";
+  "this member does not continue, because its cluster has a leader, which has answered through the backup. Repair the network between them or, if that is a clone, stop it first";
+const SUCCESSOR_ALIVE =
+  "this member does not continue, because the cluster that has replaced it runs, and has answered through the backup. Stop this member or, to keep its data, stop that cluster first";
 
 export class Returns {
   /** See `ReturnFacts`. */
@@ -63,7 +66,7 @@ export class Returns {
             break;
           }
           const taken = `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}`;
-          journal.onAction("members", "catch-up", `${taken}. ${backupSide(seen!.end!)}`);
+          journal.onAction("members", "catch-up", `${taken}. ${sideText(backupSide(seen!.end!))}`);
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
           return run.startAgain();
         }
@@ -87,8 +90,8 @@ export class Returns {
           if (chosen === "continue") {
             if (cause === BACKUP_UNREAD) usesBackup = false;
             else if (cause === NO_QUORUM) orders.force = "order";
-            else if ((cause === "behind-backup" || cause === "no-answer") && (await check?.isClusterAlive()))
-              journal.onAction("members", "drop-order", CLUSTER_ALIVE);
+            else if (asksOwner(cause) && (await check?.isOwnerAlive(cause === "replaced" ? seen : undefined)))
+              journal.onAction("members", "drop-order", cause === "replaced" ? SUCCESSOR_ALIVE : CLUSTER_ALIVE);
             else if (cause === "no-answer") mayServeAlone = true;
             else await handOver(run, notes, own.clusterId, seen);
           }

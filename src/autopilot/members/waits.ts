@@ -2,7 +2,7 @@
 import { groupsOf } from "../../base/majority.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
-import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
+import { offer, setAsideChoice, type Offerer, type Proposal } from "../orders/choices.js";
 import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 
@@ -87,16 +87,19 @@ export function otherSideWait(
   other: Answer,
 ): Wait {
   const name = namesOf([other]);
-  const situation = [
+  const finding =
     cause === "forked"
       ? `this member has entries that ${name} lacks, because one of them was forced to go on alone`
-      : `${name} runs a new cluster that has replaced this one, as after a restore`,
-    "This member does not serve, and keeps its files",
-    ownSide(facts.own, facts.members),
-    peerSide(other),
-    "To keep this member's data, stop the members of the other side, run `walnut autopilot set-aside` on their data directories, and start them again",
-  ];
-  return offer(facts, cause, situation.join(". "), {
-    "set-aside": `keeps the other side instead. It ${setAsideEffect(`joins ${name}`)}`,
-  });
+      : `${name} runs a new cluster that has replaced this one, as after a restore`;
+  const brief = {
+    finding: `${finding}. This member does not serve, and keeps its files`,
+    sides: [ownSide(facts.own, facts.members), peerSide(other)],
+    advice:
+      "To keep this member's data, stop the members of the other side, run `walnut autopilot set-aside` on their data directories, and start them again",
+  };
+  return offer(facts, cause, brief, [joinChoice(name)]);
 }
+
+/** Gives up this member's data for that of a member that runs. */
+export const joinChoice = (name: string): Proposal =>
+  setAsideChoice({ condition: `If ${name} has the data to keep`, member: "joins", others: name });

@@ -1,12 +1,15 @@
 /**
- * The choices that a waiting member offers to a person when every way to continue may lose writes.
+ * The choices that a waiting member offers to a person when every way to continue may lose writes. What a choice promises is data, and its
+ * sentences are made from that, so that the simulation can check each promise.
  *
  * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of its log, and has no effect in any other state.
  */
 import { shellPath } from "../../base/shell-word.js";
+import type { WaitBrief } from "../../base/wait-brief.js";
+import { sideText } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
 import type { MemberHistory } from "../report.js";
-import type { Choice, OrderKind } from "./order.js";
+import type { Choice, OrderKind, Promised } from "./order.js";
 
 /** The member that makes an offer. */
 export interface Offerer {
@@ -14,58 +17,134 @@ export interface Offerer {
   readonly own: MemberHistory;
 }
 
+/** A choice before it is bound to a member's state. */
+export interface Proposal extends Pick<Choice, "kind"> {
+  /** See `Choice`. */
+  readonly when: string;
+  readonly loses: string;
+  readonly promise: Promised;
+  /** What the order does, as sentences that follow the command. */
+  readonly does: string;
+}
+
 export const commandOf = (kind: OrderKind, dataDir: string): string => `walnut autopilot ${kind} ${shellPath(dataDir)}`;
 
-/** @param effects the effect of each kind of order, beginning with the one that loses least @param topic begins the `state` of each choice */
+/** @param proposals beginning with the one that loses least @param topic begins the `state` of each choice */
 export function offer(
   { dataDir, own }: Offerer,
   cause: Wait["cause"],
-  situation: string,
-  effects: Partial<Record<OrderKind, string | undefined>>,
+  brief: WaitBrief,
+  proposals: readonly Proposal[],
   topic: string = cause,
 ): Wait {
   const state = `${topic}-${own.memberId}-${own.last.index}`;
-  const choices = (Object.keys(effects) as OrderKind[]).flatMap((kind) => {
-    const effect = effects[kind];
-    return effect === undefined ? [] : [{ kind, state, effect, command: commandOf(kind, dataDir) }];
+  const choices = proposals.map(({ kind, when, does, loses, promise }): Choice => {
+    const effect = `${does}. This choice loses ${loses}`;
+    return { kind, state, effect, command: commandOf(kind, dataDir), when, loses, promise };
   });
-  return { ...askFor(cause, [situation, ...choices.map(sentenceOf)].join(". ")), situation, choices };
+  const advice = brief.cure === undefined ? brief.advice : `${brief.advice}: \`${brief.cure}\``;
+  const situation = joined([brief.finding, ...brief.sides.map(sideText), brief.question, advice]);
+  const sentences = choices.map(({ when, command, effect }) => `${when}: \`${command}\` ${effect}`);
+  return { ...askFor(cause, joined([situation, ...sentences])), situation, brief, choices };
 }
 
-/** A choice between two histories. `lostWrites`: the clients' writes since the fork in the history that it gives up; undefined if unknown. */
-export interface CountedChoice {
-  readonly kind: OrderKind;
-  readonly effect: string | undefined;
-  readonly lostWrites: number | undefined;
+function joined(sentences: readonly (string | undefined)[]): string {
+  const [first = "", ...rest] = sentences.filter((each) => each !== undefined);
+  return rest.reduce((text, next) => `${text}${text.endsWith("?") ? "" : "."} ${next}`, first);
 }
 
-/** The effects for `offer`, each with its loss, and the one that loses fewer writes first. The given order stays if the counts do not tell. */
-export function byLoss(choices: readonly CountedChoice[]): Partial<Record<OrderKind, string | undefined>> {
-  const isKnown = choices.every(({ lostWrites }) => lostWrites !== undefined);
-  const ordered = isKnown ? choices.toSorted((a, b) => a.lostWrites! - b.lostWrites!) : choices;
-  return Object.fromEntries(
-    ordered.map(({ kind, effect, lostWrites }) => [
-      kind,
-      effect && (lostWrites === undefined ? effect : `${effect}. This choice loses ${writesText(lostWrites)}`),
-    ]),
-  );
+/** The one that loses fewer writes first. The given order stays if the counts do not tell. */
+export function byLoss(proposals: readonly Proposal[]): readonly Proposal[] {
+  const isKnown = proposals.every(({ promise }) => promise.lostWrites !== undefined);
+  const ordered = isKnown ? proposals.toSorted((a, b) => a.promise.lostWrites! - b.promise.lostWrites!) : proposals;
+  return ordered;
 }
 
-const writesText = (count: number): string =>
+export const writesText = (count: number): string =>
   count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
 
-/** Whether `byLoss` has counted no loss. */
-export const isLossless = ({ effect }: Choice): boolean => effect.endsWith(writesText(0));
+/** Whether no lost write was counted. An earlier release says that only in words. */
+export const isLossless = ({ promise, effect }: Choice): boolean =>
+  promise?.lostWrites === 0 || effect.endsWith(writesText(0));
 
-const sentenceOf = ({ command, effect }: Choice): string => `\`${command}\` ${effect}`;
-
-/** Describes the effect of `set-aside`. @param then what the member does once it is empty */
-export function setAsideEffect(then: string): string {
-  return `moves this member's files to a folder that is never deleted, and the member then ${then}. Writes that only these files have are no longer served`;
+/** The words for a loss of the writes that only one side has. @param holder for example `this member has` */
+export function lossText(lostWrites: number | undefined, holder: string): string {
+  if (lostWrites === 0) return writesText(0);
+  return `${lostWrites === undefined ? "any writes" : writesText(lostWrites)} that only ${holder}`;
 }
 
-/** Describes the effect of a forced start. @param backup what the member takes from the backup, as a clause */
-export function forceEffect({ last }: MemberHistory, backup?: string): string {
-  const loss = backup === undefined ? `Writes after entry ${last.index}` : `It first takes ${backup}. Later writes`;
-  return `makes this member the only voter, and the other members then join it. ${loss} are lost, if the missing members have any`;
+/** What an empty member does, as the aim of the choice and as its result. */
+function wordsOf(member: Exclude<Promised["member"], "serves">, others: string | undefined): [string, string] {
+  const orJoins = others === undefined ? "" : `joins ${others} if they serve, and otherwise `;
+  const restores = `${orJoins}restores the backup once all listed members are empty, unless the backup's cluster still runs`;
+  const each = others === undefined ? "" : " (on each waiting member)";
+  switch (member) {
+    case "joins":
+      return [`join ${others}`, `joins ${others}`];
+    case "restores":
+      return [`restore the backup${each}`, restores];
+    case "may-restore":
+      return [`try to restore the backup${each}`, `${restores}. The backup must be whole, and from the same addresses`];
+    case "stays-down":
+      return [
+        `empty this member, which then ${others === undefined ? "stays down" : "restores nothing"}`,
+        `${orJoins}stays empty and down, because autopilot restores no backup from other addresses`,
+      ];
+  }
+}
+
+export interface SetAsideTerms {
+  /** Begins with "If". */
+  readonly condition: string;
+  readonly member: Exclude<Promised["member"], "serves">;
+  /** Whom the member would join; undefined if nobody else is listed. */
+  readonly others?: string | undefined;
+  readonly lostWrites?: number | undefined;
+  /** Replaces the words for `lostWrites`. */
+  readonly loses?: string | undefined;
+}
+
+export function setAsideChoice({ condition, member, others, lostWrites, loses }: SetAsideTerms): Proposal {
+  const [aim, result] = wordsOf(member, others);
+  const isRestore = member === "restores" || member === "may-restore";
+  return {
+    kind: "set-aside",
+    when: `${condition}, ${aim}`,
+    does: `moves this member's files to a folder that is never deleted, and the member then ${result}`,
+    loses: loses ?? lossText(lostWrites, "this member has"),
+    promise: { member, backup: member === "restores" ? "restored" : undefined, lostWrites, unlessOwnerRuns: isRestore },
+  };
+}
+
+export interface ContinueTerms extends Partial<Omit<Promised, "member">> {
+  /** Begins with "If". */
+  readonly condition: string;
+  readonly loses: string;
+  /** Sentences on what else it does. */
+  readonly more?: string | undefined;
+}
+
+export function continueChoice(terms: ContinueTerms): Proposal {
+  const { condition, loses, more, backup, lostWrites, unlessOwnerRuns = false } = terms;
+  const serves = `serves this member's data${backup === "continued" ? ", and continues the backup from that data" : ""}`;
+  const unless = "It does nothing if the backup's cluster still runs, and answers through the store";
+  return {
+    kind: "continue",
+    when: `${condition}, keep this member's data`,
+    does: joined([serves, more, unlessOwnerRuns ? unless : undefined]),
+    loses,
+    promise: { member: "serves", backup, lostWrites, unlessOwnerRuns },
+  };
+}
+
+/** A forced start. @param backup what the member takes from the backup, as a clause */
+export function forceChoice({ last }: MemberHistory, backup?: string): Proposal {
+  const alone = "makes this member the only voter, and the other members then join it";
+  return {
+    kind: "continue",
+    when: "If a majority is gone for good, go on from this member alone",
+    does: backup === undefined ? alone : `${alone}. It first takes ${backup}`,
+    loses: `any writes ${backup === undefined ? `after entry ${last.index} that the missing members have` : "that only the missing members have, and the backup lacks"}`,
+    promise: { member: "serves", unlessOwnerRuns: backup !== undefined },
+  };
 }

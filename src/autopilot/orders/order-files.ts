@@ -6,11 +6,12 @@
  */
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import type { Wait } from "../journal.js";
-import { list, object, optional, text, type Reader } from "../../base/json.js";
+import { count, flag, list, object, optional, text, type Reader } from "../../base/json.js";
+import { waitBrief } from "../../base/wait-brief.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
-import type { Choice, Order, OrderKind } from "./order.js";
+import type { Choice, Order, OrderKind, Promised } from "./order.js";
 
-export type Offer = Pick<Wait, "reason" | "situation" | "choices">;
+export type Offer = Pick<Wait, "reason" | "situation" | "brief" | "choices">;
 
 const ORDER_NAME = /^autopilot-order\.(continue|set-aside)\.([a-z0-9-]+)(?:\.(0|[1-9]\d{0,14}))?$/;
 
@@ -18,11 +19,30 @@ const offerPath = (dataDir: string): string => joinPath(dataDir, "autopilot-offe
 const orderName = ({ kind, state, at }: Order): string =>
   `autopilot-order.${kind}.${state}${at === undefined ? "" : `.${at}`}`;
 
-const choice = object<Choice>({ kind: text as Reader<OrderKind>, state: text, effect: text, command: text });
+const promise = object<Promised>({
+  member: text as Reader<Promised["member"]>,
+  backup: optional(text as Reader<"restored" | "continued">),
+  lostWrites: optional(count),
+  unlessOwnerRuns: flag,
+});
+const choice = object<Choice>({
+  kind: text as Reader<OrderKind>,
+  state: text,
+  effect: text,
+  command: text,
+  when: optional(text),
+  loses: optional(text),
+  promise: optional(promise),
+});
 
 /** @throws CodedError */
 export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer | undefined> {
-  const read = object<Offer>({ reason: text, situation: optional(text), choices: list(choice) });
+  const read = object<Offer>({
+    reason: text,
+    situation: optional(text),
+    brief: optional(waitBrief),
+    choices: list(choice),
+  });
   const offer = await maybeReadJson(disk, offerPath(dataDir), read);
   // Root may run the command, and must not create a file wherever the member's user tells it to.
   return offer && { ...offer, choices: offer.choices?.filter((each) => ORDER_NAME.test(orderName(each))) };
@@ -32,7 +52,12 @@ export async function maybeReadOffer(disk: Disk, dataDir: string): Promise<Offer
 export async function writeOffer(disk: Disk, dataDir: string, offer: Offer | undefined): Promise<void> {
   const path = offerPath(dataDir);
   if (offer !== undefined)
-    await writeJson(disk, path, { reason: offer.reason, situation: offer.situation, choices: offer.choices ?? [] });
+    await writeJson(disk, path, {
+      reason: offer.reason,
+      situation: offer.situation,
+      brief: offer.brief,
+      choices: offer.choices ?? [],
+    });
   else if ((await disk.stat(path)) !== undefined) await disk.removeFile(path);
 }
 

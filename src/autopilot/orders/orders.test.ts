@@ -8,13 +8,16 @@ import type { PilotContext } from "../part.js";
 import { Run, type Ports } from "../run.js";
 import { timingOf } from "../settings.js";
 import { historyOf } from "../testing/answers.js";
-import { byLoss, offer } from "./choices.js";
+import { byLoss, continueChoice, lossText, offer, setAsideChoice } from "./choices.js";
 import { giveOrder } from "./order-files.js";
 import { Orders } from "./orders.js";
 import { planOrder } from "./plan-order.js";
 
+const BRIEF = { finding: "no leader", sides: [] };
+const keep = (lostWrites?: number) =>
+  continueChoice({ condition: "If so", lostWrites, loses: lossText(lostWrites, "they have") });
 const waitAt = (index: number, cause: WaitCause = "no-quorum") =>
-  offer({ dataDir: "/m1", own: historyOf(1, index) }, cause, "no leader", { continue: "goes on" });
+  offer({ dataDir: "/m1", own: historyOf(1, index) }, cause, BRIEF, [keep()]);
 
 const CASES: [
   title: string,
@@ -49,22 +52,19 @@ for (const [title, { index = 10, cause, ms = 0, backupMs }, isTaken] of CASES) {
 }
 
 test("the choice that loses fewer writes comes first, and each names its loss", () => {
-  const effects = (own: number | undefined, other: number | undefined): string[] =>
-    Object.values(
-      byLoss([
-        { kind: "set-aside", effect: "gives up", lostWrites: own },
-        { kind: "continue", effect: "goes on", lostWrites: other },
-      ]),
-    ) as string[];
-  assert.deepEqual(effects(20, 1), [
-    "goes on. This choice loses 1 client write",
-    "gives up. This choice loses 20 client writes",
+  const losses = (lostWrites: number | undefined, other: number | undefined): string[] =>
+    byLoss([setAsideChoice({ condition: "If not", member: "joins", lostWrites }), keep(other)]).map(
+      ({ kind, loses }) => `${kind}: ${loses}`,
+    );
+  assert.deepEqual(losses(20, 1), [
+    "continue: 1 client write that only they have",
+    "set-aside: 20 client writes that only this member has",
   ]);
-  assert.deepEqual(effects(0, 0), [
-    "gives up. This choice loses no client write",
-    "goes on. This choice loses no client write",
+  assert.deepEqual(losses(0, 0), ["set-aside: no client write", "continue: no client write"]);
+  assert.deepEqual(losses(undefined, 0), [
+    "set-aside: any writes that only this member has",
+    "continue: no client write",
   ]);
-  assert.deepEqual(effects(undefined, undefined), ["gives up", "goes on"]);
 });
 
 test("a wait without service asks for a person once it is overdue, and not for a choice", async () => {
@@ -83,8 +83,10 @@ test("a prompt has the count of the last round, and consent to no loss does not 
   const orders = new Orders(platform, new Journal(platform), "/m1");
   await platform.disk.makeFolder("/m1");
   const promptAfter = async (lostWrites: number): ReturnType<typeof planOrder> => {
-    const effects = byLoss([{ kind: "continue", effect: "goes on", lostWrites }]);
-    await orders.onWait("members", offer({ dataDir: "/m1", own: historyOf(1, 10) }, "forked", "two sides", effects));
+    await orders.onWait(
+      "members",
+      offer({ dataDir: "/m1", own: historyOf(1, 10) }, "forked", BRIEF, [keep(lostWrites)]),
+    );
     return planOrder(platform, "continue", "/m1");
   };
   const lossless = await promptAfter(0);

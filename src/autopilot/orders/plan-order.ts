@@ -1,5 +1,6 @@
 /** Finds out, for a person's command, what an order would do to the member of a data directory. */
 import type { Disk, Platform } from "../../base/platform/index.js";
+import type { WaitBrief } from "../../base/wait-brief.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
 import { noteGivenUp } from "../history/given-up.js";
@@ -8,7 +9,7 @@ import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
 import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
-import { forceEffect, isLossless, offer, setAsideEffect } from "./choices.js";
+import { forceChoice, isLossless, offer, setAsideChoice } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type OrderKind } from "./order.js";
 import { giveOrder, listOrders, maybeReadOffer, writeOffer } from "./order-files.js";
 
@@ -20,7 +21,9 @@ const POLL_MS = 100;
 
 /** Texts are sentences without the last full stop. */
 export interface PlannedOrder {
-  readonly situation: string;
+  readonly brief: WaitBrief;
+  /** All that a waiting member offers; none for a stopped one. */
+  readonly choices: readonly Choice[];
   readonly effect: string;
   /** @returns what has happened, and what to do next @throws DiskError, AutopilotError */
   carryOut(): Promise<string>;
@@ -42,26 +45,41 @@ export async function planOrder(
   const offered = await maybeReadOffer(d.disk, dataDir);
   const choice = offered?.choices?.find((each) => each.kind === kind);
   if (choice !== undefined) {
-    const situation = `The member waits: ${offered!.situation ?? offered!.reason}`;
-    return { situation, effect: `This command ${choice.effect}`, carryOut: () => handIn(d, dataDir, choice) };
+    const brief = offered!.brief ?? { finding: offered!.situation ?? offered!.reason, sides: [] };
+    return {
+      brief: { ...brief, finding: `The member waits: ${brief.finding}` },
+      choices: offered!.choices!,
+      effect: `This command ${choice.effect}`,
+      carryOut: () => handIn(d, dataDir, choice),
+    };
   }
   await mustBeStopped(d.disk, layout, kind, offered?.reason);
   const own = await historyOfFiles(d, { dataDir, walDir });
-  const situation = `The member does not run. ${ownSide(own)}${offered === undefined ? "" : `. It last waited because ${offered.reason}`}`;
-  if (kind === "set-aside") {
-    const effect = `This command ${setAsideEffect("joins the others at its next start, or restores the backup once all members are empty")}`;
-    return { situation, effect, carryOut: () => moveAside(d, layout, own) };
-  }
+  const waited = offered === undefined ? "" : `. It last waited because ${offered.brief?.finding ?? offered.reason}`;
+  const brief = {
+    finding: `The member does not run${waited}`,
+    sides: [ownSide(own)],
+    advice: offered?.brief?.advice,
+    cure: offered?.brief?.cure,
+  };
+  const proposal =
+    kind === "set-aside"
+      ? setAsideChoice({
+          condition: "If the others or the backup have the data to keep",
+          member: "may-restore",
+          others: "the others",
+        })
+      : forceChoice(own, "any newer entries from the backup, if the member has --backup-url");
+  const order = offer({ dataDir, own }, NO_QUORUM, brief, [proposal]).choices![0]!;
+  const shown = { brief, choices: [], effect: `This command ${order.effect}` };
+  if (kind === "set-aside") return { ...shown, carryOut: () => moveAside(d, layout, own) };
   if (own.memberId === UNKNOWN_ID)
     refuse(
       `there is no readable log in ${layout.walDir}. Add --wal-dir if the member has that flag; otherwise run \`walnut doctor\` on the directory`,
     );
-  const effect = forceEffect(own, "any newer entries from the backup, if the member has --backup-url");
-  const [order] = offer({ dataDir, own }, NO_QUORUM, situation, { continue: effect }).choices!;
   return {
-    situation,
-    effect: `This command ${effect}`,
-    carryOut: () => giveOrder(d.disk, dataDir, { ...order!, at: Math.floor(d.clock.wallNow()) }).then(() => LEFT),
+    ...shown,
+    carryOut: () => giveOrder(d.disk, dataDir, { ...order, at: Math.floor(d.clock.wallNow()) }).then(() => LEFT),
   };
 }
 

@@ -7,9 +7,10 @@ import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { backupSide, ownSide } from "../history/sides.js";
 import type { Wait } from "../journal.js";
 import { GIVEN_UP, type Unusable } from "../next-start.js";
-import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
-import { failureWait } from "../restore/decide-restore.js";
+import { offer, setAsideChoice, type Offerer } from "../orders/choices.js";
+import { failureWait, isRestorableAt } from "../restore/decide-restore.js";
 import type { Run } from "../run.js";
+import type { MemberAddress } from "../survey.js";
 
 export interface LastResortFacts extends Offerer {
   /** What is wrong with the files, as a clause. */
@@ -17,6 +18,8 @@ export interface LastResortFacts extends Offerer {
   /** The command line of `walnut doctor`. */
   readonly doctor: string;
   readonly url: string;
+  /** The listed members. */
+  readonly addresses: readonly MemberAddress[];
   readonly found: BackupFinding | BackupError;
   /** Whether the log is whole, and ends with the backup's very last entry. */
   readonly isProven: boolean;
@@ -29,17 +32,22 @@ export function decideLastResort(facts: LastResortFacts): { readonly kind: "rest
   const { own, finding, url, found } = facts;
   if (found instanceof BackupError) return failureWait(`${finding}, and the backup at ${url} cannot be read`, found);
   if (found.kind === "empty") return { kind: "exit" };
-  if (facts.isProven) return facts.repeats ?? { kind: "restore" };
+  const isRestorable = isRestorableAt(facts.addresses, found.voters);
+  if (facts.isProven && isRestorable) return facts.repeats ?? { kind: "restore" };
   const clusterId = own.clusterId === UNKNOWN_ID ? found.clusterId : own.clusterId;
   const lacking = own.last.index - found.index;
   const doubt = lacking > 0 ? `lacks ${lacking} of the entries in these files` : "may lack the last writes";
-  const situation = [
-    `${finding}, and the backup at ${url} ${clusterId === found.clusterId ? doubt : "is that of another cluster"}`,
-    ownSide({ ...own, clusterId }),
-    backupSide(found),
-    `\`${facts.doctor}\` shows what can be saved from the files; stop the member before a repair`,
-  ];
-  return offer(facts, "would-lose", situation.join(". "), { "set-aside": setAsideEffect("restores the backup") });
+  const flaw = facts.isProven ? "is from other addresses" : doubt;
+  const byHand = isRestorable ? "" : ". Once the member is empty, `walnut doctor` prints the restore by hand";
+  const brief = {
+    finding: `${finding}, and the backup at ${url} ${clusterId === found.clusterId ? flaw : "is that of another cluster"}`,
+    sides: [ownSide({ ...own, clusterId }), backupSide(found)],
+    advice: `\`${facts.doctor}\` shows what can be saved from the files; stop the member before a repair${byHand}`,
+  };
+  const member = isRestorable ? "restores" : "stays-down";
+  return offer(facts, "would-lose", brief, [
+    setAsideChoice({ condition: "If no repair saves more than the backup has", member }),
+  ]);
 }
 
 /** Undefined if there is no backup. @throws the cause of the run's end */
@@ -49,7 +57,7 @@ export async function replaceByBackup(
   isLogWhole: boolean,
   repeats: () => Promise<Wait | undefined>,
 ): Promise<Unusable | undefined> {
-  const { platform, options, backup, journal } = run.context;
+  const { platform, options, backup, journal, lists } = run.context;
   if (backup === undefined) return undefined;
   const own = await historyOfFiles(platform, options);
   const known = { own, finding, dataDir: options.dataDir, doctor: doctorCommand(options), url: backup.url };
@@ -67,7 +75,8 @@ export async function replaceByBackup(
     });
     const compared = isLogWhole ? await answerTo(backup.compare(files).catch(ignoreFailure)) : undefined;
     const isProven = compared?.relation === "same" && compared.mayContinue === true;
-    const decision = decideLastResort({ ...known, found, isProven, repeats: await repeats() });
+    const { addresses } = await lists.refresh();
+    const decision = decideLastResort({ ...known, addresses, found, isProven, repeats: await repeats() });
     if (decision.kind === "wait") {
       if ((await run.waitOrChoice("repair", decision)) !== undefined) return GIVEN_UP;
       continue;

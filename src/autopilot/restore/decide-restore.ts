@@ -63,14 +63,18 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
   return waitFor("restore", "all listed members are empty; the backup is restored unless its cluster still runs");
 }
 
+/** Whether empty members at these addresses may restore the backup of these voters. Advice that promises a restore asks here, too. */
+export function isRestorableAt(addresses: readonly MemberAddress[], voters: readonly (readonly string[])[]): boolean {
+  const listed = new Set(addresses.flatMap(({ peerUrls }) => peerUrls));
+  return voters.filter((urls) => urls.some((each) => listed.has(each))).length >= majorityOf(voters.length);
+}
+
 /** Why this member would not restore the backup even if its owner were gone. Such a member does not ask the owner. */
 export function maybeBarred(
   { url, name, addresses }: Pick<RestoreFacts, "url" | "name" | "addresses">,
   view: Extract<BackupFinding, { kind: "backup" }>,
 ): Wait | undefined {
-  const listed = new Set(addresses.flatMap(({ peerUrls }) => peerUrls));
-  const gone = view.voters.filter((urls) => urls.some((each) => listed.has(each)));
-  if (gone.length < majorityOf(view.voters.length)) {
+  if (!isRestorableAt(addresses, view.voters)) {
     return askFor(
       "other-cluster",
       `the backup at ${url} is that of a cluster with other members (${view.voters.map((urls) => urls.join(",")).join(" ")}), which may still ` +

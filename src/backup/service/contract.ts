@@ -202,6 +202,8 @@ export interface BackupComparison {
     | (Pick<SourceStatus, "clusterId" | "voters" | "memberIds" | "revision"> & {
         readonly index: number;
         readonly at: number;
+        /** The ID to which the backup was given, if no cluster has begun the next timeline yet. */
+        readonly successor?: string | undefined;
       })
     | undefined;
   /** For these four fields, see `stateOf`, `tenureOf` and `mayContinue` in `finding.ts`, and `parted` in `proof.ts`. */

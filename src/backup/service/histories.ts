@@ -51,6 +51,8 @@ export const isContained = (relation: Relation): boolean => relation === "same" 
 export interface WriteCounts {
   readonly own: number | undefined;
   readonly backup: number | undefined;
+  /** When the first and the last of the backup's writes were applied, in milliseconds since 1970; undefined if that is unknown. */
+  readonly backupSpan?: readonly [from: number, to: number] | undefined;
   /**
    * Set if the backup was this cluster's until the fork, and no person has handed it over. Who has it now:
    *

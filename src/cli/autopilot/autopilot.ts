@@ -2,11 +2,13 @@
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { urlAsPathFault } from "../../base/url-as-path.js";
-import { type OrderKind, AutopilotError, planOrder } from "../../autopilot/index.js";
+import { type OrderKind, type PlannedOrder, AutopilotError, planOrder } from "../../autopilot/index.js";
 import { maybeDataDirAround, locate } from "../../storage/data-directory/index.js";
 import { maybeDataDirNear } from "../sources/source.js";
 import { note, print } from "../print/print.js";
 import type { OwnContext } from "../command-line/command.js";
+import { paragraph } from "../wrapped-text.js";
+import { choiceLines, factParts, WAIT_WIDTH } from "./wait-text.js";
 
 const EXIT_NOT_CONFIRMED = 2;
 
@@ -39,10 +41,22 @@ async function runOrder(
     );
   }
   const order = await planOrder(platform, kind, dataDir, flags.walDir && resolve(flags.walDir));
-  print(...linesOf(order.situation), "", ...linesOf(order.effect), "");
+  const width = Math.min(WAIT_WIDTH, process.stdout.columns || Infinity);
+  print(...confirmationText(order, width));
   if (flags.yes || (await isConfirmed())) return print(...linesOf(await order.carryOut()));
   note("Nothing was changed. To go ahead, run the command again with --yes.");
   return EXIT_NOT_CONFIRMED;
+}
+
+/** The cause, the facts, all choices, and last what this command does. */
+export function confirmationText({ brief, choices, effect }: Omit<PlannedOrder, "carryOut">, width: number): string[] {
+  const parts = [
+    paragraph("", `${brief.finding}.`, width),
+    ...factParts(brief, width),
+    ...choices.map(({ when, loses, command }) => (when && loses ? choiceLines(when, loses, command, width) : [])),
+    paragraph("", `${effect}.`, width),
+  ];
+  return parts.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
 }
 
 const linesOf = (sentences: string): string[] => `${sentences}.`.split(/(?<=\.) (?=[A-Z`])/);

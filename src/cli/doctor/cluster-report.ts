@@ -24,7 +24,7 @@ import {
 } from "../../tools/doctor/cluster/index.js";
 import { isAlternative, type Problem, type Step } from "../../tools/doctor/cluster/finding.js";
 import { counted } from "../print/print.js";
-import { wrapped } from "../wrapped-text.js";
+import { paragraph } from "../wrapped-text.js";
 
 /** How to print a report. */
 export interface TextOptions {
@@ -216,12 +216,6 @@ export function problemCounts(findings: readonly Problem[]): string {
   const critical = count("critical") === 0 ? [] : [counted(count("critical"), "critical problem")];
   const warnings = count("warning") === 0 ? [] : [counted(count("warning"), "warning")];
   return [...critical, ...warnings].join(", ");
-}
-
-/** A line break in a member's name or in a server's error must not begin a line that looks like a command. */
-function paragraph(start: string, text: string, width: number): string[] {
-  const lines = wrapped(escapeLine(text), width - start.length);
-  return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
 }
 
 /** The most actions in the text report, over all members; `--json` has more. */

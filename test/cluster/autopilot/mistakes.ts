@@ -93,7 +93,10 @@ const oldAndDestroyed = onCluster({ size: 1, hasBackup: true }, async ({ fleet, 
   mount(`${dataDir}.copy`, m1);
   m1.start();
   await m1.waits("behind-backup");
-  assert.match((await m1.order("set-aside", "--yes")).stdout, /loses\s+no\s+client\s+write/);
+  assert.match(
+    (await m1.order("set-aside", "--yes")).stdout,
+    /made\s+(at|from)\s+\d{4}-.*Did\s+this\s+cluster\s+make/s,
+  );
   await writes.check(m1);
   await writes.add(m1);
   await untilBackedUp(fleet);

@@ -132,7 +132,10 @@ for (const [title, copyOf] of [
     await owner.put(20);
     await pass(14, owner, copy);
     assert.deepEqual([owner.problems(), copy.problems()], [REJECTED, []]);
-    assert.deepEqual(await countsOf(owner), { own: 20, backup: 3, holder: "elsewhere" });
+    const { backupSpan, ...counts } = await countsOf(owner);
+    assert.deepEqual(counts, { own: 20, backup: 3, holder: "elsewhere" });
+    // The writes before a restored cluster's first snapshot have no times.
+    assert.equal(backupSpan !== undefined && backupSpan[0] <= backupSpan[1], copyOf !== drillOf);
     await copy.assertComplete();
     await Promise.all([owner.stop(), copy.stop()]);
   });
@@ -164,7 +167,8 @@ test("the writes of both sides are counted although the entries before the fork 
   await copy.pass(14);
   await copy.write(1);
   await owner.put(2);
-  assert.deepEqual(await countsOf(owner), { own: 2, backup: 1, holder: "elsewhere" });
+  const { own, backup, holder } = await countsOf(owner);
+  assert.deepEqual([own, backup, holder], [2, 1, "elsewhere"]);
   await Promise.all([owner.stop(), copy.stop()]);
 });
 

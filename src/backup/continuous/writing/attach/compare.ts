@@ -31,7 +31,16 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
   const position = await knownPosition(newest);
   const { index, at, revision, memberIds } = position;
-  const end = { clusterId: record.clusterId, index, at, revision, voters: advertisedBy(position), memberIds };
+  const successor = newest.head?.successor;
+  const end = {
+    clusterId: record.clusterId,
+    index,
+    at,
+    revision,
+    voters: advertisedBy(position),
+    memberIds,
+    ...(successor !== undefined && { successor }),
+  };
   const isParted = comparison === "parted" && newest.head !== undefined && newest.head.successor === undefined;
   const [tenure, state] = [tenureOf(newest), stateOf(newest)];
   return { relation, replaced, end, tenure, state, isParted, mayContinue: mayContinue(facts) };

@@ -64,7 +64,7 @@ async function countSinceFork(d: BackupDependencies, own: OwnLog, newest: Newest
     const isRightful = own.addresses === undefined || !hasMoved(own.addresses, fork.before);
     return {
       own: await countOwn(d, own, fork.index),
-      backup: await countBackup(newest, fork.index),
+      ...(await countBackup(newest, fork.index)),
       holder: !isRightful ? undefined : hasMoved(position, fork.before) ? "elsewhere" : "copied-here",
     };
   }
@@ -126,7 +126,7 @@ async function countSinceRestore(d: BackupDependencies, own: OwnLog, newest: New
   const succession = await maybeSuccession(d, own);
   if (succession?.clusterId === own.clusterId && succession.timelineId === record.id) {
     const { position } = await newest.timeline.head(succession);
-    return { own: await countOwn(d, own, 0), backup: await countBackup(newest, position.index), holder: undefined };
+    return { own: await countOwn(d, own, 0), ...(await countBackup(newest, position.index)), holder: undefined };
   }
   if (record.cause !== "restore" || record.number === 1) return undefined;
   const former = await Timeline.open(d, record.number - 1);
@@ -135,25 +135,34 @@ async function countSinceRestore(d: BackupDependencies, own: OwnLog, newest: New
   if (!continues(await compareLog(d.disk, own.walDir, own, position, former.record.start.index))) return undefined;
   // Autopilot uploads the first snapshot before the cluster serves.
   const early = record.restore === undefined ? record.earlyWrites : 0;
-  const later = await countBackup(newest, record.start.index);
+  const { backup: later, backupSpan } = await countBackup(newest, record.start.index);
   return {
     own: await countOwn(d, own, position.index),
     backup: early === undefined || later === undefined ? undefined : early + later,
+    ...(early === 0 && backupSpan && { backupSpan }),
     holder: isAtSameUrls(position, record.start) ? "restored-here" : "elsewhere",
   };
 }
 
-async function countBackup({ timeline, end, head }: Newest, index: number): Promise<number | undefined> {
+async function countBackup(
+  { timeline, end, head }: Newest,
+  index: number,
+): Promise<Pick<WriteCounts, "backup" | "backupSpan">> {
   let [count, bytes, frames, reached] = [0, 0, 0, index];
+  let span: WriteCounts["backupSpan"];
   for await (const frame of framesAfter(timeline, index, end)) {
-    const { first, plainBytes, position } = frame.header;
-    if (first > reached + 1) return undefined;
-    count += (await timeline.entries(frame)).filter((entry) => entry.index > index && isClientWrite(entry)).length;
+    const { first, plainBytes, position, arrivals } = frame.header;
+    if (first > reached + 1) return { backup: undefined };
+    const writes = (await timeline.entries(frame)).filter((entry) => entry.index > index && isClientWrite(entry));
+    const timeOf = (entry: Entry): number => arrivals.find(([last]) => last >= entry.index)?.[1] ?? position.at;
+    if (writes.length > 0) span = [span?.[0] ?? timeOf(writes[0]!), timeOf(writes.at(-1)!)];
+    count += writes.length;
     reached = position.index;
     if ((bytes += plainBytes) < BYTES_MAX && ++frames < FRAMES_MAX) continue;
-    return count + Math.max(0, (head!.position.revision ?? 0) - (position.revision ?? Infinity)) || undefined;
+    const backup = count + Math.max(0, (head!.position.revision ?? 0) - (position.revision ?? Infinity)) || undefined;
+    return { backup, ...(span && { backupSpan: [span[0], head!.position.at] }) };
   }
-  return reached >= head!.position.index ? count : undefined;
+  return reached >= head!.position.index ? { backup: count, ...(span && { backupSpan: span }) } : { backup: undefined };
 }
 
 async function* ownEntries(

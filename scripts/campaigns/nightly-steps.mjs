@@ -85,6 +85,8 @@ export const STEPS = [
     campaign("client-failover", "", "--only 'leader is killed'"),
     campaign("client-laws", "--seed SEED", "--seed SEED --rounds 1"),
     campaign("client-crowd", "", "--count 200 --seconds 1"),
+    campaign("client-proxies"),
+    { ...campaign("client-proxies", "--server newest"), name: "client-proxies-etcd" },
     campaign("moving-clients", "", "--clients 200 --only follower"),
     campaign("applications", "", "coredns --fault killed"),
   ].map(inClusters),

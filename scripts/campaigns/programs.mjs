@@ -151,6 +151,11 @@ export const CAMPAIGNS = {
     "keeps 5,000 leases and 5,000 watches of one client through default nginx",
     "4 min",
   ),
+  "client-proxies": program(
+    "dist/test/campaigns/client-proxies/main.js",
+    "compares the client with etcdctl behind load balancers, while members and proxies fail; needs nginx and haproxy",
+    "2 min",
+  ),
   "moving-clients": program(
     "dist/test/campaigns/moving-clients.js",
     "kills the member of 5,000 clients with leases, which all move at once",

@@ -11,6 +11,7 @@ const PACKAGES = {
   "easy-rsa": "test -x /usr/share/easy-rsa/easyrsa",
   faketime: "command -v faketime",
   "golang-cfssl": "command -v cfssl",
+  haproxy: "test -x /usr/sbin/haproxy",
   iproute2: "command -v ip",
   nftables: "command -v nft",
   "nghttp2-client": "command -v nghttp",

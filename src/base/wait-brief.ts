@@ -45,5 +45,14 @@ export const waitBrief: Reader<WaitBrief> = object<WaitBrief>({
   question: optional(text),
 });
 
+/** Undefined for any other value. */
+export function maybeBrief(value: unknown): WaitBrief | undefined {
+  try {
+    return waitBrief(value, "brief");
+  } catch {
+    return undefined;
+  }
+}
+
 /** @param at in milliseconds since 1970 */
 export const timeText = (at: number): string => `${utcText(Math.floor(at / 1000))}Z`;

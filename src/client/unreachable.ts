@@ -97,7 +97,8 @@ export function tlsAdviceOf(error: unknown): string | undefined {
     : unreachableIn(error)?.tlsAdvice;
 }
 
-function withFlags(fault: HandshakeFault): string {
+/** The way out of a fault of TLS, for a command. */
+export function withFlags(fault: HandshakeFault): string {
   const [text, flags] = WAYS_OUT[fault];
   return flags === undefined ? text : `${text} (${flags})`;
 }

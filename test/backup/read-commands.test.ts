@@ -93,6 +93,7 @@ test("the restored member serves the point with a raised revision, and begins th
     await assert.rejects(server.client.get("color", { revision: 2 }), /compacted/);
     const [, printed] = /other peer addresses.*`walnut (archive hand-over .*)`/.exec(stderr)!;
     assert.equal((await runner.start(printed!.split(" ")).ended).code, 0);
+    assert.match(stderr, /newest entry is (less than a|\d+) minutes? old[^]*only when they run/);
     await untilTimeline("continued", 2);
     await server.client.put(SECRET, "hunter2");
     await server.client.put("evil\u001b[2J", "x");
@@ -214,4 +215,15 @@ test("the decrypted files are private, and a signal removes them; the key can co
     child.kill("SIGQUIT");
   }
   assert.deepEqual([await exited, readdirSync(pathOf("tmp"))], [[null, "SIGQUIT"], []]);
+});
+
+test("a restore after a hand-over says that it gets another cluster ID, and verify says how old the backup is", async () => {
+  cpSync(pathOf("backup"), pathOf("early"), { recursive: true });
+  const first = await restore("early", KEY, "--data-dir=early-1");
+  assert.doesNotMatch(first.stderr, /was handed over/);
+  const [, id] = /of cluster (\w+)/.exec(first.stderr)!;
+  assert.equal((await read("archive hand-over", "early", `--cluster-id=${id}`)).code, 0);
+  const second = await restore("early", KEY, "--data-dir=early-2");
+  assert.match(second.stderr, new RegExp(`handed over to cluster ${id}, but .* another cluster ID: (?!${id})`));
+  assert.match((await read("archive verify", "early", KEY)).stdout, /The newest entry that can be recovered is .* old/);
 });

@@ -41,7 +41,7 @@ export const asksOwner = (cause: Wait["cause"]): boolean =>
 /** What only the person knows, and the answer that leads to each command. */
 type Question = Readonly<Record<"text" | OrderKind, string>>;
 
-const QUESTIONS: Readonly<Record<BackupCause | "elsewhere" | "restored-again", Question>> = {
+const QUESTIONS: Readonly<Record<BackupCause | "elsewhere" | "restored-again" | "wrong-id", Question>> = {
   "behind-backup": {
     text: "Did this cluster make them, or was it off then?",
     "set-aside": "If this cluster made them, so this disk is old",
@@ -61,6 +61,11 @@ const QUESTIONS: Readonly<Record<BackupCause | "elsewhere" | "restored-again", Q
     text: "Was the writer at those other addresses a clone or a test, or has it replaced this cluster?",
     "set-aside": "If it has replaced this cluster",
     continue: "If it was a clone or a test",
+  },
+  "wrong-id": {
+    text: "If you cannot repeat the hand-over, which data do you want?",
+    "set-aside": "If you want the backup's state",
+    continue: "If the hand-over was meant for this cluster",
   },
   "restored-again": {
     text: "Do you want the state that you have just restored, or that of the backup?",
@@ -89,14 +94,22 @@ export function offerBesideBackup(
   const isElsewhere = isFromElsewhere(facts, end);
   // This may be the only disk from which the cluster can serve, so the number of writes does not rank the choices. A restore is no such accident.
   const mayBeColdClone = isElsewhere && decided === undefined && cause !== "replaced";
-  const question = QUESTIONS[isRestoredAgain ? "restored-again" : mayBeColdClone ? "elsewhere" : cause];
+  const wrongId = maybeWrongId(facts, backup);
+  const question =
+    QUESTIONS[wrongId ? "wrong-id" : isRestoredAgain ? "restored-again" : mayBeColdClone ? "elsewhere" : cause];
   const isRestorable = isRestorableAt(list.addresses, end.voters);
   const giveUp = setAsideChoice({
     condition: question["set-aside"],
     member: !isRestorable ? "stays-down" : counts?.damage ? "may-restore" : "restores",
+    aim: isRestorable || isElsewhere ? undefined : "empty the members, and then restore by hand",
     others: list.addresses.length > 1 ? "the others" : undefined,
     lostWrites: counts?.damage ? undefined : counts?.own,
-    loses: counts?.own === 0 && !counts.damage ? lossWithoutOwnWrites(cause, counts.backup) : undefined,
+    loses:
+      counts?.own === 0 && !counts.damage
+        ? wrongId
+          ? "this member's state, if it differs from the backup's"
+          : lossWithoutOwnWrites(cause, counts.backup)
+        : undefined,
   });
   const keep = continueChoice({
     condition: question.continue,
@@ -114,7 +127,7 @@ export function offerBesideBackup(
   const revision = own.revision + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
   const isLonger = end.clusterId === own.clusterId && revision > (end.revision ?? Infinity);
   const ranked = byLoss(isLonger || counts?.damage ? [keep, giveUp] : [giveUp, keep]);
-  const first = mayBeColdClone ? "continue" : decided?.kind;
+  const first = mayBeColdClone || wrongId ? "continue" : decided?.kind;
   const isFirst = ({ kind }: Proposal): number => Number(kind === first);
   const choices = ranked.filter((each) => each === keep || !backup.lacksKey).sort((a, b) => isFirst(b) - isFirst(a));
   const advice = decided?.sentence ?? maybeRepair(backup) ?? firstCheck(isElsewhere, isRestorable);
@@ -122,7 +135,7 @@ export function offerBesideBackup(
     finding: `${finding}. This member does not serve, and changes nothing`,
     sides: [{ ...ownSide(own), members: list.addresses.flatMap(({ peerUrls }) => peerUrls) }, backupSide(end)],
     question: `${laterWrites(backup)}. ${question.text}`,
-    ...(maybeWrongId(facts, backup) ?? { advice }),
+    ...(wrongId ?? { advice }),
   };
   return offer(facts, cause, brief, choices);
 }
@@ -153,12 +166,11 @@ function lossWithoutOwnWrites(cause: BackupCause, backupWrites: number | undefin
 }
 
 /** The cure for a hand-over that has named a member in place of its cluster. */
-function maybeWrongId({ own, members }: QuorumFacts, { url, end }: BackupFacts): Partial<WaitBrief> | undefined {
+function maybeWrongId({ self, own, members }: QuorumFacts, { url, end }: BackupFacts): Partial<WaitBrief> | undefined {
   const named = members.find(({ id }) => memberIdText(id) === end!.successor);
   if (named === undefined) return undefined;
   return {
-    finding: `the backup at ${url} was handed over to ${end!.successor}, which is the ID of the member ${namesOf([named])}, and not that of its cluster`,
-    question: undefined,
+    finding: `the backup at ${url} was handed over to ${end!.successor}, which is the ID of the member ${end!.successor === own.memberId ? self.name : namesOf([named])}, and not that of its cluster`,
     advice: "Repeat the hand-over with the cluster's ID. This member then serves all its data",
     cure: `walnut archive hand-over ${shellWord(url)} --cluster-id ${own.clusterId}`,
   };

@@ -100,16 +100,17 @@ export interface SetAsideTerms {
   /** Whom the member would join; undefined if nobody else is listed. */
   readonly others?: string | undefined;
   readonly lostWrites?: number | undefined;
-  /** Replaces the words for `lostWrites`. */
+  /** These replace the words for `member` in the first line, and those for `lostWrites`. */
+  readonly aim?: string | undefined;
   readonly loses?: string | undefined;
 }
 
-export function setAsideChoice({ condition, member, others, lostWrites, loses }: SetAsideTerms): Proposal {
-  const [aim, result] = wordsOf(member, others);
+export function setAsideChoice({ condition, member, others, lostWrites, aim, loses }: SetAsideTerms): Proposal {
+  const [usualAim, result] = wordsOf(member, others);
   const isRestore = member === "restores" || member === "may-restore";
   return {
     kind: "set-aside",
-    when: `${condition}, ${aim}`,
+    when: `${condition}, ${aim ?? usualAim}`,
     does: `moves this member's files to a folder that is never deleted, and the member then ${result}`,
     loses: loses ?? lossText(lostWrites, "this member has"),
     promise: { member, backup: member === "restores" ? "restored" : undefined, lostWrites, unlessOwnerRuns: isRestore },

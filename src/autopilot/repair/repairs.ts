@@ -66,9 +66,13 @@ export class Repairs {
   async checkOwnLog(run: Run, { clusterId, memberId, steering }: Member): Promise<void> {
     const owner = steering.logged().members.find(({ id }) => id === memberId);
     if (owner === undefined || isSameMember(owner, run.self)) return;
-    const peer = runningOf((await run.ask([owner], () => ({ id: run.self.process })))[0]!);
+    const answer = (await run.ask([owner], () => ({ id: run.self.process })))[0]!;
+    const peer = runningOf(answer);
     if (peer?.clusterId !== clusterId || peer.memberId !== memberId) return;
-    const detail = `the log in ${this.#layout.walDir} is that of ${owner.name} (${memberIdText(memberId)}), which runs elsewhere`;
+    // The log of a restored member has no names. Under the same name this is a clone, for which the start has its own wait.
+    const name = owner.name || answer.report!.name;
+    if (name === run.self.name) return;
+    const detail = `the log in ${this.#layout.walDir} is that of ${name} (${memberIdText(memberId)}), which runs elsewhere`;
     throw new AutopilotError("AUTOPILOT_WRONG_LOG", detail);
   }
 

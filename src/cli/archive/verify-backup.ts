@@ -11,6 +11,7 @@ import { FILES } from "../cluster-dir/layout.js";
 import { humanBytes } from "../command-line/go-text.js";
 import type { VerifyFlags } from "./flags.js";
 import type { NodePlatform } from "../command-line/command.js";
+import { ageClause } from "../print/backup-age.js";
 import { print } from "../print/print.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 
@@ -40,11 +41,15 @@ export async function printBackupReport(
 function textLines(url: string, report: BackupReport): string[] {
   const { timelines, isComplete } = report;
   const unopened = timelines.reduce((sum, each) => sum + each.unopened, 0);
+  const newest = timelines.flatMap(({ reachable }) => reachable).at(-1);
   return [
     url,
     ...timelines.flatMap(timelineLines),
     "",
     ...testLines(report),
+    ...(newest === undefined
+      ? []
+      : [`The newest entry that can be recovered ${ageClause(newest.toTime, Date.now())}.`]),
     ...(report.recovered?.warnings ?? []),
     ...(unopened === 0
       ? []

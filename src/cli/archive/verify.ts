@@ -10,6 +10,7 @@ import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import type { VerifyFlags } from "./flags.js";
+import { ageClause } from "../print/backup-age.js";
 import { counted, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
@@ -65,6 +66,7 @@ function textLines(archive: string, report: ArchiveReport): string[] {
   const ranges = parts.filter(({ first, last }) => first <= last).map(({ first, last }) => `${first} to ${last}`);
   const owner =
     state === undefined || state.memberId === "" ? "" : `  member ${state.memberId} of cluster ${state.clusterId}`;
+  const newestAt = reachable.at(-1)?.toTime;
   const broken = snapshots.filter(({ isIntact }) => !isIntact);
   return [
     `${archive}${owner}`,
@@ -82,6 +84,7 @@ function textLines(archive: string, report: ArchiveReport): string[] {
     ...damage.map(({ segment, offset }) => `Damaged: wal/${segment} from byte ${offset} on.`),
     ...broken.map(({ name }) => `Damaged: snapshots/${name}; its SHA-256 does not match.`),
     ...describeRecovered(recovered),
+    ...(newestAt === undefined ? [] : [`The newest entry that can be recovered ${ageClause(newestAt, Date.now())}.`]),
     ...(recovered?.warnings ?? []),
     ...(isComplete
       ? []

@@ -4,11 +4,11 @@ import { escapeLine } from "../../base/control-characters.js";
 import type { Side, WaitBrief } from "../../base/wait-brief.js";
 import { paragraph } from "../wrapped-text.js";
 
-/** The width of this text if the terminal's is unknown. */
+/** Longer lines are hard to read, also in a wide terminal or a pipe. */
 export const WAIT_WIDTH = 100;
 
-/** The table of the sides, the question, and what to check first. */
-export function factParts({ sides, question, advice, cure }: WaitBrief, width: number): string[][] {
+/** The table of the sides, what to check first, and the question. */
+export function factParts({ sides, question, advice, cure }: WaitBrief, width: number): [string[], string[], string[]] {
   const lead = advice === undefined ? [] : paragraph("", `${advice}${cure === undefined ? "." : ":"}`, width);
   return [
     sideLines(sides, width),

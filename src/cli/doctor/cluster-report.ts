@@ -9,6 +9,7 @@ import {
   backupOf,
   type ClusterFacts,
   type ClusterReport,
+  type Decision,
   foldFindings,
   foldIncidents,
   isKnown,
@@ -23,6 +24,7 @@ import {
   waitSentence,
 } from "../../tools/doctor/cluster/index.js";
 import { isAlternative, type Problem, type Step } from "../../tools/doctor/cluster/finding.js";
+import { choiceLines, factParts } from "../autopilot/wait-text.js";
 import { counted } from "../print/print.js";
 import { paragraph } from "../wrapped-text.js";
 
@@ -67,7 +69,7 @@ export function reportText(facts: ClusterFacts, report: JudgedCluster, { width, 
       title,
       ...rows.flatMap((row) => paragraph("  - ", row, width)),
     ]),
-    ...report.findings.map((finding) => findingLines(finding, width)),
+    ...report.findings.map((finding) => (finding.brief ? fullWaitLines(finding, width) : findingLines(finding, width))),
     hasCommands && hint !== undefined ? [hint] : [],
     gapLines(report.checks, width),
     [conclusion(report)],
@@ -93,6 +95,59 @@ export function briefText(facts: ClusterFacts, report: JudgedCluster, { width, h
       paragraph("", text, width),
     ),
   ]);
+}
+
+const EFFECTS: Readonly<Record<string, string>> = {
+  "no-answer": "no member serves",
+  "no-election": "there is no leader",
+};
+
+/** For a member that waits for a choice: the cause, one line for what follows from it, the facts, and last the choices. */
+export function decisionText(
+  { wait, alike, symptoms, others }: Decision,
+  report: JudgedCluster,
+  width: number,
+): string[] {
+  const unchecked = report.checks.filter(({ notChecked }) => notChecked.length > 0).length;
+  const effects = [
+    ...new Set(symptoms.map(({ code }) => EFFECTS[code] ?? "there are more findings")),
+    ...(unchecked === 0 ? [] : [`${counted(unchecked, "check")} could not be made`]),
+  ];
+  const waiting = alike.flatMap(({ steps }) => steps.find(({ choice }) => choice)?.choice?.member ?? []);
+  const sentences = [
+    `Not healthy. ${wait.brief!.finding}.`,
+    `${effects.length === 0 ? "" : `As a result, ${effects.join(", and ")}. `}Add --all to see everything.`,
+    ...(alike.length === 0
+      ? []
+      : [`The same wait is on ${waiting.join(", ") || "other members"}; --all has the commands for each.`]),
+    ...others.map(({ severity, summary }) => `Also (${severity}): ${summary}`),
+  ];
+  return joinParts([sentences.flatMap((text) => paragraph("", text, width)), ...waitParts(wait, width, false)]);
+}
+
+function fullWaitLines(wait: Problem, width: number): string[] {
+  return joinParts([
+    paragraph("", `${SEVERITIES[wait.severity]}: ${wait.brief!.finding}.`, width),
+    ...waitParts(wait, width, true),
+  ]);
+}
+
+/** @param isFull whether each choice also says all that it does */
+function waitParts({ brief, steps }: Problem, width: number, isFull: boolean): string[][] {
+  const [sides, advice, question] = factParts(brief!, width);
+  const listed = brief!.cure === undefined ? steps : steps.slice(1); // `advice` has the first one
+  const first = listed.find(({ choice }) => choice);
+  const parts = listed.flatMap((step) => {
+    if (step.choice === undefined) return [stepLines([step], width + 2).map((line) => line.slice(2))];
+    const { member, when, loses, command, effect } = step.choice;
+    const where = `Run one command, on the machine of ${member}. It asks first. In Kubernetes, use \`kubectl exec -it\`.`;
+    const lines = [
+      ...choiceLines(when, loses, command, width),
+      ...(isFull ? paragraph("  ", `It ${effect}.`, width) : []),
+    ];
+    return step === first ? [[...question, ...paragraph("", where, width)], lines] : [lines];
+  });
+  return [sides, advice, ...parts];
 }
 
 const BRIEF_INCIDENTS = 4;

@@ -1,12 +1,19 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
+import { withFolderAdvice } from "../../tools/doctor/cluster/gather/folder-advice.js";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
-import { type ClusterFacts, type ClusterVerdict, judgeCluster } from "../../tools/doctor/cluster/index.js";
+import {
+  type ClusterFacts,
+  type ClusterVerdict,
+  judgeCluster,
+  maybeDecision,
+} from "../../tools/doctor/cluster/index.js";
 import type { CheckName } from "../../tools/doctor/cluster/facts.js";
+import { WAIT_WIDTH } from "../autopilot/wait-text.js";
 import { FILES, maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { print } from "../print/print.js";
-import { briefText, reportJson, reportText, type TextOptions } from "./cluster-report.js";
+import { briefText, decisionText, reportJson, reportText, type TextOptions } from "./cluster-report.js";
 
 /** The exit code for each verdict. */
 export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
@@ -22,14 +29,17 @@ type Flags = Readonly<Record<string, unknown>>;
 export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
   const endpoints = parseEndpoints(flags.endpoints ?? "");
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
-  const facts = {
+  const facts = withFolderAdvice({
     ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
     folder: await maybeOwnFolder({ ...flags }),
-  };
+  });
   const report = judgeCluster(facts, connectionOf({ ...flags }));
   const text = process.stdout.isTTY && !flags.all ? briefText : reportText;
+  const decision = flags.all ? undefined : maybeDecision(report.findings);
+  const options = textOptions({ ...flags });
   if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-  else print(...text(facts, report, textOptions({ ...flags })));
+  else if (decision !== undefined) print(...decisionText(decision, report, Math.min(options.width, WAIT_WIDTH)));
+  else print(...text(facts, report, options));
   return EXIT_CODES[report.verdict];
 }
 

@@ -6,6 +6,7 @@ import { accessCommands, type Restored, type RestoreOptions } from "../../recove
 import { CodedError } from "../../base/errors.js";
 import { parseInitialCluster } from "../../base/initial-cluster.js";
 import { shellPath, shellWord } from "../../base/shell-word.js";
+import { ageClause } from "../print/backup-age.js";
 import { withRemovalAtExit } from "../temporary-folders.js";
 import { backupPointOf } from "../sources/sources.js";
 import { type SourceFlags, copyAdvice, flagsToRepeat } from "./restore-cluster.js";
@@ -52,7 +53,16 @@ function handOverAdvice(
   if (copyOf !== undefined || !sharesNoAddress(now, before)) return [];
   return [
     `the backup was written from other peer addresses (${before.join(", ")}), so the new cluster does not continue it by itself. ` +
-      `If it replaces that cluster, start it, and then run \`walnut archive hand-over ${shellWord(url)} --cluster-id ${memberIdText(clusterId)}\``,
+      `If it replaces that cluster, restore and start all its members, and only when they run, run \`walnut archive hand-over ${shellWord(url)} --cluster-id ${memberIdText(clusterId)}\``,
+  ];
+}
+
+/** The IDs of a restored cluster depend on the backup's end, and a hand-over moves that end. */
+function earlyHandOver(successor: string | undefined, clusterId: bigint): string[] {
+  if (successor === undefined) return [];
+  return [
+    `the backup was handed over to cluster ${successor}, but a restore after a hand-over gets another cluster ID: ${memberIdText(clusterId)}. ` +
+      `If this member is to run with members of ${successor}, restore those again, so that all print the same ID. Hand the backup over only when all run`,
   ];
 }
 
@@ -85,11 +95,14 @@ export async function restoreStateAt(
 > {
   return withStore(offlinePlatform(), url, flags, async (d) => {
     const catalog = await Catalog.open(d);
-    // It is read first, because nothing may fail once the directory is complete. It serves only for advice.
-    const last = await catalog.lastPosition().catch((error: unknown) => {
+    // They are read first, because nothing may fail once the directory is complete. They serve only for advice.
+    const orNothing = (error: unknown): undefined => {
       if (!isUnreadable(error)) throw error;
-      return { voters: [] };
-    });
+      return undefined;
+    };
+    const last = await catalog.lastPosition().catch(orNothing);
+    const head = await catalog.newest.timeline.head(catalog.end).catch(orNothing);
+    const isHandedOver = options.copyOf === undefined && (head?.cause ?? "hand-over") === "hand-over";
     const chosen = { timeline: flags.timeline, point: backupPointOf(flags.to), bumpRevisionMin: options.bumpRevision };
     const restored = await withRemovalAtExit((onFolder) =>
       withPhases((onProgress) => restoreBackup(d, catalog, { ...options, ...chosen, onFolder, onProgress })),
@@ -100,9 +113,11 @@ export async function restoreStateAt(
       ...(options.skipHashCheck ? ["--skip-hash-check has no effect: the objects of a backup are always checked"] : []),
       `restored the state after entry ${index} of timeline ${timeline} (${timeText(at)}); ` +
         `its revision ${revision - raisedBy} is raised to ${revision}, and marked as compacted`,
+      ...(last === undefined ? [] : [`the backup's newest entry ${ageClause(last.at, Date.now())}`]),
+      ...earlyHandOver(isHandedOver ? head?.successor : undefined, clusterId),
     ];
     const changes = laterChanges(restored, flags, options.copyOf !== undefined);
-    const handOver = handOverAdvice(d.store.url, last, options, clusterId);
+    const handOver = handOverAdvice(d.store.url, last ?? { voters: [] }, options, clusterId);
     const later = { ...changes, lines: [...handOver, ...changes.lines] };
     return { lines, later, memberId, clusterId, storeUrl: d.store.url };
   });

@@ -72,7 +72,7 @@ const volumeReturns = onCluster({ size: 1, hasBackup: true }, async ({ fleet, op
   m1.start();
   await m1.waits("replaced");
   assert.equal((await fetch(`${m1.url}/readyz`)).status, 503);
-  assert.match((await fleet.doctor([m1])).stdout, /The backup ends at .*revision 100000\d{4}.*set-aside .*continue /s);
+  assert.match((await fleet.doctor([m1])).stdout, /the backup\n.*revision +\d+ +100000\d{4}.*set-aside .*continue /s);
   assert.equal((await m1.order("set-aside")).code, 2, "without --yes it only shows the choice");
   assert.deepEqual(foldersOf(m1), []);
   options.print((await m1.order("set-aside", "--yes")).stdout);
@@ -189,7 +189,7 @@ const twoContinues = onCluster({}, async ({ fleet, writes, machines }) => {
   assert.notEqual(nameOf(m1), nameOf(m2));
   m3.start();
   await m3.waits("forked");
-  assert.match((await fleet.doctor([m1])).stdout, /different histories of one cluster/);
+  assert.match((await fleet.doctor([m1])).stdout, /different\s+histories\s+of\s+one\s+cluster/);
   await m1.order("continue", "--yes");
   await fleet.untilVoters(machines);
   await writes.check(m2);

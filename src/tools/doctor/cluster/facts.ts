@@ -7,6 +7,7 @@ import type { HostPage } from "../../../base/host-page.js";
 import type { EventRecord } from "../../../base/incidents/events.js";
 import type { QuotaPage } from "../../../base/quota-page.js";
 import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
+import type { WaitBrief } from "../../../base/wait-brief.js";
 
 /** Takes the place of a fact that could not be read. */
 export interface Unknown {
@@ -112,6 +113,8 @@ export interface Journal {
   readonly waits: readonly (JournalRow & {
     readonly needsPerson: boolean;
     readonly choices?: readonly PilotChoice[];
+    /** The parts of `situation`. Releases before 0.7 send neither this nor `when` and `loses` of a choice. */
+    readonly brief?: WaitBrief;
   })[];
 }
 
@@ -128,6 +131,9 @@ export interface PilotChoice {
   readonly kind: string;
   readonly command: string | null;
   readonly effect: string | null;
+  /** When it is right, and what it loses. */
+  readonly when?: string;
+  readonly loses?: string;
 }
 
 /** A member, whether it answers or not. */

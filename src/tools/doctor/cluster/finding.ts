@@ -1,4 +1,5 @@
 /** What a check finds. Plain values, which `--json` prints as they are. */
+import type { WaitBrief } from "../../../base/wait-brief.js";
 import type { CheckName } from "./facts.js";
 
 /** `critical`: requests fail, or data is at risk. `warning`: act soon. `note`: may be intended. */
@@ -16,6 +17,8 @@ export interface Step {
    * say what they assume, and what to replace. They come before `commands`.
    */
   readonly template?: readonly string[];
+  /** Set for a choice that a waiting member offers: the parts of the step, for a short layout. */
+  readonly choice?: Readonly<Record<"member" | "when" | "effect" | "loses" | "command", string>>;
 }
 
 /** A problem of a cluster. */
@@ -28,6 +31,8 @@ export interface Finding<Name = CheckName> {
   readonly members: readonly string[];
   /** What is wrong, in sentences. */
   readonly summary: string;
+  /** The parts of `summary`, for a wait of autopilot that may have choices. */
+  readonly brief?: WaitBrief;
   /** In the order in which to take them. An alternative begins another way; the way that loses least comes first. */
   readonly steps: readonly Step[];
 }

@@ -24,6 +24,27 @@ export function foldFindings(facts: ClusterFacts, findings: readonly Finding[]):
   });
 }
 
+/** A wait that offers choices, and how the other findings relate to it. */
+export interface Decision {
+  readonly wait: Finding;
+  /** The same wait on other members. */
+  readonly alike: readonly Finding[];
+  readonly symptoms: readonly Finding[];
+  readonly others: readonly Finding[];
+}
+
+/** Undefined unless a person's choice is the first thing to do. */
+export function maybeDecision(findings: readonly Finding[]): Decision | undefined {
+  const wait = findings.find(({ brief, steps }) => brief !== undefined && steps.some(({ choice }) => choice));
+  if (wait === undefined) return undefined;
+  const alike = findings.filter((each) => each !== wait && each.code === wait.code);
+  const symptoms = findings.filter((each) => explains(wait, each) || isAmong("no-answer|no-election", each.code));
+  const others = findings.filter((each) => each !== wait && !alike.includes(each) && !symptoms.includes(each));
+  return others.some((each) => findings.indexOf(each) < findings.indexOf(wait))
+    ? undefined
+    : { wait, alike, symptoms, others };
+}
+
 /** Merges incidents of the same kind, member and cause, dated by the last. Orderly starts and autopilot's actions are left out. */
 export function foldIncidents(incidents: readonly Incident[]): Incident[] {
   const notable = incidents.filter(({ kind, cause }) => kind !== "autopilot" && (kind !== "start" || cause !== null));

@@ -19,7 +19,7 @@ export {
   type JudgedCluster,
   uncheckedIn,
 } from "./judge-cluster.js";
-export { foldFindings, foldIncidents } from "./fold.js";
+export { type Decision, foldFindings, foldIncidents, maybeDecision } from "./fold.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
 export { uploaders, whyOldKeyIsNeeded } from "./checks/backup.js";
 export { quotasOf } from "./checks/quotas.js";

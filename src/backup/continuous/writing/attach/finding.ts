@@ -166,6 +166,9 @@ export function explainRejection(url: string, facts: AttachFacts, { answeredBy, 
   if (answeredBy === "member" && findingOf(facts) === "restored")
     return `${fault(HELD_BY_LEFT_OVER)}. Stop that member: the backup then goes on within a minute`;
   const handOver = `walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}`;
+  const successor = facts.newest!.head?.successor;
+  if (successor !== undefined && facts.status.memberIds?.includes(successor) === true)
+    return `${fault(`was handed over to ${successor}, which is the ID of a member, and not that of its cluster`)}. Run \`${handOver}\``;
   const position = positionOf(facts.newest!);
   if (answeredBy === undefined && findingOf(facts) !== "conflict" && isElsewhere(facts.status, position)) {
     return (

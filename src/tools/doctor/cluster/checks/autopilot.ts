@@ -38,7 +38,7 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     return needsPerson && !(isRefuted(name) && cluster.answering.some(({ id }) => id === pilot.memberId));
   });
   const findings = groupsOf(asking, ({ reason, name }) => reason ?? name).map((same): Problem => {
-    const { name, situation, choices = [], pilot: first } = same[0]!;
+    const { name, situation, brief, choices = [], pilot: first } = same[0]!;
     const steps = isRefuted(name) ? [REJOIN] : stepsOf(cluster, first, same[0]!);
     // The commands are steps of their own. Releases before 0.3 send them only as a part of the reason.
     const told = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
@@ -53,6 +53,7 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
         reason === null
           ? `${start}: ${waitSentence(waiting.length === 1 ? "the member" : "each member", same[0]!).lead}.`
           : `${start}: ${withoutAdvice(reason)}.`,
+      ...(brief && !isRefuted(name) && { brief: { ...brief, finding: `${start}: ${brief.finding}` } }),
       steps: reason === null ? [READ_WAIT, ...steps] : steps,
     };
   });
@@ -61,7 +62,11 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
   return { seen: `on ${counted(pilots.length, "member")}, ${state}`, findings };
 }
 
-function stepsOf(cluster: ClusterView, pilot: PilotFacts, { name, choices = [] }: PilotFacts["waits"][number]): Step[] {
+function stepsOf(
+  cluster: ClusterView,
+  pilot: PilotFacts,
+  { name, brief, choices = [] }: PilotFacts["waits"][number],
+): Step[] {
   const hasLeader = cluster.leader !== undefined || cluster.serving.length > 0;
   const offered = choices.map((choice) => choiceStep(pilot, choice));
   if (name === "peer-tls") return [cluster.checkAgain(`${tlsRemedy(cluster)}. Then check again`)];
@@ -73,6 +78,7 @@ function stepsOf(cluster: ClusterView, pilot: PilotFacts, { name, choices = [] }
   // A member that is down may have the writes that a choice would give up.
   const mayReturn = !hasLeader && cluster.absent.length > 0 && (choices.length > 0 || name === "two-clusters");
   const ways = [
+    ...(brief?.cure === undefined ? [] : [{ ...step(brief.advice ?? ""), template: [brief.cure] }]),
     ...(name === "backup-unread" || name === "backup-unusable" ? [REPAIR_BACKUP] : mayReturn ? [cluster.start()] : []),
     ...(name === "forked" && choices.length === 1 ? [KEEP_THIS_SIDE, ...offered] : offered),
     ...((name === "two-clusters" || name === "replaced") && choices.length === 1 ? [KEEP_THIS_SIDE] : []),
@@ -89,7 +95,7 @@ function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
 }
 
 /** The step for a command that a member offers. */
-export function choiceStep(pilot: PilotFacts, { kind, command, effect }: PilotChoice): Step {
+export function choiceStep(pilot: PilotFacts, { kind, command, effect, when, loses: told }: PilotChoice): Step {
   const isContinue = kind === "continue";
   const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
   const loses = isContinue
@@ -97,12 +103,15 @@ export function choiceStep(pilot: PilotFacts, { kind, command, effect }: PilotCh
     : "writes that only this member has; its files are kept";
   return {
     title: `${aim} ${pilotName(pilot)}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
-    loses: effect?.endsWith("loses no client write") ? null : loses,
+    loses: effect?.endsWith("loses no client write") ? null : (told ?? loses),
     template: [
       "# In Kubernetes, put `kubectl exec -it POD --` before it.",
       ...(command === null ? ["# Replace DIR with the member's --data-dir."] : []),
       command ?? `walnut autopilot ${isContinue ? "continue" : "set-aside"} DIR`,
     ],
     commands: [],
+    ...(when && told && effect && command
+      ? { choice: { member: pilotName(pilot), when, effect, loses: told, command } }
+      : {}),
   };
 }

@@ -1,5 +1,6 @@
 /** Reads the page `/walnut/autopilot` (docs/operate/autopilot.md). No I/O. */
 import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
+import { maybeBrief } from "../../../../base/wait-brief.js";
 import type { Journal, JournalRow, PilotChoice } from "../facts.js";
 
 /** Undefined for any other page, such as that of a proxy. */
@@ -15,18 +16,25 @@ export function parseJournal(text: string): Journal | undefined {
       ...rowOf(wait),
       needsPerson: fieldsOf(wait)["needsPerson"] === true,
       ...choicesOf(wait),
+      ...briefOf(wait),
     })),
   };
+}
+
+function briefOf(wait: unknown): Pick<Journal["waits"][number], "brief"> {
+  const brief = maybeBrief(fieldsOf(wait)["brief"]);
+  return brief === undefined ? {} : { brief };
 }
 
 function choicesOf(wait: unknown): { readonly choices?: readonly PilotChoice[] } {
   const { choices } = fieldsOf(wait);
   if (!Array.isArray(choices)) return {};
   return {
-    choices: choices.map(fieldsOf).map(({ kind, command, effect }) => ({
+    choices: choices.map(fieldsOf).map(({ kind, command, effect, when, loses }) => ({
       kind: textOf(kind) ?? "",
       command: textOf(command),
       effect: textOf(effect),
+      ...(typeof when === "string" && typeof loses === "string" && { when, loses }),
     })),
   };
 }

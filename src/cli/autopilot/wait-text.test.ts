@@ -1,0 +1,84 @@
+/** From a member's decision to the text that a person reads. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { BackupFacts } from "../../autopilot/history/backup-check.js";
+import type { Wait } from "../../autopilot/journal.js";
+import { decideReturn } from "../../autopilot/members/decide-return.js";
+import { timingOf } from "../../autopilot/settings.js";
+import { addressOf, historyOf, listOf, memberOf } from "../../autopilot/testing/answers.js";
+import { parseJournal } from "../../tools/doctor/cluster/gather/journal.js";
+import { judgeCluster, maybeDecision } from "../../tools/doctor/cluster/index.js";
+import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
+import { decisionText, reportText } from "../doctor/cluster-report.js";
+import { confirmationText } from "./autopilot.js";
+
+const CLUSTER_ID = "cdf818194e3a8c32";
+const THREE = [1, 2, 3];
+const urlsOf = (numbers: number[]): string[][] => numbers.map((n) => [...addressOf(n).peerUrls]);
+const END = { clusterId: CLUSTER_ID, index: 20_000, revision: 19_000, at: 1.8e12, voters: urlsOf(THREE) };
+
+function waitOf(relation: BackupFacts["relation"], end: object = {}, listed = THREE): Wait {
+  const counts = { own: 0, backup: 120, backupSpan: [1.7e12, 1.8e12], holder: undefined } as const;
+  return decideReturn({
+    self: { ...addressOf(listed[0]!), process: 101n },
+    dataDir: "/var/lib/walnut",
+    own: historyOf(1, 10_000, { clusterId: CLUSTER_ID }),
+    list: listOf(...listed),
+    members: THREE.map((n) => memberOf(n)),
+    formerName: undefined,
+    force: undefined,
+    backup: { url: "s3://backups/prod", relation, end: { ...END, ...end }, replaced: [], counts },
+    caughtUpTo: undefined,
+    waitedMs: 60_000,
+    timing: timingOf({ electionMs: 1_000 }),
+    isOnlyVoter: true,
+    hasRemovedAny: true,
+    answers: [],
+  }) as Wait;
+}
+
+function reportOn(wait: Wait) {
+  const page = { parts: [], actions: [], waits: [{ ...wait, name: wait.cause, at: "2030-06-01T00:00:00Z" }] };
+  const { waits } = parseJournal(JSON.stringify(page))!;
+  const facts = sampleFacts(["down", "down", "down"], { autopilot: [samplePilot(1, { isServing: false, waits })] });
+  return { facts, report: judgeCluster(facts, { flags: {}, variables: [] }) };
+}
+
+const WAITS: [title: string, wait: Wait][] = [
+  ["an old disk", waitOf("behind")],
+  ["an old disk at new addresses", waitOf("behind", {}, [4, 5, 6])],
+  ["another history", waitOf("forked")],
+  ["a writer at other addresses", waitOf("forked", { voters: urlsOf([7, 8, 9]) })],
+  ["a restore at other addresses", waitOf("replaced", { clusterId: "8e9e05c52164694d", voters: urlsOf([7, 8, 9]) })],
+  ["a hand-over to a member's ID", waitOf("replaced", { successor: "1" })],
+];
+
+for (const [title, wait] of WAITS) {
+  test(`the report on ${title} begins with the cause, ends with a command, and fits 40 lines of 100 columns`, () => {
+    const { report } = reportOn(wait);
+    const lines = decisionText(maybeDecision(report.findings)!, report, 100);
+    const text = lines.join("\n");
+    assert.ok(lines.length <= 40 && lines.every((line) => line.length <= 100), text);
+    assert.match(text, /^Not healthy\. Autopilot on m1 waits for a person: the backup at /);
+    assert.match(text, /^As a result, no member serves, and \d+ checks could not be made\./m);
+    assert.match(text, /^ +last entry +10000 +20000$/m);
+    for (const { when, loses, command } of wait.choices!)
+      assert.ok(text.includes(`${when}:\n  Loses ${loses}.\n  ${command}`), text);
+    assert.equal(lines.at(-1), `  ${wait.choices!.at(-1)!.command}`);
+  });
+}
+
+test("the full report on a wait still has the other findings, each effect, and what was not checked", () => {
+  const { facts, report } = reportOn(WAITS[0]![1]);
+  const text = reportText(facts, report, { width: Infinity }).join("\n");
+  assert.match(text, /Did this cluster make them[^]*never deleted[^]*Critical: No member serves[^]*Not checked:/);
+});
+
+test("a confirmation has the facts, the question and both choices, and ends with what the command does", () => {
+  const { brief, choices } = WAITS[0]![1];
+  const text = confirmationText({ brief: brief!, choices: choices!, effect: "This command acts" }, 100).join("\n");
+  assert.match(
+    text,
+    /last entry[^]*120 client writes[^]*autopilot set-aside[^]*autopilot continue[^]*\nThis command acts\.\n$/,
+  );
+});

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { withFlags } from "../../../../client/unreachable.js";
+import type { ClusterFacts } from "../facts.js";
+import { judgeCluster } from "../judge-cluster.js";
+import { sampleFacts } from "../testing/sample-facts.js";
+import { withFolderAdvice } from "./folder-advice.js";
+
+test("a host that the certificate lacks needs a restart with a cluster directory, and another certificate without one", () => {
+  const answer = {
+    unknown: `x509: certificate is valid for a, not b. ${withFlags("server-name")}`,
+    connection: "tls",
+  } as const;
+  const advice = (folder: ClusterFacts["folder"]): string => {
+    const facts = sampleFacts([], { strayEndpoints: [{ endpoint: "https://b:2379", answer }], folder });
+    return judgeCluster(withFolderAdvice(facts), { flags: {}, variables: [] }).findings[0]!.summary;
+  };
+  assert.match(advice(undefined), /add this host to that certificate/);
+  assert.match(advice({ path: "/c", files: [], members: [] }), /not b\. A member's certificate .* restart the member/);
+});

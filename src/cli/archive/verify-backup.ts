@@ -47,15 +47,15 @@ function textLines(url: string, report: BackupReport): string[] {
     ...timelines.flatMap(timelineLines),
     "",
     ...testLines(report),
-    ...(newest === undefined
-      ? []
-      : [`The newest entry that can be recovered ${ageClause(newest.toTime, Date.now())}.`]),
     ...(report.recovered?.warnings ?? []),
     ...(unopened === 0
       ? []
       : [
           `Only the checksums of ${unopened} encrypted snapshots and frames were compared: to open them, give --backup-identity-file their key. A cluster directory has its replaced keys in ${FILES.oldBackupKeys}.`,
         ]),
+    ...(newest === undefined
+      ? []
+      : [`The newest entry that can be recovered ${ageClause(newest.toTime, Date.now())}.`]),
     ...(isComplete ? [] : ["Moments outside of the ranges above cannot be recovered."]),
   ];
 }

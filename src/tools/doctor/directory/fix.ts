@@ -55,8 +55,9 @@ async function nextStep(
   options: FixOptions,
 ): Promise<string[]> {
   const { disk } = platform;
+  // A member that starts goes back to its previous transaction, and so recovers what a kept db would lack.
   if (options.keepsDb === true)
-    return facts.db.state === "damaged" && facts.db.ifKept !== undefined ? [await keepDatabase(platform, facts)] : [];
+    return !verdict.starts && facts.startsIfKept ? [await keepDatabase(platform, facts)] : [];
   if ((await completeRepair(disk, facts.layout)) || (await completeSalvage(disk, facts.layout)))
     return ["Completed a repair that had been interrupted."];
   const { recovery, lost, conditions } = verdict;

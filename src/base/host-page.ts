@@ -31,6 +31,8 @@ export interface HostPage {
   readonly space: readonly PartSpace[];
   /** Those that still call. Earlier releases do not report them. */
   readonly rejectedPeers?: readonly RejectedPeer[] | undefined;
+  /** Whether a defragmentation has found that the pages of `db` do not have their sum. Earlier releases have no sum. */
+  readonly hasWrongSum?: boolean | undefined;
 }
 
 const partSpace = object<PartSpace>({ part: text, freeBytes: count, neededBytes: count, canCreateFiles: flag });
@@ -39,6 +41,7 @@ const hostPage = object<HostPage>({
   peerUrls: list(text),
   space: list(partSpace),
   rejectedPeers: optional(list(rejectedPeer)),
+  hasWrongSum: optional(flag),
 });
 
 /** Null for any other page, such as that of a proxy. */

@@ -1,4 +1,4 @@
-/** `GET /walnut/host`: the member's free disk space, its own peer URLs and the peers that it rejects, for clients that may read the member list. */
+/** `GET /walnut/host`: the member's free disk space, its own peer URLs, the peers that it rejects and a lost write, for clients that may read the member list. */
 import { describeError } from "../base/errors.js";
 import { HOST_PATH, type HostPage, type PartSpace, type RejectedPeer } from "../base/host-page.js";
 import type { Disk } from "../base/platform/index.js";
@@ -16,6 +16,7 @@ export function hostEndpoint(
   options: MemberOptions,
   peerUrls: readonly string[],
   rejectedPeers: () => readonly RejectedPeer[],
+  hasWrongSum: () => boolean,
 ): [path: string, PageHandler] {
   // Requests share a measurement, so that a disk that hangs does not take one thread after the other.
   let measuring: Promise<PartSpace[]> | undefined;
@@ -26,7 +27,7 @@ export function hostEndpoint(
     const rejected = rejectedPeers().map((peer) => (isRoot ? peer : { clusterId: peer.clusterId }));
     measuring ??= measureSpace(disk, options).finally(() => (measuring = undefined));
     try {
-      const page: HostPage = { peerUrls, space: await measuring, rejectedPeers: rejected };
+      const page: HostPage = { peerUrls, space: await measuring, rejectedPeers: rejected, hasWrongSum: hasWrongSum() };
       return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
     } catch (error) {
       return plainAnswer(500, `the free space cannot be read: ${describeError(error)}`);

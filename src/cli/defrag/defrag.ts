@@ -1,6 +1,6 @@
 /** `defrag`: defragments the database files of running members, or with `--data-dir` that of a stopped one. */
 import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.js";
-import { Backend, boltEngine } from "../../storage/mvcc/index.js";
+import { Backend, boltEngine, makeBoltEngine } from "../../storage/mvcc/index.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { formatDuration } from "../../base/go-values.js";
 import type { CommandIo } from "../command-line/command-io.js";
@@ -34,7 +34,9 @@ async function defragmentFile(dataDir: string, timeoutMs: number, { err }: Comma
   const { path } = await databaseOf(platform.disk, source);
   for (const line of describeFindings(path, await readFindings(platform, { path }))) err(`walnut: ${line}\n`);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;
-  const open = (): Promise<Backend> => Backend.open(platform, path, { engine: boltEngine });
+  // A stopped member with a wrong sum needs a repair, which may need the old pages that a defragmentation drops.
+  const checking = makeBoltEngine({ pageSum: "check" });
+  const open = (): Promise<Backend> => Backend.open(platform, path, { engine: boltEngine }, checking);
   const backend = await whenUnlocked(open, timeoutMs, () => err(waiting));
   try {
     const before = backend.sizeBytes;

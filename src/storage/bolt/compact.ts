@@ -30,6 +30,10 @@ const SLICE_BYTES = mebibytes(1);
 /** Writing and syncing the pages takes other threads as long as copying them takes this one. */
 const TIMES_COPYING = 2;
 
+const LOST_WRITE =
+  "the disk has lost a write to db, so keys may be missing or out of date, and the next start will be refused: " +
+  "move the leadership away from this member, stop it, and run `walnut doctor` on its data directory";
+
 /** Keys that were appended to a top-level bucket after the state that is copied. Building their pages costs a fraction of putting them later. */
 export interface AppendedKeys {
   readonly bucket: Uint8Array;
@@ -47,6 +51,8 @@ export interface CompactOptions {
   readonly appended?: AppendedKeys | undefined;
   /** Called regularly with the number of keys copied so far. */
   readonly onProgress?: ((keys: number) => void) | undefined;
+  /** @internal Called if the pages of the source do not have their sum. The sum of the copy is then wrong by the same amount. */
+  readonly onWrongSum?: (() => void) | undefined;
 }
 
 /**
@@ -77,11 +83,15 @@ export async function compactBolt(
       }
       const copy = new Copy(pages);
       const root = await copyInSlices(copy, source, pages, dependencies.clock, options);
-      // The copy gets a sum of its own, which would hide a wrong page of the source for ever.
       const stored = await source.treeSum();
       const wrongSum = maybeWrongSum(source.pages.path, stored, copy.sourceSum);
-      if (wrongSum !== undefined) throw wrongSum;
-      await finishFile(file, pages, { root, isAdopted: stored?.isAdopted ?? true }, options);
+      if (wrongSum !== undefined) {
+        dependencies.log.warn(LOST_WRITE, { error: wrongSum.message });
+        options.onWrongSum?.();
+      }
+      // A right sum in the copy would hide a wrong page of the source for ever, and a failure would leave a full database full.
+      const sumError = stored === undefined ? 0 : stored.value - copy.sourceSum;
+      await finishFile(file, pages, { root, isAdopted: stored?.isAdopted ?? true, sumError }, options);
     } finally {
       await pages.idle();
       await file.close();
@@ -119,14 +129,23 @@ async function copyInSlices(
   }
 }
 
-/** Writes an empty free list and the meta pages, and makes the file durable. `isAdopted` is that of `TreeSum`. */
+interface FinishedTree {
+  readonly root: number;
+  /** That of `TreeSum`. */
+  readonly isAdopted: boolean;
+  /** Added to the sum of the pages. */
+  readonly sumError?: number;
+}
+
+/** Writes an empty free list and the meta pages, and makes the file durable. */
 export async function finishFile(
   file: DiskFile,
   pages: PageAppender,
-  { root, isAdopted }: { readonly root: number; readonly isAdopted: boolean },
+  { root, isAdopted, sumError = 0 }: FinishedTree,
   { initialMapBytes = 0 }: CompactOptions,
 ): Promise<void> {
-  const tree = { root, sequence: SEQUENCE_ZERO, isAllSealed: true, treeSum: { value: pages.sum, isAdopted } };
+  const treeSum = { value: (pages.sum + sumError) | 0, isAdopted };
+  const tree = { root, sequence: SEQUENCE_ZERO, isAllSealed: true, treeSum };
   const freeList = pages.append(PAGE_HEADER_BYTES, (bytes, id, span) =>
     writePageHeader(bytes, { id, kind: PageKind.freeList, count: 0, span }),
   );

@@ -161,8 +161,10 @@ test("neither a defragmentation nor a commit that replaces the page hides a lost
   const m = await withLostWrite(true);
   const db = await m.open();
   const read = db.beginRead();
-  await assert.rejects(compactBolt(read, m.d, COPY), { code: "BOLT_PAGE_SUM" });
-  assert.equal(await m.d.disk.stat(COPY), undefined);
+  const warnings: string[] = [];
+  await compactBolt(read, { ...m.d, log: { ...silentLog, warn: (text) => warnings.push(text) } }, COPY);
+  assert.match(warnings.join(), /lost a write.*walnut doctor/);
+  await assert.rejects(m.open({ pageSum: "check" }, COPY), { code: "BOLT_PAGE_SUM" });
   read.end();
   await put(db, 0);
   assert.deepEqual(

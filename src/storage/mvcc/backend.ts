@@ -188,6 +188,11 @@ export class Backend implements BucketWriter {
     return this.sizeInUseBytes - (this.#database.pendingBytes ?? 0);
   }
 
+  /** Whether a defragmentation has found that the pages do not have their sum. */
+  get hasSeenWrongSum(): boolean {
+    return this.#defragmenter.hasSeenWrongSum;
+  }
+
   get isDefragmenting(): boolean {
     return this.#defragmenter.isRunning;
   }

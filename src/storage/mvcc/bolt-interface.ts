@@ -20,6 +20,8 @@ export interface BoltEngine {
 export interface LiveSource {
   /** Counts the writes to leave time for. */
   readonly writes: () => number;
+  /** Called if the copy shows that the disk has lost a write to the database. */
+  readonly onWrongSum: () => void;
   /** Keys after the last one of a bucket, which the copy may take as well. `next` returns whether to call it again. */
   readonly appended: {
     readonly bucket: Uint8Array;

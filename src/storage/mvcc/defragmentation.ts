@@ -37,6 +37,7 @@ export interface DefragmentedBackend {
   readonly current: CurrentBuckets;
   /** Counts its writes. */
   readonly writes: () => number;
+  readonly onWrongSum: () => void;
   /** Called when few changes are left: resolves when no commit is running and none will start. */
   holdCommits(): Promise<void>;
   /** Resolves when the change that takes several turns has ended; undefined if there is none. */
@@ -55,8 +56,8 @@ export async function writeDefragmentedCopy(
   limits: DefragmentationLimits,
 ): Promise<void> {
   try {
-    const { missed, current, writes } = backend;
-    await engine.compact(read, d, path, { writes, appended: missed.appendedTo(current, writes) });
+    const { missed, current, writes, onWrongSum } = backend;
+    await engine.compact(read, d, path, { writes, onWrongSum, appended: missed.appendedTo(current, writes) });
   } finally {
     read.end();
   }

@@ -50,6 +50,8 @@ export class Defragmenter {
   readonly #d: DefragmenterDependencies;
   readonly #options: DefragmenterOptions;
   #running: Promise<void> | undefined;
+  /** Whether a copy has shown that the disk has lost a write. */
+  hasSeenWrongSum = false;
 
   constructor(d: DefragmenterDependencies, options: DefragmenterOptions) {
     this.#d = d;
@@ -104,6 +106,9 @@ export class Defragmenter {
         missed,
         current: backend,
         writes,
+        onWrongSum: () => {
+          this.hasSeenWrongSum = true;
+        },
         holdCommits: () => batches.holdCommits(),
         longChange: () => batches.longChange(),
         finish,

@@ -104,6 +104,7 @@ export class FakeMember implements MemberServices {
   readonly streams = this;
   readonly cluster = this;
   readonly maintenance = this;
+  readonly hasSeenWrongSum = false;
   readonly requests = this;
 
   /** Error of the next call. */

@@ -112,6 +112,11 @@ export class MaintenanceRequests {
 
   // ---- the database -----------------------------------------------------------------------------------------------------
 
+  /** Whether a defragmentation has shown that the disk has lost a write to the `db` in use. It is only reported: nothing acts on it. */
+  get hasSeenWrongSum(): boolean {
+    return this.#d.current.tables.backend.hasSeenWrongSum;
+  }
+
   async hash(): Promise<HashResponse> {
     const { clock, current, requests, metrics } = this.#d;
     const began = clock.now();

@@ -116,3 +116,15 @@ test("a caller with this cluster ID has another history, and a hidden address is
   const { summary } = judge([rejecting({ clusterId: "c1" })]).findings[0]!;
   assert.match(summary, /a caller has this cluster ID, but another history\. Only root sees the addresses/);
 });
+
+test("a member that has seen a wrong sum is not healthy, and gives up the leadership before it is stopped", () => {
+  const seen = (hasWrongSum: boolean): MemberChange => ({
+    host: { peerUrls: ["https://m1:2380"], space: [], rejectedPeers: [], hasWrongSum },
+  });
+  const firstLines = ({ findings }: JudgedCluster) =>
+    findings[0]!.steps.map(({ commands, template }) => commands[0] ?? template!.at(-1));
+  assert.deepEqual(found(judge([seen(false)])), []);
+  assert.deepEqual(found(judge([seen(true)])), ["critical lost-write a1"]);
+  assert.deepEqual(firstLines(judge([seen(true)])), ["walnut doctor DATA_DIR"]);
+  assert.match(firstLines(judge([seen(true), {}, {}])).join("\n"), /move-leader a2.*\nwalnut doctor DATA_DIR$/);
+});

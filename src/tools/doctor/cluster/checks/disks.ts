@@ -5,6 +5,7 @@ import { type Histogram, isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 import { lacksSpace } from "./disk-space.js";
 import { recentStalls, totalMs } from "./incidents.js";
+import { findLostWrites } from "./lost-write.js";
 
 /** Bounds of etcd's buckets. A sync that takes longer delays the heartbeats, which are 100 ms apart. */
 const LOG_SYNC_MS_MAX = 128;
@@ -13,11 +14,11 @@ const SLOW_SHARE_MAX = 0.01;
 /** A few slow writes, as at a start, say nothing about a disk. */
 const SLOW_COUNT_MIN = 10;
 
-/** Disks that hang now, or that are often slow. */
+/** Disks that have lost a write, that hang now, or that are often slow. */
 export function checkDisks(cluster: ClusterView): Outcome {
   return {
     seen: seenOf(cluster.answering.flatMap(({ state: { disk } }) => (isKnown(disk) ? [disk.logSyncs] : []))),
-    findings: cluster.answering.flatMap((member) => problemOf(cluster, member) ?? []),
+    findings: [...findLostWrites(cluster), ...cluster.answering.flatMap((member) => problemOf(cluster, member) ?? [])],
     gaps: cluster.gaps(({ disk }) => disk),
   };
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
+import { changeSum } from "../../../storage/bolt/testing/change-sum.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { checkReceivedDatabase } from "./received-database.js";
 import { DATA_DIR, putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
@@ -38,6 +39,8 @@ test("a complete database is accepted; a truncated, changed or outdated one is r
   assert.match(truncated, /^SNAPSHOT_DAMAGED/);
   const changed = bytes.slice();
   changed[4 * 4096 + 100]! ^= 1;
-  assert.match(await verdictOn(changed, index), /^SNAPSHOT_DAMAGED/);
+  assert.match(await verdictOn(changed, index), /^SNAPSHOT_DAMAGED.*The leader sends another one/);
+  const wrongSum = await verdictOn(changeSum(bytes.slice(), "wrong"), index);
+  assert.match(wrongSum, /^SNAPSHOT_DAMAGED.*walnut move-leader.*walnut doctor/);
   assert.match(await verdictOn(bytes, index + 1), /^SNAPSHOT_DAMAGED: .* up to/);
 });

@@ -12,6 +12,13 @@ import { MemberError } from "../errors.js";
 /** Number of problems listed in an error; there may be thousands. */
 const PROBLEMS_LISTED = 3;
 
+const TRY_AGAIN =
+  "The leader sends another one. If this happens again, check the leader's disk and the network between the members";
+/** A wrong sum never heals, so each further snapshot of that leader has it. */
+const LEADER_LOST_WRITE =
+  "The leader's disk has lost a write, and accepting its snapshots would spread that loss. " +
+  "Run `walnut move-leader` to another member, then stop the old leader, and run `walnut doctor` on its data directory";
+
 /**
  * Checks every page and the consistent index. Pauses between slices, because the rest of the cluster serves clients meanwhile.
  *
@@ -25,10 +32,11 @@ export async function checkReceivedDatabase(platform: Platform, path: string, in
   );
   if (problems.length > 0) {
     const listed = problems.slice(0, PROBLEMS_LISTED).map(({ detail }) => detail);
-    throw damaged(index, `${problems.length} problems, first ${listed.join("; ")}`);
+    const advice = problems.some(({ code }) => code === "BOLT_PAGE_SUM") ? LEADER_LOST_WRITE : TRY_AGAIN;
+    throw damaged(index, `${problems.length} problems, first ${listed.join("; ")}`, advice);
   }
   const { consistentIndex } = await progressOf(platform, path);
-  if (consistentIndex < index) throw damaged(index, `it has entries up to ${consistentIndex}`);
+  if (consistentIndex < index) throw damaged(index, `it has entries up to ${consistentIndex}`, TRY_AGAIN);
 }
 
 async function progressOf(platform: Platform, path: string): Promise<ReturnType<typeof loadProgress>> {
@@ -45,10 +53,9 @@ async function progressOf(platform: Platform, path: string): Promise<ReturnType<
   }
 }
 
-function damaged(index: number, why: string): MemberError {
+function damaged(index: number, why: string, advice: string): MemberError {
   return new MemberError(
     "SNAPSHOT_DAMAGED",
-    `the database received with snapshot ${index} is damaged and was rejected: ${why}. ` +
-      "The leader sends another one. If this happens again, check the leader's disk and the network between the members",
+    `the database received with snapshot ${index} is damaged and was rejected: ${why}. ${advice}`,
   );
 }

@@ -64,6 +64,18 @@ const noCounts = (): Record<Fate, number> => Object.fromEntries(FATES.map((fate)
 
 /** Adds the loss of a last transaction that was passed over. It casts no doubt on the state before it. */
 export function withLastLost(report: SalvageReport): SalvageReport {
+  return withLoss(report, LAST_TRANSACTION);
+}
+
+/** Adds the possible loss by a source whose sum is wrong. Its rows were taken as proof of what a key was, or the log was applied to it. */
+export function withDamagedSource(report: SalvageReport, path: string): SalvageReport {
+  const text =
+    `One of the pages of the source ${path} is not the one that was written (BOLT_PAGE_SUM), so any key, lease, user or role may be ` +
+    "missing or out of date. Prefer another source, or see what a salvage loses without this one.";
+  return withLoss(report, { bucket: BUCKETS.meta, text }, { isUnbounded: true });
+}
+
+function withLoss(report: SalvageReport, table: TableLoss, more: Pick<SalvageLoss, "isUnbounded"> = {}): SalvageReport {
   const loss = report.loss ?? {
     revisions: [],
     counts: noCounts(),
@@ -72,7 +84,7 @@ export function withLastLost(report: SalvageReport): SalvageReport {
     opensAccess: false,
     compactedAt: null,
   };
-  return { ...report, loss: { ...loss, tables: [...loss.tables, LAST_TRANSACTION] } };
+  return { ...report, loss: { ...loss, ...more, tables: [...loss.tables, table] } };
 }
 
 export async function makePlan(input: PlanInput): Promise<Plan> {

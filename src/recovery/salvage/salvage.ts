@@ -14,7 +14,7 @@ import { goesBack, readIndexMin } from "./log/index-min.js";
 import { logWitness } from "./log/log-witness.js";
 import { isContinued, rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
 import { Pace, type OnSalvageProgress } from "./pace.js";
-import { makePlan, withLastLost, type Plan } from "./plan.js";
+import { makePlan, withDamagedSource, withLastLost, type Plan } from "./plan.js";
 import type { SalvageReport } from "./report.js";
 import { keyLossJson } from "./report-text.js";
 import { findBase, readSource } from "./sources.js";
@@ -81,11 +81,11 @@ export async function withSalvage<Value>(
     const pace = new Pace(d.clock, options.onProgress);
     const found = await surveyFile(d, await open(path), options, pace);
     const sources: State[] = [];
+    const damagedSources: string[] = [];
     for (const source of options.sources ?? []) {
       const file = await open(source);
       const { wrongSum } = await findingsOf(d, source, undefined);
-      // Its rows would be taken as proof of what a key was, and the log would be applied to its consistent index.
-      if (wrongSum !== undefined) throw new SalvageError("SALVAGE_SOURCE", `${wrongSum.detail}. Name another source`);
+      if (wrongSum !== undefined) damagedSources.push(source);
       sources.push(await readSource(file, found.state, cluster, pace));
     }
     const { state, previous } = found;
@@ -109,7 +109,7 @@ export async function withSalvage<Value>(
       if (own.report.loss === null) plan = own;
     }
     const neededBase = plan.report.loss === null ? undefined : base;
-    return await work(new PlannedSalvage(d, plan, { ...found, indexMin }, neededBase, options, pace));
+    return await work(new PlannedSalvage(d, plan, { ...found, indexMin, damagedSources }, neededBase, options, pace));
   } finally {
     for (const file of files) await file.close();
   }
@@ -153,7 +153,7 @@ class PlannedSalvage implements Salvage {
   constructor(
     d: SalvageDependencies,
     plan: Plan,
-    found: Survey & Pick<Salvage, "indexMin">,
+    found: Survey & Pick<Salvage, "indexMin"> & { readonly damagedSources: readonly string[] },
     base: State | undefined,
     { log, upTo = 0 }: SalvageOptions,
     pace: Pace,
@@ -171,7 +171,8 @@ class PlannedSalvage implements Salvage {
     const reach = log === undefined || from < log.history.restoredAt ? 0 : (rangeAround(log, from)?.high ?? 0);
     const index = Math.max(state.index, from, Math.min(wanted, reach));
     const replayed = base && { keyCount: null, found: { inPages: 0, inLog: 0 }, base: base.file.path, loss: null };
-    const report = { ...plan.report, index, ...replayed };
+    let report: SalvageReport = { ...plan.report, index, ...replayed };
+    for (const path of found.damagedSources) report = withDamagedSource(report, path);
     const isReplayShort = (base !== undefined || goesBack(found)) && found.indexMin > log!.history.lastIndex;
     this.report = found.dropsLast || isReplayShort ? withLastLost(report) : report;
   }
@@ -204,6 +205,7 @@ class PlannedSalvage implements Salvage {
       base,
       database,
       to: { index },
+      pageSum: "replace", // the report counts a wrong sum of a source as a possible loss
       committedTo: Infinity, // the history of the log has vouched for these entries
       onProgress: ({ bytesDone, bytesTotal }) => this.#pace.report("replay", bytesDone, bytesTotal),
     });

@@ -13,6 +13,7 @@ import {
   timePassesUntil,
   type RunningMember,
 } from "../../../server/member/testing/fixture.js";
+import { changeSum } from "../../../storage/bolt/testing/change-sum.js";
 import { META_KEYS } from "../../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes } from "../../../storage/mvcc/index.js";
 import { salvageHistory } from "../../../storage/wal/history.js";
@@ -65,6 +66,22 @@ test("requests that changed nothing hide no write that the log has lost, and the
   short.writeAll(DB, disk.readAll(DB));
   assert.deepEqual([await isAheadOfLog(disk), await isAheadOfLog(short)], [false, true]);
   assert.match(salvageLines(await salvageDb(short, { sources: [BACKUP] })).join(), /takes \/backup.db.*may be lost/);
+});
+
+test("a backup with a wrong sum is a base for the log, and counts as a possible loss", async () => {
+  const disk = new SimDisk();
+  await run(disk, putting("old", 30));
+  const backup = disk.readAll(DB).slice();
+  await run(disk, putting("late", 1));
+  zeroPagesWith(disk, IN_ROOT);
+  const intact = disk.copy();
+  intact.writeAll(BACKUP, backup.slice());
+  assert.equal((await salvageDb(intact, { sources: [BACKUP] })).loss, null);
+  disk.writeAll(BACKUP, changeSum(backup, "wrong"));
+  const report = await salvageDb(disk, { sources: [BACKUP] });
+  assert.match(salvageLines(report).join(), /takes \/backup.db.*BOLT_PAGE_SUM/);
+  assert.equal(report.loss?.isUnbounded, true);
+  assert.equal((await serve(disk)).keys.size, 31);
 });
 
 test("the entries after a damaged state record do not count as lost", async () => {

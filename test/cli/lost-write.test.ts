@@ -1,12 +1,14 @@
 /** Every command that reads a `db` says the same about a lost write: the proof by a wrong sum, and the sign of a gap in a file without a sum. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, cpSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { snapshotName } from "../../src/backup/archive/layout.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { KeyValue } from "../../src/base/proto/generated/mvccpb/kv.js";
 import { utf8FromText } from "../../src/base/text.js";
+import { sealPage } from "../../src/storage/bolt/format.js";
 import { openBolt } from "../../src/storage/bolt/index.js";
 import { changeSum } from "../../src/storage/bolt/testing/change-sum.js";
 import { readDatabasePoint } from "../../src/storage/data-directory/index.js";
@@ -59,6 +61,7 @@ async function stoppedMember(t: TestContext) {
       writeFileSync(path, Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]));
       return path;
     },
+    start: () => servers.start(walnut(), config),
     servedKeys: async (dataDir = dir): Promise<number> => {
       const started = await servers.start(walnut(), { ...config, dataDir });
       const keys = [];
@@ -67,6 +70,13 @@ async function stoppedMember(t: TestContext) {
       return keys.length;
     },
   };
+}
+
+function withZeroedLeaf(db: Uint8Array): Buffer {
+  const zeroed = Buffer.from(db);
+  for (let at = zeroed.indexOf("key-3"); at >= 0; at = zeroed.indexOf("key-3"))
+    zeroed.fill(0, at - (at % 4096), at - (at % 4096) + 4096);
+  return zeroed;
 }
 
 test("an intact directory has no sign, and one line on what cannot be seen", async (t) => {
@@ -101,7 +111,6 @@ test("each command reports a wrong sum, and recover replays the log in place of 
   assert.doesNotMatch(await expect(4, /any key, lease/, "db", "salvage", dir, "-o", "s.db"), /Nothing is lost/);
   await expect(0, /is not used/, "recover", dir, "--to", "end", "-o", "replayed.db");
   await expect(0, /No key differs/, "diff", "replayed.db", good);
-  await expect(1, /Name another source/, "db", "salvage", good, "--from", db, "-o", "s.db");
   assert.ok(readFileSync(db).equals(before));
 });
 
@@ -134,10 +143,7 @@ test("the printed command keeps a db that is refused only for its sum, and comes
   await expect(1, /--keep-db needs/, "doctor", dir, "--fix", "--keep-db");
 
   cpSync(dir, path("zeroed"), { recursive: true });
-  const zeroed = Buffer.from(before);
-  for (let at = before.indexOf("key-3"); at >= 0; at = zeroed.indexOf("key-3"))
-    zeroed.fill(0, at - (at % 4096), at - (at % 4096) + 4096);
-  writeFileSync(path("zeroed/member/snap/db"), zeroed);
+  writeFileSync(path("zeroed/member/snap/db"), withZeroedLeaf(before));
   assert.ok((await report(path("zeroed"))).waysOut.every(({ action }) => action !== "keep-db"));
   await expect(3, /changed nothing/, "doctor", path("zeroed"), "--fix", "--accept-loss", "--keep-db");
 
@@ -157,7 +163,11 @@ test("each command reports a gap in a file without a sum, which stops neither a 
   const good = saveSnapshot(path("good.db"));
   const database = await openBolt(nodePlatform(), db);
   const write = database.beginWrite();
-  for (const revision of [11, 12]) write.bucket(utf8FromText("key"))!.delete(revisionBytes(revision, 0));
+  const rows = write.bucket(utf8FromText("key"))!;
+  for (const revision of [11, 12]) rows.delete(revisionBytes(revision, 0));
+  // Without the log, only a row that `etcdctl migrate` cannot write makes the gap a sign.
+  const next = revisionBytes(13, 0);
+  rows.put(next, KeyValue.encode({ ...KeyValue.decode(rows.get(next)!), version: 2 }).finish());
   await write.commit();
   await database.beginWrite().commit(); // or a salvage would find the previous transaction whole
   await database.close();
@@ -166,8 +176,8 @@ test("each command reports a gap in a file without a sum, which stops neither a 
   assert.doesNotMatch(await expect(4, SIGN, "doctor", dir), /Healthy|Nothing is lost/);
   await expect(4, /changed nothing/, "doctor", dir, "--fix", "--accept-loss");
   await expect(1, SIGN, "db", "check", dir);
-  await expect(1, SIGN, "snapshot", "status", db);
-  await expect(1, SIGN, "hashkv", db);
+  await expect(0, SIGN, "snapshot", "status", db);
+  await expect(0, SIGN, "hashkv", db);
   await expect(1, SIGN, "export", dir);
   await expect(1, SIGN, "sizes", dir);
   await expect(1, SIGN, "history", dir, "key-3");
@@ -184,4 +194,41 @@ test("each command reports a gap in a file without a sum, which stops neither a 
   assert.equal(await servedKeys(), PUTS - 2);
   const { verdict, signs } = await report();
   assert.deepEqual([verdict, signs[0]!.revision], ["doubtful", 13], "an adopted sum does not hide the sign");
+});
+
+test("a salvage uses a backup with a wrong sum, and counts that as a possible loss", async (t) => {
+  const { db, path, expect, setSum, saveSnapshot } = await stoppedMember(t);
+  const good = saveSnapshot(path("good.db"));
+  writeFileSync(path("zeroed.db"), withZeroedLeaf(readFileSync(db)));
+  setSum("wrong");
+  const salvage = ["db", "salvage", "zeroed.db", "--from"];
+  const wrong = saveSnapshot(path("wrong.db"));
+  await expect(0, /^Nothing is lost/m, ...salvage, good, "-o", "exact.db");
+  await expect(4, PROOF, ...salvage, wrong, "-o", "s.db");
+  assert.doesNotMatch(await expect(0, PROOF, ...salvage, wrong, "-o", "s.db", "--accept-loss"), /Nothing is lost/);
+  await expect(0, /No key differs/, "diff", "s.db", good);
+});
+
+test("a running member with a wrong sum is defragmented, tells doctor, and keeps the evidence", async (t) => {
+  const { dir, db, run, expect, start } = await stoppedMember(t);
+  const server = await start();
+  const endpoints = `--endpoints=http://${server.address}`;
+  await expect(0, /^Finished/, "defrag", endpoints);
+  assert.doesNotMatch((await run("doctor", endpoints)).text, /lost a write/);
+  // The new file's leaves are not in the member's cache yet. One of them gets other well-formed bytes.
+  const bytes = readFileSync(db);
+  const at = bytes.indexOf("key-3");
+  const id = Math.floor(at / 4096);
+  bytes[at + 20]! ^= 1;
+  const page = bytes.subarray(id * 4096, (id + 1 + bytes.readUInt32LE(id * 4096 + 12)) * 4096);
+  sealPage(page, id);
+  const file = openSync(db, "r+");
+  writeSync(file, page, 0, page.length, id * 4096);
+  closeSync(file);
+
+  await expect(0, /^Finished/, "defrag", endpoints);
+  await server.client.put("after", "v");
+  await expect(4, /has lost a write to db[^]*walnut doctor DATA_DIR/, "doctor", endpoints);
+  await server.stop();
+  await expect(3, /^Does not start: BOLT_PAGE_SUM/m, "doctor", dir);
 });

@@ -13,7 +13,7 @@ export async function dbCheck({ platform }: OwnContext, [path]: [string]): Promi
   const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
-    const findings = describeFindings(file, await readFindings(platform, { path: file }));
+    const findings = describeFindings(file, await readFindings(platform, { path: file, isChecked: true }));
     print(...(findings.length === 0 ? [`${file}: consistent`] : findings));
     return findings.length === 0 ? 0 : EXIT_DAMAGE;
   }

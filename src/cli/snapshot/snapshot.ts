@@ -16,8 +16,8 @@ import { findDatabaseFile, withPlainErrors, whenUnlocked, type TimeoutFlag } fro
 import { emulatedVersion } from "../emulated-version.js";
 import { type RestoreFlags, copyAdvice, copyCluster, flagsToRepeat, restoredCluster } from "./restore-cluster.js";
 import { sourceAt } from "../sources/source.js";
-import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
-import type { Platform } from "../../base/platform/index.js";
+import { describeFindings, readFindings, type Findings } from "../../recovery/restore/findings.js";
+import type { CommandIo } from "../command-line/command-io.js";
 
 /** `snapshot restore` */
 export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, flags) => {
@@ -96,7 +96,7 @@ export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, ar
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.snapshotStatus(await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)));
-  await failOnFindings(platform, file);
+  reportFindings(io, file, await readFindings(platform, { path: file, isChecked: true }));
 };
 
 /** `hashkv` */
@@ -108,13 +108,14 @@ export const hashKv: Run<HashKvFlags> = async ({ io, printer }, args, { rev, tim
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.fileHash(await withPlainErrors(whenUnlocked(() => snapshotHashKv(platform, file, rev), timeout)));
-  await failOnFindings(platform, file);
+  reportFindings(io, file, await readFindings(platform, { path: file }));
 };
 
-/** After the output, which is that of etcdutl. */
-async function failOnFindings(platform: Pick<Platform, "disk" | "clock">, path: string): Promise<void> {
-  const lines = describeFindings(path, await readFindings(platform, { path }));
-  if (lines.length > 0) throw new CommandFailure(ExitCode.error, lines.join("\n"));
+/** After the output, which is that of etcdutl. Scripts rely on its exit code too, so only a proof changes that. */
+function reportFindings({ err }: CommandIo, path: string, findings: Findings): void {
+  const lines = describeFindings(path, findings);
+  if (findings.wrongSum !== undefined) throw new CommandFailure(ExitCode.error, lines.join("\n"));
+  for (const line of lines) err(`walnut: ${line}\n`);
 }
 
 export interface HashKvFlags extends TimeoutFlag {

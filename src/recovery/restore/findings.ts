@@ -10,7 +10,7 @@ import { mebibytes } from "../../base/units.js";
 import { unlessRefused } from "../../server/member/start/unless-refused.js";
 import { openBolt, type BoltDatabase, type BoltError, type ReadTransaction } from "../../storage/bolt/index.js";
 import { dataDirOfDb, layoutOf } from "../../storage/data-directory/index.js";
-import { salvageHistory } from "../../storage/wal/history.js";
+import { reachOfLogAlone, salvageHistory } from "../../storage/wal/history.js";
 import { readGaps } from "./revision-gaps.js";
 import { readV2Index } from "./v2-content.js";
 
@@ -41,6 +41,8 @@ export interface FindingsOptions extends FilePlace {
   readonly copy?: { readonly disk: Disk; readonly path: string };
   /** The transaction to read, if not the newest. */
   readonly txid?: number | undefined;
+  /** Set if a check of the whole file has just passed, which spares a second walk for the sum. */
+  readonly isChecked?: boolean;
 }
 
 interface Dependencies {
@@ -59,7 +61,7 @@ export async function readFindings(d: Dependencies, options: FindingsOptions): P
     const database = await openBolt({ disk, clock: d.clock, log: silentLog }, path, {
       readOnly: true,
       loadFreeList: false,
-      pageSum: "replace",
+      pageSum: options.isChecked === true ? undefined : "replace",
       cacheBytes: CACHE_BYTES,
       txid: options.txid,
     });
@@ -91,26 +93,28 @@ async function findSigns(d: Dependencies, read: ReadTransaction, place: FilePlac
   if (read.state.meta.treeSum?.isAdopted === false) return []; // every page is proven to be the one that was written
   const gaps = await readGaps(d.clock, read);
   if (gaps.length === 0) return [];
-  const v2Index = await maybeV2Index(d, place);
-  const gap = gaps.find(({ revision, migrated }) =>
-    v2Index === undefined ? migrated !== "all rows" : migrated === "no" || revision > v2Index,
-  );
+  const migratedMax = await readMigratedMax(d, place);
+  const gap = gaps.find(({ revision, mayBeMigrated }) => !mayBeMigrated || revision > migratedMax);
   if (gap === undefined) return [];
   const { revision } = gap;
   const text = `lacks changes before revision ${revision} that no compaction has removed, so a disk may have lost a write`;
   return [{ kind: "revision-gap", revision, text }];
 }
 
-/** The highest revision that `etcdctl migrate` can have written. Undefined for a snapshot and after a restore, because `db` has no v2 store. */
-async function maybeV2Index(d: Dependencies, { path, walDir }: FilePlace): Promise<number | undefined> {
+/**
+ * The highest revision that `etcdctl migrate` can have written. Only a log from the cluster's first entry limits it: a restore drops the v2 store,
+ * and a log that begins later does not show whether there was one.
+ */
+async function readMigratedMax(d: Dependencies, { path, walDir }: FilePlace): Promise<number> {
   const dataDir = dataDirOfDb(path);
-  if (dataDir === undefined) return undefined;
+  if (dataDir === undefined) return Infinity;
   const layout = layoutOf(dataDir, walDir);
   try {
     const { history } = await salvageHistory(d, layout.walDir);
-    return history.restoredAt > 0 ? undefined : await readV2Index({ ...d, log: silentLog }, layout);
+    const isWhole = reachOfLogAlone(history) >= history.lastIndex;
+    return isWhole ? await readV2Index({ ...d, log: silentLog }, layout.walDir) : Infinity;
   } catch (error) {
-    if (error instanceof CodedError) return undefined; // without a readable log, `db` is judged like a snapshot
+    if (error instanceof CodedError) return Infinity; // without a readable log, `db` is judged like a snapshot
     throw error;
   }
 }

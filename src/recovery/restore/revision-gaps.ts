@@ -1,4 +1,4 @@
-/** Finds the gaps in the revisions of a database, and whether the rows at each one look like those of `etcdctl migrate`. */
+/** Finds the gaps in the revisions of a database, and whether the row after each one looks like one of `etcdctl migrate`. */
 import { SLICE_MS_MAX } from "../../base/limits.js";
 import type { Clock } from "../../base/platform/index.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
@@ -11,10 +11,10 @@ export interface RevisionGap {
   /** That of the row after the gap. */
   readonly revision: number;
   /**
-   * Which rows `etcdctl migrate` can have written. It gives each key of the v2 store one row, with version 1, without a lease, and with the index of
-   * its last change as the revision. `all rows` means this row and all before it, as after a migration into an empty database.
+   * Whether `etcdctl migrate` can have written that row. It gives each key of the v2 store one row, with version 1, without a lease, and with the index of
+   * its last change as the revision.
    */
-  readonly migrated: "no" | "this row" | "all rows";
+  readonly mayBeMigrated: boolean;
 }
 
 /** The first entries of a v2 store are those of its founder. */
@@ -26,26 +26,15 @@ type Visit = (main: number, sub: number, value: Uint8Array, start: number, end: 
 /** The last gap of each kind. */
 export async function readGaps(clock: Clock, read: ReadTransaction): Promise<RevisionGap[]> {
   const { compactRevision } = databasePoint(read);
-  // Nearly every file has no gap, and its rows up to the compaction need not be read to see that.
-  const recent = new RevisionSequence(compactRevision);
-  await visitRows(clock, read, compactRevision + 1, (main, sub, _, start, end) => {
-    recent.advance(main, sub, end - start);
-  });
-  if (recent.firstGap === undefined) return [];
-
-  const gaps = new Map<RevisionGap["migrated"], number>();
+  const gaps = new Map<boolean, number>();
   const sequence = new RevisionSequence(compactRevision);
   const pair = new StoredPair();
-  let areAllMigrated = true;
-  await visitRows(clock, read, 0, (main, sub, value, start, end) => {
-    pair.read(value, start, end);
-    const isMigrated = main >= MIGRATED_REVISION_MIN && sub === 0 && pair.version === 1 && pair.lease === 0n;
-    areAllMigrated &&= isMigrated;
+  await visitRows(clock, read, compactRevision + 1, (main, sub, value, start, end) => {
     if (sequence.advance(main, sub, end - start)) return;
-    if (areAllMigrated) gaps.set("all rows", main);
-    else gaps.set(isMigrated ? "this row" : "no", main);
+    pair.read(value, start, end);
+    gaps.set(main >= MIGRATED_REVISION_MIN && sub === 0 && pair.version === 1 && pair.lease === 0n, main);
   });
-  return [...gaps].map(([migrated, revision]) => ({ revision, migrated }));
+  return [...gaps].map(([mayBeMigrated, revision]) => ({ revision, mayBeMigrated }));
 }
 
 async function visitRows(clock: Clock, read: ReadTransaction, revision: number, visit: Visit): Promise<void> {

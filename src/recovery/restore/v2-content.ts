@@ -30,9 +30,10 @@ export async function readV2Content(d: Dependencies, dataDir: string, separateWa
   return { paths: pathsIn(data), pathsInSnapshot: pathsIn(snapshot?.data) };
 }
 
-/** No key of the v2 API has ever had a higher index than this, also none that was deleted since. @throws WalError, SnapshotError */
-export async function readV2Index(d: Dependencies, layout: Layout): Promise<number> {
-  const { data } = await readV2Store(d, layout);
+/** No key of the v2 API has ever had a higher index than this, also none that was deleted since. The log must begin with entry 1. @throws WalError */
+export async function readV2Index(d: Dependencies, walDir: string): Promise<number> {
+  // Not from a snapshot, because etcd 3.6 writes a new v2 store into each one.
+  const data = await v2StoreAt(undefined, scanWal(d, walDir, { fromIndex: 0 }), Infinity);
   return data === undefined ? 0 : V2Store.decode(data).index;
 }
 

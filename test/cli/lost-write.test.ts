@@ -140,6 +140,7 @@ test("the printed command keeps a db that is refused only for its sum, and comes
     waysOut.map(({ action }) => action),
     ["fix", "keep-db"],
   );
+  assert.match(JSON.stringify(waysOut[1]), new RegExp(`up to all of them: as it is, db has revision ${PUTS + 1}`));
   await expect(1, /--keep-db needs/, "doctor", dir, "--fix", "--keep-db");
 
   cpSync(dir, path("zeroed"), { recursive: true });
@@ -155,6 +156,7 @@ test("the printed command keeps a db that is refused only for its sum, and comes
       .equals(before.subarray(2 * 4096)),
     "only the meta pages change",
   );
+  assert.ok(readFileSync(`${db}.broken`).equals(before), "the file is kept as it was");
   assert.equal(await servedKeys(), PUTS);
 });
 

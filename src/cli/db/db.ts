@@ -20,8 +20,8 @@ export async function dbCheck({ platform }: OwnContext, [path]: [string]): Promi
   print(...problems.map(({ code, detail }) => `${code}: ${detail}`));
   // Only a packed file has this code without a page. It needs no repair.
   if (problems.some(({ code, page }) => code === "BOLT_INVALID_META" && page === undefined)) return EXIT_DAMAGE;
-  print(`${file}: ${problems.length} problems. Restore it from a snapshot, or remove this member and add it again`);
-  print("To keep what is left of it, use walnut doctor for a data directory, and walnut db salvage for a snapshot.");
+  print(`${file}: ${problems.length} problems. Run walnut doctor for a data directory: its repair may lose nothing.`);
+  print("For a snapshot, use another one, or walnut db salvage to keep what is left of it.");
   return EXIT_DAMAGE;
 }
 

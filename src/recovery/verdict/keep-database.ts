@@ -5,12 +5,19 @@
 import { silentLog, type Platform } from "../../base/platform/index.js";
 import { openBolt } from "../../storage/bolt/index.js";
 import type { DirectoryFacts } from "./read-directory.js";
+import { copyDatabaseAside } from "./repair.js";
 
-/** Rewrites one meta page. Returns what was done, as a sentence. @throws BoltError, DiskError */
+/**
+ * Rewrites one meta page. It keeps a copy first, because the member's next commits overwrite the free pages, which may have the lost keys.
+ *
+ * @returns what was done, in sentences
+ * @throws BoltError, DiskError
+ */
 export async function keepDatabase(
   { disk, clock }: Pick<Platform, "disk" | "clock">,
   { layout }: DirectoryFacts,
-): Promise<string> {
+): Promise<string[]> {
+  const copied = await copyDatabaseAside(disk, layout.dbPath);
   const options = { create: false, pageSum: "replace" } as const;
   const database = await openBolt({ disk, clock, log: silentLog }, layout.dbPath, options);
   try {
@@ -18,5 +25,8 @@ export async function keepDatabase(
   } finally {
     await database.close();
   }
-  return "Gave db the sum of the pages that it has. Any key, lease, user or role in it may be missing or out of date.";
+  return [
+    copied,
+    "Gave db the sum of the pages that it has. Any key, lease, user or role in it may be missing or out of date.",
+  ];
 }

@@ -56,8 +56,7 @@ async function nextStep(
 ): Promise<string[]> {
   const { disk } = platform;
   // A member that starts goes back to its previous transaction, and so recovers what a kept db would lack.
-  if (options.keepsDb === true)
-    return !verdict.starts && facts.startsIfKept ? [await keepDatabase(platform, facts)] : [];
+  if (options.keepsDb === true) return !verdict.starts && facts.startsIfKept ? keepDatabase(platform, facts) : [];
   if ((await completeRepair(disk, facts.layout)) || (await completeSalvage(disk, facts.layout)))
     return ["Completed a repair that had been interrupted."];
   const { recovery, lost, conditions } = verdict;

@@ -94,13 +94,17 @@ function damageWays(
 
 /** For a `db` that is refused only for its sum. */
 function keepWays(facts: DirectoryFacts, { starts, memberCount }: Verdict, backup: KnownBackup | undefined): WayOut[] {
-  if (starts || !facts.startsIfKept) return [];
+  const kept = facts.db.state === "damaged" ? facts.db.ifKept : undefined;
+  if (starts || !facts.startsIfKept || kept === undefined) return [];
   const when =
     memberCount > 1 ? "Only if no other member has a whole db, because this one may then differ from them:" : "Or";
   const way: WayOut = {
     action: "keep-db",
     title: `${when} keep db as it is, and replace only the sum of its pages`,
-    ...losing("keys", "the write that the disk has lost: any key, lease, user or role may be missing or out of date"),
+    ...losing(
+      "keys",
+      `an unknown number of keys, leases, users and roles, up to all of them: as it is, db has revision ${kept.revision}`,
+    ),
     commands: [`${checkCommand(facts)} --fix --accept-loss --keep-db`],
   };
   return [backup === undefined ? way : behindBackup(way, lastKnownIndex(facts), backup.index)];

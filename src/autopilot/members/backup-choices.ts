@@ -115,6 +115,7 @@ export function offerBesideBackup(
     condition: question.continue,
     backup: "continued",
     lostWrites: counts?.backup,
+    needsMajority: facts.members.length > 1,
     unlessOwnerRuns: asksOwner(cause),
     loses:
       counts?.backup === 0

@@ -309,6 +309,13 @@ test("only after a fork does `continue` win against a cluster that runs", () => 
   assert.deepEqual([yields("behind"), yields("replaced"), yields("forked")], [true, true, false]);
 });
 
+test("`continue` promises to serve at once only to a member that needs no other", () => {
+  const namesMajority = (facts: Partial<ReturnFacts>): boolean =>
+    (decide(gone, facts) as Wait).choices!.at(-1)!.effect.includes("once a majority");
+  for (const found of [backup("replaced"), { ...backup("unknown"), awaitedIndex: 20 }])
+    assert.deepEqual([namesMajority(found), namesMajority({ ...alone, mayServeAlone: true, ...found })], [true, false]);
+});
+
 const HERE = { ...END, voters: [["http://m3:2380"]] };
 
 test("the person is asked who made the backup's later writes, and no choice is called free of loss", () => {

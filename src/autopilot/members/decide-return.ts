@@ -282,7 +282,11 @@ function withoutAnswer(facts: ReturnFacts, backup: BackupFacts): Wait | undefine
   const condition = isRead
     ? "If you are sure that the other members do not run"
     : "If the store will not come back in time";
-  const plain = continueChoice({ condition, loses: "any newer writes in the backup" });
+  const plain = continueChoice({
+    condition,
+    loses: "any newer writes in the backup",
+    needsMajority: !facts.isOnlyVoter,
+  });
   const way = wouldForce ? forceChoice(facts.own) : plain;
   const choice = {
     ...way,

@@ -123,16 +123,19 @@ export interface ContinueTerms extends Partial<Omit<Promised, "member">> {
   readonly loses: string;
   /** Sentences on what else it does. */
   readonly more?: string | undefined;
+  /** Whether the member cannot serve alone. */
+  readonly needsMajority?: boolean;
 }
 
 export function continueChoice(terms: ContinueTerms): Proposal {
-  const { condition, loses, more, backup, lostWrites, unlessOwnerRuns = false } = terms;
+  const { condition, loses, more, backup, lostWrites, needsMajority, unlessOwnerRuns = false } = terms;
   const serves = `serves this member's data${backup === "continued" ? ", and continues the backup from that data" : ""}`;
   const unless = "It does nothing if the backup's cluster still runs, and answers through the store";
+  const majority = needsMajority ? "It serves only once a majority of the members runs with it" : undefined;
   return {
     kind: "continue",
     when: `${condition}, keep this member's data`,
-    does: joined([serves, more, unlessOwnerRuns ? unless : undefined]),
+    does: joined([serves, majority, more, unlessOwnerRuns ? unless : undefined]),
     loses,
     promise: { member: "serves", backup, lostWrites, unlessOwnerRuns },
   };

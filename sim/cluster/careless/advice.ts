@@ -6,6 +6,7 @@ import type { Host } from "../autopilot/host.js";
 import type { BackupChecks } from "./backup-checks.js";
 import type { Clients } from "./clients.js";
 import type { Oracle } from "./oracle.js";
+import type { Promises } from "./promises.js";
 import type { Site, Stage } from "./site.js";
 
 /** A person acts on a wait that has lasted this long, and then gives the command this long to work. */
@@ -18,6 +19,15 @@ const ALONE = ["no-quorum", "backup-unread"];
 const OTHER_HISTORY = ["forked", "replaced", "behind-backup", "backup-rejected"];
 
 type Wait = JournalContent["waits"][number];
+
+interface Parts {
+  readonly stage: Stage;
+  readonly site: Site;
+  readonly oracle: Oracle;
+  readonly backup: BackupChecks;
+  readonly clients: Clients;
+  readonly promises: Promises;
+}
 
 export class Advice {
   /** Set by a mistake that may leave a choice to a person. After any other, the cluster must recover without a command. */
@@ -33,10 +43,12 @@ export class Advice {
   readonly #oracle: Oracle;
   readonly #backup: BackupChecks;
   readonly #clients: Clients;
+  readonly #promises: Promises;
   readonly #random: SeededRandom;
   readonly #dueAt = new WeakMap<Wait, number>();
 
-  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks, clients: Clients, random: SeededRandom) {
+  constructor({ stage, site, oracle, backup, clients, promises }: Parts, random: SeededRandom) {
+    this.#promises = promises;
     this.#clients = clients;
     this.#random = random;
     this.#stage = stage;
@@ -64,6 +76,7 @@ export class Advice {
   /** Looks at all members once. */
   async follow(): Promise<void> {
     const { scheduler } = this.#stage.world;
+    this.#promises.look();
     for (const host of this.#site.hosts) {
       for (const wait of host.journal?.content().waits ?? []) {
         // Stop the writes: the write counts in the choices are useful only while they do not change.
@@ -76,7 +89,8 @@ export class Advice {
     }
   }
 
-  async #answer(host: Host, { name, choices = [] }: Wait): Promise<void> {
+  async #answer(host: Host, { name, reason, choices = [] }: Wait): Promise<void> {
+    this.#promises.onDeadEnd(host, name, reason);
     if (name === "repeats") return this.#deleteFoldersAside(host);
     if (name === "force-flag") return this.#removeFlags(host);
     const hasStarted = this.#site.hosts.some(({ member }) => this.#witnesses?.has(member) === false);
@@ -126,6 +140,7 @@ export class Advice {
     const others = this.#site.hosts.filter((other) => other !== host && other.isConnected);
     this.mayHandOver = true;
     this.#site.stop(others);
+    this.#promises.onOverruled(others);
     this.#oracle.onOldSideKept(host);
     for (const other of others) {
       this.#oracle.onSetAsideOrder(other);
@@ -148,6 +163,7 @@ export class Advice {
   /** Sometimes the machine crashes while it carries the order out. */
   async give(host: Host, order: Order): Promise<void> {
     const { disk, dataDir } = host.machine;
+    this.#promises.onGiven(host, order);
     // A crash of the machine also ends the command. The person repeats it if the member still asks.
     await this.#run(order.kind, host, giveOrder(disk, dataDir, order), () => host.machine.disk !== disk);
     if (!this.#random.oneIn(4)) return;

@@ -27,6 +27,7 @@ const DATABASE = "/data/db";
 const PASSES_TO_HEAL = 4;
 
 export class BackupChecks {
+  hasLostObjects = false;
   readonly #stage: Stage;
   readonly #site: Site;
   readonly #random: SeededRandom;
@@ -34,7 +35,6 @@ export class BackupChecks {
   readonly #clock: MachineClock;
   /** Times at which the backup was complete, with the keys that the cluster had. */
   #moments: { readonly time: number; readonly keys: ReadonlySet<string> }[] = [];
-  #hasLostObjects = false;
 
   constructor(stage: Stage, site: Site, random: SeededRandom) {
     this.#stage = stage;
@@ -85,7 +85,7 @@ export class BackupChecks {
   /** Call it when the store has lost objects: the earlier moments may no longer be restorable. */
   onObjectsLost(): void {
     this.#moments = [];
-    this.#hasLostObjects = true;
+    this.hasLostObjects = true;
   }
 
   /** The key in the settings must restore exactly these keys. Call it while nothing is written. */
@@ -98,7 +98,7 @@ export class BackupChecks {
       if (world.scheduler.now > end) world.violated("backup-restores", fault);
       await world.pass(plan.timing.upkeepMs / 2);
     }
-    const logged = this.#hasLostObjects ? keys : writesFromFirstSnapshot(store);
+    const logged = this.hasLostObjects ? keys : writesFromFirstSnapshot(store);
     const skipped = [...keys].filter((key) => !logged.has(key));
     if (skipped.length > 0) world.violated("backup-skips-nothing", `the newest timeline skips ${skipped.join(", ")}`);
     this.#moments.push({ time: Math.floor(this.#clock.wallNow()), keys });

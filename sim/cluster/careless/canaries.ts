@@ -9,12 +9,15 @@ const RETURN = `${MEMBERS}/decide-return`;
 const NOBODY_ASKS: Change = ["backup/service/ownership", "if (isFree(view))", "if (true)"];
 const FORCE_DOES_NOT_ASK: Change = [`${MEMBERS}/returns`, "orders.force !== undefined && !isOnlyVoter", "false"];
 
-/** Makes a canary that runs only on the seeds whose plan has this mistake. */
-function canary(name: string, what: string, mistake: Mistake, ...changes: readonly Change[]): Canary {
+/** Makes a canary that runs only on the seeds whose plan has this mistake, or a comeback. */
+function canary(name: string, what: string, mistake: Mistake | "comeback", ...changes: readonly Change[]): Canary {
   return {
     name: `careless-${name}`,
     what,
-    careless: (seed) => carelessPlanOf(seed).rounds.some((round) => round.mistake === mistake),
+    careless: (seed) => {
+      const { rounds, comeback } = carelessPlanOf(seed);
+      return mistake === "comeback" ? comeback !== undefined : rounds.some((round) => round.mistake === mistake);
+    },
     changes: changes.map(([file, find, replace]) => ({ file: `src/${file}.js`, find, replace })),
   };
 }
@@ -83,6 +86,23 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     ["autopilot/orders/choices", "const ordered = isKnown ?", "const ordered = false ?"],
     [`${MEMBERS}/conflicts`, "lead > 0 ?", "false ?"],
   ),
+  canary(
+    "replaced-takes-backup",
+    "a replaced member is told to continue, and does not ask the backup's owner",
+    "comeback",
+    [`${MEMBERS}/backup-choices`, ' && cause !== "replaced"', ""],
+    [`${MEMBERS}/backup-choices`, '"behind-backup" || cause === "replaced"', '"behind-backup"'],
+  ),
+  canary("restore-is-promised", "set-aside promises a restore at addresses where there is none", "comeback", [
+    `${MEMBERS}/backup-choices`,
+    "isRestorableAt(list.addresses, end.voters)",
+    "true",
+  ]),
+  canary("loss-is-understated", "a choice counts one lost write too few", "comeback", [
+    "autopilot/orders/choices",
+    "function lossText(lostWrites, holder) {",
+    "function lossText(lostWrites, holder) { lostWrites &&= lostWrites - 1;",
+  ]),
   canary("forks-look-alike", "two forced histories do not notice each other", "two-sides-continue", [
     "autopilot/history/other-history",
     "if (other?.clusterId !== own.clusterId)",

@@ -1,4 +1,5 @@
 /** The mistakes. Each begins with a cluster that is whole and backed up, lasts for some seconds, and is then undone as far as that is possible. */
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { Host } from "../autopilot/host.js";
 import { kindOf } from "../backup/steps.js";
 import {
@@ -238,15 +239,19 @@ async function destroyFiles(operator: Operator): Promise<void> {
   const { site, random } = operator;
   const host = random.pick(site.hosts);
   site.stop([host]);
+  overwriteFiles(host, random);
+  operator.oracle.onFilesChanged([host], "none");
+  site.start([host]);
+  await operator.wait(RESTORE_MS, () => host.isServing);
+  operator.advice.isFollowed = site.hosts.length === 1; // such files cannot prove that the backup has all their writes
+}
+
+export function overwriteFiles(host: Host, random: SeededRandom): void {
   const { disk } = host.machine;
   for (const path of disk.sizes().keys()) {
     if (/\.wal$|\/db$/.test(path) && foldersOf(host).some((folder) => path.startsWith(`${folder}/`)))
       disk.writeAll(path, random.bytes(4096));
   }
-  operator.oracle.onFilesChanged([host], "none");
-  site.start([host]);
-  await operator.wait(RESTORE_MS, () => host.isServing);
-  operator.advice.isFollowed = site.hosts.length === 1; // such files cannot prove that the backup has all their writes
 }
 
 // ---- the backup ----------------------------------------------------------------------------------------------------

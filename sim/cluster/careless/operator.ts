@@ -6,6 +6,7 @@ import { Advice } from "./advice.js";
 import { BackupChecks } from "./backup-checks.js";
 import { Clients } from "./clients.js";
 import { Oracle } from "./oracle.js";
+import { Promises } from "./promises.js";
 import { Site, type Stage } from "./site.js";
 import { Troubles } from "./troubles.js";
 
@@ -21,6 +22,7 @@ export class Operator {
   readonly clients: Clients;
   readonly troubles: Troubles;
   readonly backup: BackupChecks;
+  readonly promises: Promises;
   readonly advice: Advice;
   /** Copies of all volumes, one set for each time that the cluster was whole. */
   readonly copies: ReadonlyMap<Host, SimDisk>[] = [];
@@ -33,9 +35,11 @@ export class Operator {
     this.clients = new Clients(stage.world, this.oracle);
     this.troubles = new Troubles(stage, this.site, random.stream("troubles"));
     this.backup = new BackupChecks(stage, this.site, random.stream("backup"));
-    this.advice = new Advice(stage, this.site, this.oracle, this.backup, this.clients, random.stream("advice"));
+    this.promises = new Promises(stage, this.oracle, this.backup);
+    this.advice = new Advice(this, random.stream("advice"));
     this.site.observer = {
       onConnected: (host) => this.oracle.onConnected(host),
+      onAction: (host, action) => this.promises.onAction(host, action),
       onServing: (host) => void this.clients.call(host, false),
       onDiskOperation: (host, operation) => this.oracle.onDiskOperation(host, operation),
     };
@@ -51,6 +55,7 @@ export class Operator {
   mount(hosts: readonly Host[], volumes?: readonly SimDisk[]): SimDisk[] {
     this.stage.note(`${volumes ? "earlier" : "empty"} volumes for ${hosts.map(({ name }) => name).join(", ")}`);
     this.site.stop(hosts);
+    this.promises.onOverruled(hosts);
     const before = hosts.map(({ machine }) => machine.disk);
     for (const [at, { machine }] of hosts.entries()) {
       if (volumes === undefined) machine.wipe();
@@ -94,6 +99,7 @@ export class Operator {
     await this.attend("all is backed up", () => site.isWhole && this.isBackedUp && !site.needsPerson);
     const answers = await world.ends("all members answer", Promise.all(site.hosts.map((host) => clients.call(host))));
     if (answers.includes(false)) world.violated("liveness", "a member of a whole cluster rejects a read");
+    this.promises.end();
     oracle.onSettled();
     await this.backup.checkNewest(oracle.promised);
     this.advice.onSettled();

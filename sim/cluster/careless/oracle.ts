@@ -59,6 +59,11 @@ export class Oracle {
     return new Set([...this.keys, ...[...this.#acknowledged.keys()].filter((key) => !this.#released.has(key))]);
   }
 
+  /** Whether this write was acknowledged, and counts in a choice. */
+  isWeighty(key: string): boolean {
+    return this.#weighty.has(key);
+  }
+
   // ---- what the operator does --------------------------------------------------------------------------------------
 
   /** The cluster is whole, so all that it has is promised again. */

@@ -45,11 +45,27 @@ export interface Round {
   readonly isIdle: boolean;
 }
 
+/** Some runs end with machines that come back on earlier disks (`comeback.ts`). */
+export interface Comeback {
+  /** What production does while they are away. `move`: it keeps its data, and gets new addresses. */
+  readonly meanwhile: "nothing" | "writes" | "move" | "restore" | "restore elsewhere";
+  readonly files: "copies" | "one copy" | "twice the same" | "destroyed" | "restored on one" | "restored on each";
+  /** Whether their disks have writes that the backup never got. */
+  readonly hasOwnWrites: boolean;
+  readonly isAtNewAddresses: boolean;
+  readonly isOwnerRunning: boolean;
+  /** Whether they lose the store just before the first command. */
+  readonly isStoreDown: boolean;
+  /** The position of the choice that the operator follows. */
+  readonly choice: 0 | 1;
+}
+
 export interface CarelessPlan extends Pick<PilotPlan, "members" | "parts" | "options" | "hasSeparateLog"> {
   readonly hasMembersFile: boolean;
   readonly isConditional: boolean;
   readonly timing: BackupTiming;
   readonly rounds: readonly Round[];
+  readonly comeback: Comeback | undefined;
 }
 
 export function carelessPlanOf(seed: number): CarelessPlan {
@@ -87,6 +103,27 @@ export function carelessPlanOf(seed: number): CarelessPlan {
     },
     rounds: random.oneIn(8) ? [...rounds, lastRound(random, members)] : rounds,
     isConditional: rounds.some(({ mistake }) => mistake === "late-uploads") ? random.oneIn(4) : !random.oneIn(6),
+    comeback: maybeComeback(random, members),
+  };
+}
+
+/** Single members get most of them: they cost least, and meet most of the causes. */
+function maybeComeback(random: SeededRandom, members: number): Comeback | undefined {
+  if (!random.oneIn(members === 1 ? 2 : 4)) return undefined;
+  const files = random.pick<Comeback["files"]>(
+    members === 1
+      ? ["copies", "copies", "copies", "copies", "destroyed"]
+      : ["copies", "copies", "one copy", "one copy", "twice the same", "restored on one", "restored on each"],
+  );
+  const goesOn = ["copies", "one copy", "destroyed"].includes(files);
+  return {
+    meanwhile: goesOn ? random.pick(["writes", "writes", "move", "restore", "restore elsewhere"] as const) : "nothing",
+    files,
+    hasOwnWrites: goesOn && random.oneIn(3),
+    isAtNewAddresses: random.oneIn(3),
+    isOwnerRunning: random.oneIn(3),
+    isStoreDown: random.oneIn(6),
+    choice: random.pick([0, 0, 1] as const),
   };
 }
 
@@ -104,9 +141,31 @@ const EXPECTED = [
   "restores to a time",
   "partitions with two leaders",
   "choices that were weighed",
+  "promised losses that were counted",
+];
+
+/** The causes of the waits that offer a choice. */
+const CHOICE_CAUSES = [
+  "backup-unread",
+  "behind-backup",
+  "forked",
+  "no-answer",
+  "no-quorum",
+  "other-name",
+  "replaced",
+  "two-clusters",
+  "would-lose",
 ];
 
 /** What a large campaign should have reached, but has not. */
 export function missedMistakes(seeds: number, counts: Counts): string[] {
-  return seeds < SEEDS_FOR_ALL ? [] : EXPECTED.filter((name) => counts.get(name) === 0);
+  if (seeds < SEEDS_FOR_ALL) return [];
+  const unchecked = CHOICE_CAUSES.flatMap((cause) =>
+    ["the same", "other"].flatMap((addresses) => {
+      const isKept = (kind: string): boolean =>
+        counts.get(`promises kept: ${cause}, ${kind}, at ${addresses} addresses`) > 0;
+      return isKept("continue") || isKept("set-aside") ? [] : `a promise for ${cause}, at ${addresses} addresses`;
+    }),
+  );
+  return [...EXPECTED.filter((name) => counts.get(name) === 0), ...unchecked];
 }

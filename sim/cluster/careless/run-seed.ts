@@ -5,6 +5,7 @@ import type { PilotReport } from "../autopilot/run-seed.js";
 import { Excused, World } from "../backup/world.js";
 import { GIVEN_UP } from "../counts.js";
 import { ViolationError } from "../violation.js";
+import { comeBack } from "./comeback.js";
 import { MAKE_MISTAKE } from "./mistakes.js";
 import { Operator } from "./operator.js";
 import { MustBeReported } from "./oracle.js";
@@ -65,6 +66,7 @@ async function play(operator: Operator): Promise<void> {
     await operator.settle();
   }
   await operator.backup.checkEarlierMoment();
+  if (stage.plan.comeback !== undefined) await comeBack(operator, stage.plan.comeback);
 }
 
 async function isReported({ stage, site, troubles }: Operator): Promise<boolean> {

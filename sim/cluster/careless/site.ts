@@ -41,7 +41,9 @@ export class Site {
   readonly stale = new Map<Host, { readonly store: Store; readonly key: number }>();
   /** The key in the settings. */
   key = 1;
-  observer: Partial<Pick<HostEvents, "onConnected" | "onServing" | "onDiskOperation">> = {};
+  observer: Partial<Pick<HostEvents, "onConnected" | "onServing" | "onDiskOperation">> & {
+    onAction?(host: Host, action: string): void;
+  } = {};
   readonly #stage: Stage;
   readonly #random: SeededRandom;
   readonly #enabled = new Set<Host>();
@@ -154,16 +156,19 @@ export class Site {
       onConnected: (host, member) => this.observer.onConnected?.(host, member),
       onServing: (host, member) => this.observer.onServing?.(host, member),
       onDiskOperation: (host, operation) => this.observer.onDiskOperation?.(host, operation),
-      onLogLine: (_host, message, fields) => this.#onLogLine(message, fields),
+      onLogLine: (host, message, fields) => this.#onLogLine(host, message, fields),
       onExit: (host, error) => this.#onExit(host, error),
       onCrashPoint: (host) => this.crash(host),
     };
   }
 
-  #onLogLine(message: string, fields: LogFields | undefined): void {
+  #onLogLine(host: Host, message: string, fields: LogFields | undefined): void {
     const { counts } = this.#stage.world;
     if (message === "autopilot waits") counts.add(`waits: ${String(fields!["cause"])}`);
-    if (message === "autopilot acts") counts.add(`actions: ${String(fields!["action"])}`);
+    if (message !== "autopilot acts") return;
+    const action = String(fields!["action"]);
+    counts.add(`actions: ${action}`);
+    this.observer.onAction?.(host, action);
   }
 
   /** To stop with a clear error is a safe answer to a mistake. */

@@ -7,7 +7,7 @@ import { decideReturn } from "../../autopilot/members/decide-return.js";
 import { timingOf } from "../../autopilot/settings.js";
 import { addressOf, historyOf, listOf, memberOf } from "../../autopilot/testing/answers.js";
 import { parseJournal } from "../../tools/doctor/cluster/gather/journal.js";
-import { judgeCluster, maybeDecision } from "../../tools/doctor/cluster/index.js";
+import { judgeCluster, maybeDecision, type PilotFacts } from "../../tools/doctor/cluster/index.js";
 import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
 import { decisionText, reportText } from "../doctor/cluster-report.js";
 import { confirmationText } from "./autopilot.js";
@@ -17,8 +17,8 @@ const THREE = [1, 2, 3];
 const urlsOf = (numbers: number[]): string[][] => numbers.map((n) => [...addressOf(n).peerUrls]);
 const END = { clusterId: CLUSTER_ID, index: 20_000, revision: 19_000, at: 1.8e12, voters: urlsOf(THREE) };
 
-function waitOf(relation: BackupFacts["relation"], end: object = {}, listed = THREE): Wait {
-  const counts = { own: 0, backup: 120, backupSpan: [1.7e12, 1.8e12], holder: undefined } as const;
+function waitOf(relation: BackupFacts["relation"], end: object = {}, listed = THREE, writes = 120): Wait {
+  const counts = { own: 0, backup: writes, backupSpan: [1.7e12, 1.8e12], holder: undefined } as const;
   return decideReturn({
     self: { ...addressOf(listed[0]!), process: 101n },
     dataDir: "/var/lib/walnut",
@@ -37,10 +37,13 @@ function waitOf(relation: BackupFacts["relation"], end: object = {}, listed = TH
   }) as Wait;
 }
 
-function reportOn(wait: Wait) {
-  const page = { parts: [], actions: [], waits: [{ ...wait, name: wait.cause, at: "2030-06-01T00:00:00Z" }] };
-  const { waits } = parseJournal(JSON.stringify(page))!;
-  const facts = sampleFacts(["down", "down", "down"], { autopilot: [samplePilot(1, { isServing: false, waits })] });
+/** The members m1, m2 and so on have one of the waits each. */
+function reportOn(all: readonly Wait[], actions: PilotFacts["actions"] = []) {
+  const autopilot = all.map((wait, i) => {
+    const page = { parts: [], actions: [], waits: [{ ...wait, name: wait.cause, at: "2030-06-01T00:00:00Z" }] };
+    return samplePilot(i + 1, { isServing: false, waits: parseJournal(JSON.stringify(page))!.waits, actions });
+  });
+  const facts = sampleFacts(["down", "down", "down"], { autopilot });
   return { facts, report: judgeCluster(facts, { flags: {}, variables: [] }) };
 }
 
@@ -50,12 +53,12 @@ const WAITS: [title: string, wait: Wait][] = [
   ["another history", waitOf("forked")],
   ["a writer at other addresses", waitOf("forked", { voters: urlsOf([7, 8, 9]) })],
   ["a restore at other addresses", waitOf("replaced", { clusterId: "8e9e05c52164694d", voters: urlsOf([7, 8, 9]) })],
-  ["a hand-over to a member's ID", waitOf("replaced", { successor: "1" })],
+  ["a hand-over to a member's ID", waitOf("replaced", { successor: "1" }, THREE, 0)],
 ];
 
 for (const [title, wait] of WAITS) {
   test(`the report on ${title} begins with the cause, ends with a command, and fits 40 lines of 100 columns`, () => {
-    const { report } = reportOn(wait);
+    const { report } = reportOn([wait]);
     const lines = decisionText(maybeDecision(report.findings)!, report, 100);
     const text = lines.join("\n");
     assert.ok(lines.length <= 40 && lines.every((line) => line.length <= 100), text);
@@ -69,7 +72,7 @@ for (const [title, wait] of WAITS) {
 }
 
 test("the full report on a wait still has the other findings, each effect, and what was not checked", () => {
-  const { facts, report } = reportOn(WAITS[0]![1]);
+  const { facts, report } = reportOn([WAITS[0]![1]]);
   const text = reportText(facts, report, { width: Infinity }).join("\n");
   assert.match(text, /Did this cluster make them[^]*never deleted[^]*Critical: No member serves[^]*Not checked:/);
 });
@@ -81,4 +84,14 @@ test("a confirmation has the facts, the question and both choices, and ends with
     text,
     /last entry[^]*120 client writes[^]*autopilot set-aside[^]*autopilot continue[^]*\nThis command acts\.\n$/,
   );
+});
+
+test("one member's choices stand for another's only if they have the same order and the same losses", () => {
+  const wait = WAITS[0]![1];
+  const [first, second] = wait.choices!.map((choice) => ({ ...choice, command: `${choice.command}2` }));
+  const alikeWith = (choices: Wait["choices"]): number | undefined =>
+    maybeDecision(reportOn([wait, { ...wait, reason: "another", choices }]).report.findings)?.alike.length;
+  assert.equal(alikeWith([first!, second!]), 1);
+  assert.equal(alikeWith([second!, first!]), undefined);
+  assert.equal(alikeWith([{ ...first!, loses: "10 client writes that only this member has" }, second!]), undefined);
 });

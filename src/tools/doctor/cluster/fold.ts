@@ -33,11 +33,16 @@ export interface Decision {
   readonly others: readonly Finding[];
 }
 
-/** Undefined unless a person's choice is the first thing to do. */
+/** The commands in their order, without the data directories, and what each loses. */
+const lossesOf = ({ steps }: Finding): string =>
+  steps.flatMap(({ choice }) => (choice ? [...choice.command.split(" ", 3), choice.loses] : [])).join("\n");
+
+/** Undefined unless a person's choice is the first thing to do, and one member's choices stand for those of all that have its wait. */
 export function maybeDecision(findings: readonly Finding[]): Decision | undefined {
   const wait = findings.find(({ brief, steps }) => brief !== undefined && steps.some(({ choice }) => choice));
   if (wait === undefined) return undefined;
   const alike = findings.filter((each) => each !== wait && each.code === wait.code);
+  if (alike.some((each) => lossesOf(each) !== lossesOf(wait))) return undefined;
   const symptoms = findings.filter((each) => explains(wait, each) || isAmong("no-answer|no-election", each.code));
   const others = findings.filter((each) => each !== wait && !alike.includes(each) && !symptoms.includes(each));
   return others.some((each) => findings.indexOf(each) < findings.indexOf(wait))

@@ -41,3 +41,24 @@ test("a waiting member shows the backup's URL and its store's error only to root
     assert.match(page.reason(security, false), /\): s3:\/\/… cannot be read: the member's log has the error$/);
   assert.ok(page.reason({ commonName: "root" }, false).endsWith(detail));
 });
+
+test("the command of a hand-over has a placeholder for the URL that is hidden", async () => {
+  const backupUrl = "s3://secret";
+  const journal = new Journal(nodePlatform({ log: { level: "error" } }));
+  const settings = { checksPeerCertificates: true } as AutopilotSettings;
+  const page = new JournalPage({ name: "m0", settings, clientCertAuth: true, backupUrl }, journal);
+  const cure = `walnut archive hand-over ${backupUrl} --cluster-id 4d`;
+  const brief = { finding: "", sides: [], cure };
+  journal.onWait("members", { kind: "wait", cause: "replaced", reason: `Run \`${cure}\``, needsPerson: true, brief });
+  const shownTo = async (commonName: string): Promise<string[]> => {
+    const request = { method: "GET", security: { commonName } };
+    const answer = await page.endpoints(undefined).get("/walnut/autopilot")!(request as never, false);
+    const [wait] = (JSON.parse(answer.body as string) as { waits: [{ reason: string; brief: typeof brief }] }).waits;
+    return [wait.reason, wait.brief.cure];
+  };
+  assert.deepEqual(await shownTo("root"), [`Run \`${cure}\``, cure]);
+  assert.deepEqual(await shownTo("shop"), [
+    "Run `walnut archive hand-over URL --cluster-id 4d` (URL is the member's --backup-url)",
+    "walnut archive hand-over URL --cluster-id 4d # URL is the member's --backup-url",
+  ]);
+});

@@ -77,10 +77,10 @@ export class JournalPage {
     // The longest goes first, as it may begin with another.
     for (const url of urls.flat().sort((a, b) => b.length - a.length))
       for (const form of [shellWord(url), url]) shown = shown.replaceAll(form, `${url.split(":")[0]}://…`);
-    return shown.replaceAll(
-      /(?<=`walnut snapshot restore )\w+:\/\/…([^`]*`)/g,
-      "URL$1 (URL is the member's --backup-url)",
-    );
+    const note = "URL is the member's --backup-url";
+    return shown
+      .replaceAll(/(?<=`walnut (?:snapshot restore|archive hand-over) )\w+:\/\/…([^`]*`)/g, `URL$1 (${note})`)
+      .replace(/(?<=^walnut archive hand-over )\w+:\/\/…(.*)/, `URL$1 # ${note}`);
   }
 
   #content(isServing: boolean, mayRead: boolean): object {

@@ -132,8 +132,9 @@ export function offerBesideBackup(
   const isFirst = ({ kind }: Proposal): number => Number(kind === first);
   const choices = ranked.filter((each) => each === keep || !backup.lacksKey).sort((a, b) => isFirst(b) - isFirst(a));
   const advice = decided?.sentence ?? maybeRepair(backup) ?? firstCheck(isElsewhere, isRestorable);
+  const handed = (end.successor ?? own.clusterId) === own.clusterId ? "" : `. It was handed over to ${end.successor}`;
   const brief: WaitBrief = {
-    finding: `${finding}. This member does not serve, and changes nothing`,
+    finding: `${finding}${handed}. This member does not serve, and changes nothing`,
     sides: [{ ...ownSide(own), members: list.addresses.flatMap(({ peerUrls }) => peerUrls) }, backupSide(end)],
     question: `${laterWrites(backup)}. ${question.text}`,
     ...(wrongId ?? { advice }),
@@ -166,10 +167,13 @@ function lossWithoutOwnWrites(cause: BackupCause, backupWrites: number | undefin
   return "whatever those writes have changed or deleted, if a clone or a test made them";
 }
 
-/** The cure for a hand-over that has named a member in place of its cluster. */
-function maybeWrongId({ self, own, members }: QuorumFacts, { url, end }: BackupFacts): Partial<WaitBrief> | undefined {
+/** The cure for a hand-over that has named a member in place of its cluster. On an old disk it would drop the backup's later writes. */
+function maybeWrongId(
+  { self, own, members }: QuorumFacts,
+  { url, end, counts }: BackupFacts,
+): Partial<WaitBrief> | undefined {
   const named = members.find(({ id }) => memberIdText(id) === end!.successor);
-  if (named === undefined) return undefined;
+  if (named === undefined || counts?.backup !== 0) return undefined;
   return {
     finding: `the backup at ${url} was handed over to ${end!.successor}, which is the ID of the member ${end!.successor === own.memberId ? self.name : namesOf([named])}, and not that of its cluster`,
     advice: "Repeat the hand-over with the cluster's ID. This member then serves all its data",

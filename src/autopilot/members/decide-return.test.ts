@@ -350,9 +350,19 @@ test("`set-aside` promises a restore exactly where the restore is not barred", (
   ]);
 });
 
-test("after a hand-over to a member's ID, the same command with the cluster's ID is named first", () => {
-  const reasonFor = (successor: string): string =>
-    (decide([], { ...alone, ...backup("replaced", { end: { ...HERE, successor } }) }) as Wait).reason;
-  assert.match(reasonFor("3"), /^[^`]*ID of the member m3[^`]*`walnut archive hand-over s3:\/\/b --cluster-id 4d`/);
-  assert.doesNotMatch(reasonFor("5"), /archive hand-over/);
+test("after a hand-over to a member's ID, the same command with the cluster's ID is named first, if it loses nothing", () => {
+  const reasonFor = (successor: string, writes: number | undefined): string => {
+    const counts = { own: 0, backup: writes, holder: undefined };
+    return (decide([], { ...alone, ...backup("replaced", { end: { ...HERE, successor }, counts }) }) as Wait).reason;
+  };
+  assert.match(reasonFor("3", 0), /^[^`]*ID of the member m3[^`]*`walnut archive hand-over s3:\/\/b --cluster-id 4d`/);
+  for (const reason of [reasonFor("5", 0), reasonFor("3", 9), reasonFor("3", undefined)])
+    assert.doesNotMatch(reason, /archive hand-over|all its data/);
+});
+
+test("a wait names the ID that the backup was handed over to, unless that is this cluster's", () => {
+  const reasonFor = (end: object): string =>
+    (decide([], { ...alone, ...backup("forked", { end: { ...HERE, ...end } }) }) as Wait).reason;
+  assert.match(reasonFor({ successor: "4" }), /another history than this member\. It was handed over to 4\./);
+  for (const end of [{}, { successor: "4d" }]) assert.doesNotMatch(reasonFor(end), /handed over/);
 });

@@ -58,8 +58,8 @@ const WAITS: [title: string, wait: Wait][] = [
 
 for (const [title, wait] of WAITS) {
   test(`the report on ${title} begins with the cause, ends with a command, and fits 40 lines of 100 columns`, () => {
-    const { report } = reportOn([wait]);
-    const lines = decisionText(maybeDecision(report.findings)!, report, 100);
+    const { facts, report } = reportOn([wait]);
+    const lines = decisionText(maybeDecision(report.findings)!, facts, report, 100);
     const text = lines.join("\n");
     assert.ok(lines.length <= 40 && lines.every((line) => line.length <= 100), text);
     assert.match(text, /^Not healthy\. Autopilot on m1 waits for a person: the backup at /);
@@ -94,4 +94,25 @@ test("one member's choices stand for another's only if they have the same order 
   assert.equal(alikeWith([first!, second!]), 1);
   assert.equal(alikeWith([second!, first!]), undefined);
   assert.equal(alikeWith([{ ...first!, loses: "10 client writes that only this member has" }, second!]), undefined);
+});
+
+test("the report on a wait tells why the latest command of the last hour was dropped", () => {
+  const now = Date.parse(reportOn([]).facts.time);
+  const textAfter = (...rows: [name: string, minutesAgo: number][]): string => {
+    const actions = rows.map(([name, minutes]) => {
+      return { name, part: "members", at: new Date(now - minutes * 60_000).toISOString(), reason: `why ${minutes}` };
+    });
+    const { facts, report } = reportOn([WAITS[4]![1]], actions);
+    return decisionText(maybeDecision(report.findings)!, facts, report, 100).join("\n");
+  };
+  const text = textAfter(["drop-order", 3], ["drop-order", 2], ["order", 1]);
+  assert.match(text, /^At [\d:]+ UTC, m1 dropped an operator's command: why 2\.$/m);
+  assert.doesNotMatch(text, /why [13]/);
+  assert.doesNotMatch(textAfter(["drop-order", 61]), /dropped/);
+});
+
+test("where it is enough to stop the member, no command is demanded", () => {
+  const { facts, report } = reportOn([WAITS[4]![1]]);
+  const text = decisionText(maybeDecision(report.findings)!, facts, report, Infinity).join("\n");
+  assert.match(text, /it is enough to stop this member[^]*\nTo choose, run one command on m1's machine\./);
 });

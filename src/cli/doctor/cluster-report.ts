@@ -105,6 +105,7 @@ const EFFECTS: Readonly<Record<string, string>> = {
 /** For a member that waits for a choice: the cause, one line for what follows from it, the facts, and last the choices. */
 export function decisionText(
   { wait, alike, symptoms, others }: Decision,
+  facts: ClusterFacts,
   report: JudgedCluster,
   width: number,
 ): string[] {
@@ -121,6 +122,11 @@ export function decisionText(
       ? []
       : [`The same wait is on ${waiting.join(", ") || "other members"}; --all has the commands for each.`]),
     ...others.map(({ severity, summary }) => `Also (${severity}): ${summary}`),
+    // Nothing else tells a person why the wait has outlasted their command.
+    ...recentActions(facts)
+      .filter(({ name }) => name === "drop-order")
+      .slice(-1)
+      .map(({ lead, rest, at }) => `At ${new Date(at).toISOString().slice(11, 19)} UTC, ${lead}${rest}`),
   ];
   return joinParts([sentences.flatMap((text) => paragraph("", text, width)), ...waitParts(wait, width, false)]);
 }
@@ -140,7 +146,7 @@ function waitParts({ brief, steps }: Problem, width: number, isFull: boolean): s
   const parts = listed.flatMap((step) => {
     if (step.choice === undefined) return [stepLines([step], width + 2).map((line) => line.slice(2))];
     const { member, when, loses, command, effect } = step.choice;
-    const where = `Run one command, on the machine of ${member}. It asks first. In Kubernetes, use \`kubectl exec -it\`.`;
+    const where = `To choose, run one command on ${member}'s machine. It asks first. In Kubernetes, use \`kubectl exec -it\`.`;
     const lines = [
       ...choiceLines(when, loses, command, width),
       ...(isFull ? paragraph("  ", `It ${effect}.`, width) : []),
@@ -162,21 +168,29 @@ function briefFinding(finding: Problem, width: number): string[] {
   return [...findingLines({ ...finding, steps: [next!] }, width), `  --all shows ${more}.`];
 }
 
-/** The last action of the last hour, and one wait for each cause. */
-function pilotSentences({ autopilot, time }: ClusterFacts): string[] {
-  const actions = autopilot
+/** The actions of the last hour, the newest last. */
+function recentActions({ autopilot, time }: ClusterFacts): { name: string; lead: string; rest: string; at: number }[] {
+  return autopilot
     .flatMap((pilot) =>
-      pilot.actions.map((row) => ({ ...actionSentence(pilotName(pilot), row), at: Date.parse(row.at) })),
+      pilot.actions.map((row) => ({
+        ...actionSentence(pilotName(pilot), row),
+        name: row.name,
+        at: Date.parse(row.at),
+      })),
     )
     .filter(({ at }) => at >= Date.parse(time) - REPORTED_MS)
     .sort((a, b) => a.at - b.at);
-  const waits = autopilot.flatMap((pilot) =>
+}
+
+/** The last action of the last hour, and one wait for each cause. */
+function pilotSentences(facts: ClusterFacts): string[] {
+  const waits = facts.autopilot.flatMap((pilot) =>
     pilot.waits
       .filter(({ needsPerson, unreached }) => !needsPerson && !(pilot.isServing && unreached))
       .map((row) => ({ ...waitSentence(pilotName(pilot), row), name: row.name })),
   );
   return [
-    ...actions
+    ...recentActions(facts)
       .slice(-1)
       .map(({ lead, at }) => `Autopilot's last action, at ${new Date(at).toISOString().slice(11, 19)} UTC: ${lead}.`),
     ...groupsOf(waits, ({ name }) => name).map(([first]) => `Autopilot waits: ${first!.lead}${first!.rest}`),

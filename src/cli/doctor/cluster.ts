@@ -38,7 +38,7 @@ export async function doctorOfCluster(flags: ClusterFlags): Promise<number> {
   const decision = flags.all ? undefined : maybeDecision(report.findings);
   const options = textOptions({ ...flags });
   if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-  else if (decision !== undefined) print(...decisionText(decision, report, Math.min(options.width, WAIT_WIDTH)));
+  else if (decision !== undefined) print(...decisionText(decision, facts, report, Math.min(options.width, WAIT_WIDTH)));
   else print(...text(facts, report, options));
   return EXIT_CODES[report.verdict];
 }

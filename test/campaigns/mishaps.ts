@@ -2,6 +2,7 @@
  * Lets mishaps happen to data directories of etcd and Walnut, and compares what a start then does with what was recorded.
  *
  *     npm run campaign -- mishaps [--mishaps 1000] [--seed S] [--only N] [--origins REGEXP] [--damage any|single|older-bytes] [--folder DIR]
+ *          [--workers 3]
  *
  * `--only N` repeats one case, `--only N,M` several. `--origins` runs only the cases whose directory has such a name, as in `restored|forced`.
  * `--damage single` gives each directory one mishap, and `--damage older-bytes` a page that has kept its older bytes.
@@ -26,6 +27,7 @@ const { values } = parseArgs({
     origins: { type: "string", default: "" },
     damage: { type: "string", default: "any" },
     folder: { type: "string" },
+    workers: { type: "string", default: "3" },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -52,7 +54,7 @@ try {
     keepsFailures: true,
     ways: "all",
     mishaps,
-    workers: 3,
+    workers: Number(values.workers),
     onPhase: progress,
     onReport: (report) => {
       const { number, what, faults } = report;

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { computeMemberId, memberIdText } from "../../../src/storage/membership/index.js";
 import { peerUrl } from "../../support/servers.js";
-import { memberAt } from "./damage/scene.js";
+import { hasSum } from "./damage/pages.js";
+import { databaseAt, memberAt } from "./damage/scene.js";
 import { strike, type Happened, type MishapChoice } from "./damage/strike.js";
 import { copyTree, deleteOldSegments } from "./files.js";
 import {
@@ -55,6 +56,8 @@ export interface Case extends Subject {
   readonly circumstances: readonly string[];
   /** None for a healthy directory. */
   readonly happened: readonly Happened[];
+  /** Whether `db` had a sum of its pages before the mishaps. */
+  readonly hadSum: boolean;
   /** Whether `db` may have wrong values that nobody can notice, without checksums and other members. */
   readonly isUnchecked: boolean;
   /** Whether the directory belongs to an ordinary user, who starts the member. */
@@ -144,6 +147,7 @@ export async function makeCase(
     return path;
   });
   if (isCompared) layout.push("with the other directories");
+  const hadSum = hasSum(databaseAt(dataDir));
   const happened = random.oneIn(HEALTHY_ONE_IN) ? [] : await strike(scene, isCompared, mishaps);
   const namesBackup = backup !== undefined && random.oneIn(2);
   if (namesBackup) layout.push("--from");
@@ -164,6 +168,7 @@ export async function makeCase(
     namesBackup,
     circumstances: layout,
     happened,
+    hadSum,
     isUnchecked: !isCompared && happened.some(({ description }) => isUnnoticeable(origin, description)),
     isOwned: isOfService || isDiagnosedByOwner,
     isDiagnosedByOwner,

@@ -18,6 +18,7 @@ export interface DoctorReport {
   readonly verdict: string;
   readonly lost: { readonly entries: Range | null; readonly reason: string } | null;
   readonly notChecked: readonly { readonly check: string }[];
+  readonly signs: readonly { readonly text: string }[];
   readonly salvage: {
     readonly index: number;
     readonly damage: readonly { readonly page: number }[];

@@ -8,7 +8,7 @@ import { type Happened, isDivergence } from "./damage/strike.js";
 import { diagnose, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";
 import { evidenceIn, type Evidence } from "./evidence.js";
 import { copyTree, listing } from "./files.js";
-import { errorsAboutOthers, errorsOfLoss, errorsOfVerdict, faultsOf, revisionsAt } from "./judge.js";
+import { errorsAboutOthers, errorsOfHeadline, errorsOfLoss, errorsOfVerdict, faultsOf, revisionsAt } from "./judge.js";
 import { describeLoss, isLess, lossOf, withoutRevived, type Loss } from "./loss.js";
 import { otherWays } from "./other-ways.js";
 import { errorsOfSalvage } from "./salvage.js";
@@ -61,7 +61,7 @@ export class Examination {
       return { verdict: "doctor fails", result: `start ${describe(outcome)}` };
     }
     const { report, ofOthers } = diagnosis;
-    this.faults.push(...errorsAboutOthers(ofOthers));
+    this.faults.push(...errorsAboutOthers(ofOthers), ...errorsOfHeadline(this.#subject, report));
     const isAdmitted = admitsBlindness(this.#subject, report);
     if (isAdmitted || awaitsComparison(this.#subject, report)) this.#subject = { ...this.#subject, isUnchecked: true };
     // If the member's own files prove a divergence, it is damage like any other: the start refuses.
@@ -181,6 +181,11 @@ export class Examination {
     }
     if (commands.some((command) => command.includes(" --fix"))) await this.#checkRepaired(who);
     const outcome = await this.#start({ joins: this.hasReplacedMember });
+    if (way.action === "keep-db") {
+      // It says that any key may be wrong, and promises only a member that starts.
+      if (outcome.kind !== "serves") this.faults.push(`after ${who} the start fails: ${describe(outcome)}`);
+      return this.#lossOf(outcome);
+    }
     const listed = way.title.startsWith("Salvage") ? (report.salvage?.loss ?? null) : null;
     if (listed !== null && outcome.kind === "serves") {
       const { history } = subject.origin;
@@ -294,12 +299,13 @@ function awaitsComparison({ origin, happened }: Case, { db, directory, together 
   return db.state === "damaged" && isOmitted && happened.some(({ description }) => isUnnoticeable(origin, description));
 }
 
-/** Whether a page has kept older bytes, and doctor says that it could not make the one check that would have found them. */
-function admitsBlindness({ happened }: Case, { notChecked }: DoctorReport): boolean {
+/** Whether a page has kept older bytes in a file without a sum, where nothing can prove that, and doctor says so. */
+function admitsBlindness({ happened, hadSum }: Case, { notChecked, signs }: DoctorReport): boolean {
+  if (hadSum) return false;
   const has = (kind: string): boolean => happened.some((each) => each.kind.startsWith(kind));
   const lacks = (check: string): boolean => notChecked.some((each) => each.check === check);
   return (
-    (has("older bytes") && (lacks("db-against-log") || lacks("revisions"))) ||
+    (has("older bytes") && (lacks("older-pages") || signs.length > 0)) ||
     (has("older bytes: overflow") && lacks("values"))
   );
 }

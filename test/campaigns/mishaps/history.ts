@@ -41,6 +41,13 @@ export interface History {
   readonly index: number;
 }
 
+/**
+ * The kinds of writes. The log tells the effect of a plain put, but not that of a transaction with a condition or of a revoked lease, and equal puts
+ * look alike in `db`. What is said of a damaged directory must hold for each kind.
+ */
+export const WORKLOADS = ["plain puts", "Kubernetes' transactions", "leases", "equal puts"] as const;
+export type Workload = (typeof WORKLOADS)[number];
+
 /** What a client sees of a store. */
 export interface Seen {
   readonly revision: number;
@@ -57,6 +64,10 @@ const LARGE_VALUE_BYTES = 6_000;
 const BALLAST_BYTES = 1_400_000;
 /** No lease expires during a run. */
 const LEASE_SECONDS = 10_000_000;
+/** The number of keys that get the same value again and again, like heartbeats. */
+const REPEATED_KEYS = 3;
+/** The value of `Compare.target` for the revision of the last change. */
+const MOD_REVISION = 2;
 
 /** Reads all keys at the newest revision. */
 export async function look(client: EtcdClient): Promise<Seen> {
@@ -102,22 +113,33 @@ interface Put {
   readonly lease: number | bigint;
 }
 
+const requestOf = ({ key, value, lease }: Put): Message => ({
+  key: Buffer.from(key),
+  value: Buffer.from(value),
+  lease,
+});
+
 /** Writes through one client, one request after the other, and keeps a record. */
 export class Recorder {
   readonly #random: SeededRandom;
   readonly #label: string;
   readonly #keyCount: number;
+  readonly #workload: Workload;
   readonly #revisions: RecordedRevision[] = [];
   readonly #keys = new Map<string, Version>();
   #lease: number | bigint = 0;
+  /** The leases that the workload has granted and not revoked. */
+  readonly #sessions = new Set<number>();
+  #sessionLast = 0;
   #writes = 0;
   #compactRevision = 0;
 
   /** @param label is in every value, so that those of another cluster are never right */
-  constructor(random: SeededRandom, label: string, keyCount: number) {
+  constructor(random: SeededRandom, label: string, keyCount: number, workload: Workload) {
     this.#random = random;
     this.#label = label;
     this.#keyCount = keyCount;
+    this.#workload = workload;
   }
 
   get revision(): number {
@@ -148,22 +170,75 @@ export class Recorder {
     }
   }
 
-  /** Makes this many revisions: puts, deletes and transactions. */
+  /** Makes this many revisions. */
   async write(client: EtcdClient, count: number): Promise<void> {
-    const random = this.#random;
-    const anyPut = (): Put => this.#newPut(random.between(0, this.#keyCount));
-    for (let i = 0; i < count; i++) {
-      const kind = random.weighted([
-        [6, "put"],
-        [this.#keys.size === 0 ? 0 : 2, "delete"],
-        [2, "transaction"],
-      ] as const);
-      if (kind === "delete") await this.#delete(client, random.pick([...this.#keys.keys()]));
-      else {
-        const [first, second] = [anyPut(), anyPut()];
-        await this.#put(client, kind === "put" || first.key === second.key ? [first] : [first, second]);
-      }
+    const step = {
+      "plain puts": () => this.#writePlainly(client),
+      "Kubernetes' transactions": () => this.#writeLikeKubernetes(client),
+      leases: () => this.#writeWithLeases(client),
+      "equal puts": () => this.#repeatPut(client),
+    }[this.#workload];
+    for (const last = this.revision + count; this.revision < last;) await step();
+  }
+
+  /** A put, a delete, or a transaction without a condition. */
+  async #writePlainly(client: EtcdClient): Promise<void> {
+    const kind = this.#random.weighted([
+      [6, "put"],
+      [this.#keys.size === 0 ? 0 : 2, "delete"],
+      [2, "transaction"],
+    ] as const);
+    if (kind === "delete") return this.#delete(client, this.#random.pick([...this.#keys.keys()]));
+    const [first, second] = [this.#anyPut(), this.#anyPut()];
+    return this.#put(client, kind === "put" || first.key === second.key ? [first] : [first, second]);
+  }
+
+  /** Creates, updates or deletes a key if its revision is the expected one. A conflict writes an entry, but no revision. */
+  async #writeLikeKubernetes(client: EtcdClient): Promise<void> {
+    const put = this.#anyPut();
+    const key = Buffer.from(put.key);
+    const current = this.#keys.get(put.key)?.modRevision ?? 0;
+    const isConflict = this.#random.oneIn(6);
+    const isDelete = current > 0 && this.#random.oneIn(4);
+    await client.call("Txn", {
+      compare: [{ key, target: MOD_REVISION, mod_revision: isConflict ? current + 1 : current }],
+      success: [isDelete ? { request_delete_range: { key } } : { request_put: requestOf(put) }],
+      failure: [{ request_range: { key } }],
+    });
+    if (isConflict) return;
+    await (isDelete ? this.#recordDeletes(client, [put.key]) : this.#recordPuts(client, [put]));
+  }
+
+  /** Grants a lease, attaches a key to one, or revokes one. A revoke makes a revision only if the lease has keys. */
+  async #writeWithLeases(client: EtcdClient): Promise<void> {
+    const sessions = [...this.#sessions];
+    const kind = this.#random.weighted([
+      [2, "grant"],
+      [sessions.length === 0 ? 0 : 6, "put"],
+      [sessions.length === 0 ? 0 : 2, "revoke"],
+    ] as const);
+    if (kind === "grant") {
+      this.#sessions.add(++this.#sessionLast);
+      await client.call("LeaseGrant", { ID: this.#sessionLast, TTL: LEASE_SECONDS });
+      return;
     }
+    const lease = this.#random.pick(sessions);
+    if (kind === "put") return this.#put(client, [{ ...this.#anyPut(), lease }]);
+    await client.call("LeaseRevoke", { ID: lease });
+    this.#sessions.delete(lease);
+    const attached = [...this.#keys].filter(([, version]) => version.lease === String(lease)).map(([key]) => key);
+    if (attached.length > 0) await this.#recordDeletes(client, attached.sort());
+  }
+
+  /** Mostly gives one of a few keys the value that it has already. */
+  async #repeatPut(client: EtcdClient): Promise<void> {
+    if (this.#random.oneIn(5)) return this.#writePlainly(client);
+    const key = `key/${this.#random.below(REPEATED_KEYS)}`;
+    return this.#put(client, [{ key, value: `${this.#label} 0:${"v".repeat(VALUE_BYTES_MAX / 2)}`, lease: 0 }]);
+  }
+
+  #anyPut(): Put {
+    return this.#newPut(this.#random.between(0, this.#keyCount));
   }
 
   #newPut(number: number, bytes = this.#random.between(0, VALUE_BYTES_MAX)): Put {
@@ -172,9 +247,13 @@ export class Recorder {
   }
 
   async #put(client: EtcdClient, puts: readonly Put[]): Promise<void> {
-    const requests = puts.map(({ key, value, lease }) => ({ key: Buffer.from(key), value: Buffer.from(value), lease }));
+    const requests = puts.map(requestOf);
     if (requests.length === 1) await client.call("Put", requests[0]!);
     else await client.call("Txn", { success: requests.map((each) => ({ request_put: each })) });
+    await this.#recordPuts(client, puts);
+  }
+
+  async #recordPuts(client: EtcdClient, puts: readonly Put[]): Promise<void> {
     const modRevision = this.revision + 1;
     const changes = puts.map(({ key, value, lease }): [string, Version] => {
       const { createRevision = modRevision, version = 0 } = this.#keys.get(key) ?? {};
@@ -186,8 +265,15 @@ export class Recorder {
 
   async #delete(client: EtcdClient, key: string): Promise<void> {
     await client.call("DeleteRange", { key: Buffer.from(key) });
-    this.#keys.delete(key);
-    await this.#record(client, [[key, null]]);
+    await this.#recordDeletes(client, [key]);
+  }
+
+  async #recordDeletes(client: EtcdClient, keys: readonly string[]): Promise<void> {
+    for (const key of keys) this.#keys.delete(key);
+    await this.#record(
+      client,
+      keys.map((key) => [key, null]),
+    );
   }
 
   async #record(client: EtcdClient, changes: RecordedRevision["changes"]): Promise<void> {

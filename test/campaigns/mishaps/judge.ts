@@ -80,6 +80,17 @@ function isRejectedForOldFiles(
 const changesLeader = ({ waysOut }: Pick<DoctorReport, "waysOut">): boolean =>
   waysOut.some(({ commands }) => commands.some((command) => command.startsWith("walnut move-leader ")));
 
+/** A directory to which nothing has happened is healthy, and one with a sum is not after a page has kept its older bytes. */
+export function errorsOfHeadline({ happened, hadSum }: Case, { verdict }: DoctorReport): string[] {
+  if (happened.length === 0) return verdict === "healthy" ? [] : [`doctor calls the intact directory ${verdict}`];
+  // A second mishap may have replaced the file. An older meta page leaves a whole earlier transaction, as a crash does, and the log has the rest.
+  const { kind } = happened[0]!;
+  const hasLostPage = happened.length === 1 && kind.startsWith("older bytes") && kind !== "older bytes: meta page";
+  return hadSum && hasLostPage && verdict === "healthy"
+    ? ["doctor calls a db with a sum healthy after a lost page"]
+    : [];
+}
+
 /** Whether `doctor`, given all members, leaves the sound ones alone. */
 export function errorsAboutOthers(reports: readonly DoctorReport[]): string[] {
   return reports

@@ -21,7 +21,7 @@ import { run } from "../../support/tools.js";
 import { lastRevisionIn } from "./damage/pages.js";
 import { databaseAt, memberAt } from "./damage/scene.js";
 import { copyTree, deleteOldSegments, segmentsIn, shortenFiles } from "./files.js";
-import { Recorder, writeBallast, type History } from "./history.js";
+import { Recorder, WORKLOADS, writeBallast, type History, type Workload } from "./history.js";
 import { etcdMembers, walnutMembers, type RunningMember, type StartMember, type StorageSettings } from "./members.js";
 
 /** How the directories of a cluster are written. */
@@ -40,6 +40,7 @@ export interface Origin extends Recipe {
   readonly folder: string;
   /** Names and ports. Their `dataDir` is where they were written. */
   readonly seats: readonly MemberConfig[];
+  readonly workload: Workload;
   readonly history: History;
 }
 
@@ -135,7 +136,10 @@ export async function prepareOrigin(folder: string, seed: number, name: string):
 async function writeIfMissing(path: string, recipe: Recipe, seed: number): Promise<void> {
   if (existsSync(join(path, "origin.json"))) return;
   rmSync(path, { recursive: true, force: true });
-  await write(path, recipe, new SeededRandom(seed));
+  // In turns, so that each seed gives each server all workloads, and any four seeds in a row give a recipe each of them.
+  const ofServer = RECIPES.map(([, each]) => each).filter(({ servers }) => servers[1] === recipe.servers[1]);
+  const turn = seed + ofServer.indexOf(recipe);
+  await write(path, recipe, WORKLOADS[turn % WORKLOADS.length]!, new SeededRandom(seed));
 }
 
 /** Reads the record beside the directories. */
@@ -159,12 +163,12 @@ async function newSeats(folder: string, first: number, last: number): Promise<Me
   return seats;
 }
 
-async function write(folder: string, recipe: Recipe, random: SeededRandom): Promise<void> {
+async function write(folder: string, recipe: Recipe, workload: Workload, random: SeededRandom): Promise<void> {
   const seats = await newSeats(folder, 1, recipe.members);
   mkdirSync(join(folder, "written"), { recursive: true });
   const { isAged, servers } = recipe;
   const age = isAged ? "aged" : "young";
-  const recorder = new Recorder(random, recipe.name, KEYS[age]);
+  const recorder = new Recorder(random, recipe.name, KEYS[age], workload);
   const cluster = new OriginalCluster(starterOf(servers[0], isAged), seats);
   const keep = (copy: Copy): void => {
     copyTree(join(folder, "written"), join(folder, copy));
@@ -211,7 +215,7 @@ async function write(folder: string, recipe: Recipe, random: SeededRandom): Prom
     await cluster.stop();
     keep("now");
     rmSync(join(folder, "written"), { recursive: true });
-    writeFileSync(join(folder, "origin.json"), JSON.stringify({ ...recipe, seats, history }));
+    writeFileSync(join(folder, "origin.json"), JSON.stringify({ ...recipe, seats, workload, history }));
   } finally {
     await cluster.stop();
   }

@@ -5,9 +5,14 @@ import type { CaseReport } from "./worker.js";
 const TABLES: Readonly<Record<string, (report: CaseReport) => readonly string[]>> = {
   Age: ({ number }) => [recipeOf(number).isAged ? "aged" : "young"],
   Directories: ({ number }) => [recipeOf(number).name],
+  Workloads: ({ workload }) => (workload === undefined ? [] : [workload]),
   Mishaps: ({ kinds }) => (kinds.length === 0 ? ["none"] : kinds),
   Verdicts: ({ verdict }) => [verdict],
   Results: ({ verdict, result }) => [`${verdict}, ${result}`],
+  "Older bytes": ({ kinds: [kind], hadSum, verdict }) =>
+    kind?.startsWith("older bytes") === true
+      ? [`${hadSum === true ? "with" : "without"} a sum, ${kind}, ${verdict}`]
+      : [],
   "Ways out": ({ ways }) => ways.map((how) => (how === "omitted" ? "printed, but not run" : `${how}, and run`)),
 };
 

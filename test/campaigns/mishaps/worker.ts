@@ -7,6 +7,7 @@ import { makeCase, subjectOf } from "./case.js";
 import type { MishapChoice } from "./damage/strike.js";
 import type { DoctorReport, WayOut } from "./diagnosis.js";
 import { Examination, replacesMember, type ChooseRun } from "./examination.js";
+import type { Workload } from "./history.js";
 import type { Origin } from "./origins.js";
 import { CommandShell } from "./shell.js";
 import { Companions } from "./start.js";
@@ -19,6 +20,9 @@ export interface CaseReport {
   /** The kinds of its mishaps. */
   readonly kinds: readonly string[];
   readonly verdict: string;
+  /** Omitted, like `hadSum`, for a case without a result. */
+  readonly workload?: Workload;
+  readonly hadSum?: boolean;
   /** What the start did, and what the first way out has lost. */
   readonly result: string;
   /** Empty if everything was as it should be. */
@@ -71,11 +75,14 @@ class CaseRunner {
     const { faults, ways } = examination;
     examination.clear(keepsFailures && faults.length > 0);
     if (examination.hasReplacedMember) await this.stop();
-    const { origin, member, circumstances, happened } = subject;
+    const { origin, member, circumstances, happened, hadSum } = subject;
     const others = companions === undefined ? [] : [healthy === undefined ? "after an election" : "same leader"];
-    const where = [`${origin.name} ${origin.seats[member]!.name}`, ...others, ...circumstances].join(", ");
+    const where = [`${origin.name} ${origin.seats[member]!.name}`, origin.workload, ...others, ...circumstances].join(
+      ", ",
+    );
     const what = `${where}: ${happened.map(({ description }) => description).join(", ") || "left as it is"}`;
-    return { number, what, kinds: happened.map(({ kind }) => kind), ...result, faults, ways };
+    const kinds = happened.map(({ kind }) => kind);
+    return { number, what, kinds, workload: origin.workload, hadSum, ...result, faults, ways };
   }
 
   #chooseRun({ verdict }: DoctorReport, way: WayOut): ReturnType<ChooseRun> {

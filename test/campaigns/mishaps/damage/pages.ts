@@ -23,7 +23,7 @@ const BRANCH = 0x01;
 const BUCKET_FLAG = 0x01;
 const MAGIC = 0xed0c_daed;
 /** Offsets in a meta page. */
-const META = { magic: 16, root: 32, freeList: 48, transaction: 64 } as const;
+const META = { magic: 16, root: 32, freeList: 48, transaction: 64, sumSeal: 92 } as const;
 const NO_FREE_LIST = 2n ** 64n - 1n;
 
 /** The meta page with the higher transaction ID; undefined unless the file has both. */
@@ -38,6 +38,12 @@ export function transactionsOf(path: string): { readonly last: Transaction; read
   const file = readFileSync(path);
   const newer = newerMetaPage(file)!;
   return { last: transactionAt(file, newer), before: transactionAt(file, newer === 0 ? 1 : 0) };
+}
+
+/** Whether the last transaction of a sound file has a sum of its pages. etcd writes zeros in its place. */
+export function hasSum(path: string): boolean {
+  const file = readFileSync(path);
+  return file.readBigUInt64LE(newerMetaPage(file)! * PAGE_BYTES + META.sumSeal) !== 0n;
 }
 
 /** The page with the list of buckets of the last transaction. The file may be damaged. */

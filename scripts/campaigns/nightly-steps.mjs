@@ -65,6 +65,7 @@ export const STEPS = [
   campaign("sweep", "--seed SEED", "--seed SEED --only '^numbers in a range '"),
   campaign("handover", "--seed SEED", "--seed SEED --puts 2000 --keys 300 --swaps 2 --snapshot-count 500 --more 300"),
   campaign("kill", "--seed SEED", "--seed SEED --kills 3"),
+  campaign("busy-kills", "--seed SEED", "--seed SEED --kills 1"),
   campaign("archive", "", "--minutes 0.1 --per-second 500 --kills 1 --without-comparison"),
   campaign("hostile-clients", "--seed SEED", "--seed SEED --scale 0.02"),
   campaign("http2-fuzz", "--seed SEED --seconds 600", "--seed SEED --seconds 5"),

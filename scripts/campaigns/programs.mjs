@@ -81,6 +81,10 @@ export const CAMPAIGNS = {
   ),
   handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
   kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),
+  "busy-kills": program(
+    "dist/test/campaigns/busy-kills.js",
+    "kills a member 300 times while it writes, compacts, defragments or receives db, and checks the sum",
+  ),
   archive: program(
     "dist/test/compat/archive.js",
     "runs an archiver beside etcd, and limits its cost to etcd",

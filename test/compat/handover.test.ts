@@ -16,6 +16,7 @@ const small = (): HandoverOptions => ({
   chain: [etcd("3.5.16"), underTest(), etcd("newest"), underTest()],
   swaps: SWAPS,
   stop: "clean",
+  carrier: "directory",
   snapshotCount: 500,
   more: 300,
   seed: chooseSeed(process.env["WALNUT_SEED"]),
@@ -46,3 +47,15 @@ test("no data is lost either if each server is killed while it writes", { skip: 
   const steps = await handover(options, (text) => t.diagnostic(text));
   assert.equal(steps.length, SWAPS + 1);
 });
+
+test(
+  "etcd restores Walnut's backup, and Walnut etcd's snapshot, and neither has a wrong sum",
+  { skip: skipReason() },
+  async (t) => {
+    const chain = [asReference(underTest()), etcd("newest")];
+    const options = { ...small(), puts: 300, swaps: 2, carrier: "backup", chain } as const;
+    t.diagnostic(`seed ${options.seed}`);
+    const steps = await handover(options, (text) => t.diagnostic(text));
+    for (const { server, sum } of steps) assert.equal(sum, server === "walnut" ? "right" : "none", server);
+  },
+);

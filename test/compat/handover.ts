@@ -3,20 +3,27 @@
  *
  *   npm run campaign -- handover [--puts 300000] [--keys 50000] [--key-bytes 200] [--swaps 10]
  *        [--chain 3.5.16,under-test,3.5.30,under-test] [--stop clean|kill|both] [--snapshot-count 20000]
- *        [--more 2000] [--seed S]
+ *        [--more 2000] [--carry directory|snapshot|backup] [--seed S]
  *
  * The first server of the chain fills the directory (puts of 256 bytes, deletes, transactions, a compaction) and is stopped
  * cleanly or killed while it writes. After each swap every key must have the same value, create and mod revision, version and
  * lease, and hashKV must be equal at several revisions; then the new server writes and is stopped in turn. After a kill the
- * expected contents are not known, so etcd opens a copy of the directory and reports them.
+ * expected contents are not known, so etcd opens a copy of the directory and reports them. Each directory that a server leaves must have the right
+ * sum of its pages or none, and `walnut doctor` must see no damage in it.
+ *
+ * With `--carry snapshot` or `backup`, the next server restores that instead of opening the directory, and no server is killed. A path in the
+ * chain is a built checkout of another release.
  */
 import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { asReference, etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { contents, differences, type Contents } from "../support/contents.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { assertIntact, assertNoDamageLogged, type StoredSum } from "../support/intact.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
+import { CARRIERS, CarryOver, type Carrier } from "./carry-over.js";
 import { compact, filesOf, write, type Work } from "./store.js";
 
 export interface HandoverOptions extends Work {
@@ -24,6 +31,7 @@ export interface HandoverOptions extends Work {
   readonly chain: readonly ServerBinary[];
   readonly swaps: number;
   readonly stop: "clean" | "kill" | "both";
+  readonly carrier: Carrier;
   readonly snapshotCount: number;
   /** Puts of each server after the first. */
   readonly more: number;
@@ -39,6 +47,7 @@ export interface HandoverStep {
   readonly segments: number;
   readonly snapshots: number;
   readonly opensInMs: number;
+  readonly sum: StoredSum;
 }
 
 /** Runs all servers in turn. @throws with the differences if a server has other contents than the previous one */
@@ -48,12 +57,21 @@ export async function handover(options: HandoverOptions, report: (text: string) 
     const memberConfig = await testServers.memberConfig();
     const steps: HandoverStep[] = [];
     let expected: Contents | undefined;
+    let carryOver: CarryOver | undefined;
     for (let swap = 0; swap <= options.swaps; swap++) {
       const binary = options.chain[swap % options.chain.length]!;
-      const server = await testServers.start(binary, memberConfig, { snapshotCount: options.snapshotCount });
+      if (carryOver !== undefined) {
+        await carryOver.restore(binary, memberConfig);
+        await assertIntact(memberConfig.dataDir, `swap ${swap}, restored for ${binary.name}`);
+      }
+      const { carrier, snapshotCount } = options;
+      if (carrier !== "directory") carryOver = new CarryOver(carrier, binary, join(testServers.folder, `swap-${swap}`));
+      const server = await testServers.start(binary, memberConfig, { snapshotCount, flags: carryOver?.flags ?? [] });
+      assertNoDamageLogged(server.log, `swap ${swap}`);
       if (expected !== undefined) await mustEqual(server, expected, `swap ${swap}`);
       await fill(server, options, swap === 0 ? options.puts : options.more, random);
-      const kill = options.stop === "kill" || (options.stop === "both" && swap % 2 === 1);
+      await carryOver?.save(server);
+      const kill = carrier === "directory" && (options.stop === "kill" || (options.stop === "both" && swap % 2 === 1));
       expected = kill ? await killWhileWriting(testServers, server, options, random) : await stopCleanly(server);
       steps.push({
         server: binary.name,
@@ -62,6 +80,7 @@ export async function handover(options: HandoverOptions, report: (text: string) 
         revision: expected.revision,
         ...filesOf(server),
         opensInMs: Math.round(server.startedInMs),
+        sum: await assertIntact(memberConfig.dataDir, `swap ${swap}, left by ${binary.name}`),
       });
       report(describeStep(swap, steps.at(-1)!));
     }
@@ -70,10 +89,10 @@ export async function handover(options: HandoverOptions, report: (text: string) 
 }
 
 function describeStep(swap: number, step: HandoverStep): string {
-  const { server, stopped, keys, revision, segments, snapshots, opensInMs } = step;
+  const { server, stopped, keys, revision, segments, snapshots, opensInMs, sum } = step;
   return (
     `${swap === 0 ? "filled by" : `swap ${swap}:`} ${server} (up in ${opensInMs} ms), stopped ${stopped === "kill" ? "by SIGKILL while writing" : "cleanly"}: ` +
-    `${keys} keys, revision ${revision}, ${segments} segments, ${snapshots} snapshots`
+    `${keys} keys, revision ${revision}, ${segments} segments, ${snapshots} snapshots, sum: ${sum}`
   );
 }
 
@@ -146,6 +165,7 @@ async function main(): Promise<void> {
       swaps: { type: "string", default: "10" },
       chain: { type: "string", default: "3.5.16,under-test,3.5.30,under-test" },
       stop: { type: "string", default: "both" },
+      carry: { type: "string", default: "directory" },
       "snapshot-count": { type: "string", default: "20000" },
       more: { type: "string", default: "2000" },
       "in-flight": { type: "string", default: "100" },
@@ -156,6 +176,12 @@ async function main(): Promise<void> {
   const stop = values.stop;
   if (stop !== "clean" && stop !== "kill" && stop !== "both")
     throw new Error(`--stop must be clean, kill or both, found '${stop}'`);
+  const carrier = CARRIERS.find((each) => each === values.carry);
+  if (carrier === undefined) throw new Error(`--carry must be one of ${CARRIERS.join(", ")}, found '${values.carry}'`);
+  // The server that begins a cluster sets its version, and each restore begins one.
+  const chain = values.chain
+    .split(",")
+    .map((name, at) => (at === 0 || carrier !== "directory" ? asReference(serverNamed(name)) : serverNamed(name)));
   console.log(
     `handover of seed ${seed}: ${values.puts} puts of 256 bytes over ${values.keys} keys, chain ${values.chain}`,
   );
@@ -167,7 +193,8 @@ async function main(): Promise<void> {
       keyBytes: Number(values["key-bytes"]),
       valueBytes: 256,
       inFlight: Number(values["in-flight"]),
-      chain: values.chain.split(",").map((name, at) => (at === 0 ? asReference(serverNamed(name)) : serverNamed(name))),
+      chain,
+      carrier,
       swaps: Number(values.swaps),
       stop,
       snapshotCount: Number(values["snapshot-count"]),

@@ -8,9 +8,10 @@
  *
  * Invariants:
  * - A join, the request that may create the key, is never canceled, so that the key can be removed after its response.
- * - A join without a response may be executed at any time. The key is then watched until the session ends.
+ * - A join without a response may be executed at any time. The key is then watched until a later call is granted it.
+ *   A watch without an end would delete the keys of another `Session` with the same lease.
  * - A deletion names the key's create revision, and no join is sent until that key is gone. So a deletion that arrives
- *   late never takes the key from a later call.
+ *   late never takes the key from a later call. On a full database it cannot name one, and no join overtakes it.
  * - Joins and deletions are sent one after another. One that hangs is overtaken, so any response may be outdated.
  */
 import type { Client } from "./client.js";
@@ -18,7 +19,7 @@ import { hadNoEffect, reasonOf, RpcError } from "./errors.js";
 import { nextChange } from "./key-changes.js";
 import { deletionOf, type Joined, joinedOf, joinRequest, leaveRequest, pairAt } from "./queue-requests.js";
 import { insist, repeat } from "./repeat.js";
-import { monotonicNow, within } from "./timers.js";
+import { monotonicNow, untilAny, within } from "./timers.js";
 
 /** How long a request waits for the one before it. */
 const TURN_MS = 1_000;
@@ -50,14 +51,19 @@ export class SessionKey {
   readonly #session: Candidate;
   readonly #key: Uint8Array;
   #state = OUTSIDE;
-  /** The calls that are under way. */
-  readonly #calls = new Set<object>();
+  /** The calls that are under way, each with the number of the last join before it began. */
+  readonly #calls = new Map<object, number>();
   /** Ends with the newest request, and never rejects. */
   #lastTurn: Promise<unknown> = Promise.resolve();
-  /** The joins that are under way, or have failed so that they may still be executed. */
-  #unansweredJoins = 0;
+  /** Ends with the last of the deletions without a condition, and never rejects. */
+  #plainDeletions: Promise<unknown> = Promise.resolve();
+  #joinsSent = 0;
+  /** The numbers of the joins to watch for: they are under way, or have failed so that they may still be executed. */
+  readonly #unansweredJoins = new Set<number>();
+  #joinsUnderWay = 0;
   #removalsUnderWay = 0;
-  #isWatching = false;
+  /** Ends the watch for late keys, if there is one. */
+  #lateWatch: AbortController | undefined;
 
   private constructor(session: Candidate, key: Uint8Array) {
     this.#session = session;
@@ -80,7 +86,7 @@ export class SessionKey {
 
   /** From now on, this call wants the key. */
   addCall(call: object): void {
-    this.#calls.add(call);
+    this.#calls.set(call, this.#joinsSent);
   }
 
   /** This call wants the key no longer. `removeIfUnwanted` must follow. */
@@ -89,9 +95,13 @@ export class SessionKey {
   }
 
   /** A call has seen this key at the head, and becomes its holder. @returns false if the key was replaced since */
-  hold(created: number): boolean {
+  hold(call: object, created: number): boolean {
     if (this.#state.created !== created) return false;
     this.#state = { kind: "held", created };
+    const lastEarlierJoin = this.#calls.get(call)!;
+    for (const join of this.#unansweredJoins) if (join <= lastEarlierJoin) this.#unansweredJoins.delete(join);
+    this.#lateWatch?.abort();
+    this.#lateWatch = undefined;
     return true;
   }
 
@@ -104,6 +114,7 @@ export class SessionKey {
   join(prefix: Uint8Array, value: Uint8Array, signal: AbortSignal): Promise<Joined> {
     return this.#inTurn(async () => {
       await this.#deleteIfLeaving();
+      await this.#plainDeletions;
       signal.throwIfAborted();
       return this.#sendJoin(prefix, value);
     });
@@ -135,25 +146,31 @@ export class SessionKey {
   async #sendJoin(prefix: Uint8Array, value: Uint8Array): Promise<Joined> {
     const { client, leaseId } = this.#session;
     const before = this.#state;
-    this.#unansweredJoins++;
+    const join = ++this.#joinsSent;
+    this.#unansweredJoins.add(join);
+    this.#joinsUnderWay++;
     try {
       const joined = joinedOf(
         await client.txn(joinRequest(prefix, this.#key, value, leaseId), { timeoutMs: Infinity }),
       );
-      this.#unansweredJoins--;
+      const wasWatchedFor = this.#unansweredJoins.delete(join);
       this.#noteKey(joined.created, before);
+      if (!wasWatchedFor && joined.existing === undefined) void this.removeIfUnwanted();
       return joined;
     } catch (error) {
       const mayBeExecuted = error instanceof RpcError && !hadNoEffect(error);
-      if (!mayBeExecuted) this.#unansweredJoins--;
+      if (!mayBeExecuted) this.#unansweredJoins.delete(join);
       throw error;
+    } finally {
+      this.#joinsUnderWay--;
     }
   }
 
-  /** @returns the revision of the read */
-  async #read(): Promise<number> {
+  /** @param signal discards the response @returns the revision of the read */
+  async #read(signal?: AbortSignal): Promise<number> {
     const before = this.#state;
     const { kvs, header } = await this.#session.client.range(pairAt(this.#key));
+    signal?.throwIfAborted();
     if (kvs[0] !== undefined) this.#noteKey(kvs[0].createRevision, before);
     return header!.revision;
   }
@@ -177,7 +194,7 @@ export class SessionKey {
 
   async #attemptRemoval(): Promise<void> {
     if (this.#calls.size === 0) {
-      if (this.#unansweredJoins > 0) void this.#watchForLateKeys();
+      if (this.#unansweredJoins.size > 0) void this.#watchForLateKeys();
       // The key may be from a join without a response, or from an earlier process with this lease.
       if (this.#state.kind === "outside") await this.#read();
     }
@@ -194,32 +211,41 @@ export class SessionKey {
     } catch (error) {
       if (reasonOf(error) !== "DATABASE_FULL") throw error;
       // Older versions of etcd reject each transaction while the database is full.
-      if (this.#state === state) await client.deleteRange(deletionOf(this.#key));
+      if (this.#state === state) await this.#deleteWithoutCondition();
     }
     if (this.#state === state) this.#state = OUTSIDE;
   }
 
+  #deleteWithoutCondition(): Promise<unknown> {
+    const deletion = this.#session.client.deleteRange(deletionOf(this.#key));
+    this.#plainDeletions = Promise.allSettled([this.#plainDeletions, deletion]).then(() => undefined);
+    return deletion;
+  }
+
   /** A member that was cut off may execute a join much later, also after a holder's key was deleted. */
   async #watchForLateKeys(): Promise<void> {
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    const { client, signal } = this.#session;
+    if (this.#lateWatch !== undefined) return;
+    const stop = new AbortController();
+    this.#lateWatch = stop;
     try {
-      for (;;) {
-        const revision = await repeat(() => this.#read(), signal);
-        if (this.#state.kind === "queued") void this.removeIfUnwanted();
-        await nextChange(client, this.#key, revision, signal);
-      }
+      await untilAny([stop.signal, this.#session.signal], async (signal) => {
+        for (;;) {
+          const revision = await repeat(() => this.#read(signal), signal);
+          if (this.#state.kind === "queued") void this.removeIfUnwanted();
+          await nextChange(this.#session.client, this.#key, revision, signal);
+        }
+      });
     } catch {
-      // The session's end is the normal end. No repeat cures any other error: a late key then ends with the lease.
-      this.#isWatching = false;
+      // A signal is the normal end. No repeat cures any other error: a late key then ends with the lease.
+      if (this.#lateWatch === stop) this.#lateWatch = undefined;
     }
   }
 
   /** Drops this object once it knows nothing and does nothing, since a session may use any number of names. */
   #endRemoval(): void {
     this.#removalsUnderWay--;
-    const isBusy = this.#calls.size + this.#removalsUnderWay + this.#unansweredJoins > 0 || this.#isWatching;
+    const tasks = this.#calls.size + this.#removalsUnderWay + this.#joinsUnderWay + this.#unansweredJoins.size;
+    const isBusy = tasks > 0 || this.#lateWatch !== undefined;
     if (!isBusy && this.#state.kind === "outside") keysBySession.get(this.#session)!.delete(this.#key.join());
   }
 }

@@ -177,7 +177,7 @@ export class Place {
     if (!isAtHead && !waits) return false;
     const revision = isAtHead ? joined.revision : await this.#waitForHead(created, signal);
     signal.throwIfAborted();
-    if (!call.sessionKey.hold(created)) throw this.#keyIsGone();
+    if (!call.sessionKey.hold(call, created)) throw this.#keyIsGone();
     this.#granted = created;
     this.#revision = revision;
     return true;

@@ -32,13 +32,22 @@ export class ModelLink {
   readonly underWay = new Set<Message>();
   /** The names of all requests so far. */
   readonly sent: string[] = [];
+  /** By the create revision of each key, how many requests were sent before the join that has created it. */
+  readonly requestsBeforeKey = new Map<number, number>();
   readonly #server: ModelServer;
 
   constructor(server: ModelServer, leaseId: bigint) {
     this.#server = server;
     const client = {
-      txn: (request: TxnRequest, options?: CallOptions) =>
-        this.#call(nameOf(request), () => server.txn(request), options),
+      txn: (request: TxnRequest, options?: CallOptions) => {
+        const [kind, requestsBefore] = [nameOf(request), this.sent.length];
+        const execute = () => {
+          const response = server.txn(request);
+          if (kind === "join" && response.succeeded) this.requestsBeforeKey.set(server.header.revision, requestsBefore);
+          return response;
+        };
+        return this.#call(kind, execute, options);
+      },
       range: (request: RangeRequest, options?: CallOptions) => this.#call("read", () => server.range(request), options),
       deleteRange: ({ key }: DeleteRangeRequest) => this.#call("plain deletion", () => server.delete(key)),
       watch: (request: WatchCreateRequest) => this.#watch(request),

@@ -153,3 +153,58 @@ test("a holder that locks again without waiting for its unlock goes to the end o
   assert.deepEqual(await Promise.all([mutex.unlock(), mutex.tryLock()]), [undefined, false]);
   await waiting;
 });
+
+/** Takes and releases the lock with a call whose first join loses its connection. @returns that join, still on its way */
+async function loseJoin({ link, mutex }: ReturnType<typeof scene>) {
+  link.isStalled = true;
+  const locked = mutex.lock();
+  await untilIdle();
+  const [join] = link.underWay;
+  link.isStalled = false;
+  join!.failCall();
+  await advance(1_000);
+  await locked;
+  await mutex.unlock();
+  await untilIdle();
+  return join!;
+}
+
+test("the key of a lost join is removed, although its call has got the lock with another join", async () => {
+  const parts = scene();
+  parts.link.deliver(await loseJoin(parts));
+  await untilIdle();
+  assert.equal(await parts.rival.tryLock(), true);
+});
+
+test("after a later grant, a lost join costs no requests, and spares another Session of the lease", async () => {
+  const parts = scene();
+  const { server, link, sibling, rival } = parts;
+  await loseJoin(parts);
+  await sibling.lock();
+  link.sent.length = 0;
+  await sibling.unlock();
+  await new Mutex(new ModelLink(server, 1n).session, "lock").lock();
+  await advance(10_000);
+  assert.equal(await rival.tryLock(), false);
+  assert.deepEqual(link.sent, ["deletion"]);
+});
+
+test("no join overtakes the deletion without a condition that a full database needs", async () => {
+  const { server, link, mutex, rival } = scene();
+  await mutex.lock();
+  server.isFull = true;
+  link.isStalled = true;
+  const unlocked = mutex.unlock();
+  await untilIdle();
+  while (link.sent.at(-1) !== "plain deletion") {
+    link.deliver([...link.underWay][0]!);
+    await untilIdle();
+  }
+  server.isFull = false;
+  link.isStalled = false;
+  const locked = mutex.lock();
+  await advance(3_000);
+  link.heal();
+  await Promise.all([unlocked, locked]);
+  assert.equal(await rival.tryLock(), false);
+});

@@ -4,6 +4,7 @@
  * 1. Two sessions never both hold the lock. A session holds it from the return of `lock` until `unlock`, or until an
  *    operator deletes that key.
  * 2. Once nobody wants the key and the network is back, the key is gone, and the lock can be used again.
+ *    `#excuseVeryLateKey` has the one exception.
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
@@ -44,7 +45,10 @@ class Schedule {
   readonly #grants = new Map<Mutex, number>();
   /** The create revisions of the keys that the session was granted, and has not unlocked. */
   readonly #held = new Set<number>();
+  readonly #everGranted = new Set<number>();
   readonly #deletedByOperator = new Set<number>();
+  /** How many requests were sent before the newest call that was granted the lock. */
+  #requestsBeforeGrantedCall = 0;
 
   constructor(random: SeededRandom) {
     this.#random = random;
@@ -89,16 +93,30 @@ class Schedule {
     if (this.#rivalState === "outside") this.#moveRival();
     await untilIdle();
     this.#checkOneHolder();
+    await this.#excuseVeryLateKey();
     this.#checkNoUnwantedKey();
 
     for (const mutex of this.#grants.keys()) this.#unlock(mutex);
     await this.#wait(CALM_MS);
+    await this.#excuseVeryLateKey();
     this.#checkNoUnwantedKey();
     assert.equal(this.#rivalState, "holding", "the rival does not get the lock");
     this.#moveRival();
     this.#lock(this.#mutexes[0]!, true);
     await this.#wait(CALM_MS);
     assert.ok(this.#held.has(this.#keyCreated), "the session does not get the lock again");
+  }
+
+  /**
+   * Once a later call was granted the lock, the client no longer watches for the key of an earlier join. It cannot tell
+   * that key from one of another `Session` with the same lease, and a wait is better than a second holder.
+   */
+  async #excuseVeryLateKey(): Promise<void> {
+    const created = this.#keyCreated;
+    const isVeryLate = (this.#link.requestsBeforeKey.get(created) ?? Infinity) < this.#requestsBeforeGrantedCall;
+    if (!isVeryLate || this.#everGranted.has(created)) return;
+    this.#deleteKey();
+    await untilIdle();
   }
 
   #checkOneHolder(): void {
@@ -119,19 +137,22 @@ class Schedule {
     const options = { signal: stop.signal };
     this.#note(mutex, waits ? "calls lock" : "calls tryLock");
     this.#calls.set(stop, mutex);
+    const requestsBefore = this.#link.sent.length;
     void (waits ? mutex.lock(options).then(() => true) : mutex.tryLock(options))
       .then(
-        (isHeld) => (isHeld ? this.#grant(mutex) : this.#note(mutex, "finds a holder")),
+        (isHeld) => (isHeld ? this.#grant(mutex, requestsBefore) : this.#note(mutex, "finds a holder")),
         (error: Error) => this.#note(mutex, `fails: ${error.message}`),
       )
       .finally(() => this.#calls.delete(stop));
   }
 
-  #grant(mutex: Mutex): void {
+  #grant(mutex: Mutex, requestsBefore: number): void {
+    this.#requestsBeforeGrantedCall = Math.max(this.#requestsBeforeGrantedCall, requestsBefore);
     const created = createdIn(mutex.isHeld);
     this.#note(mutex, `holds key ${created}`);
     this.#grants.set(mutex, created);
     this.#held.add(created);
+    this.#everGranted.add(created);
   }
 
   #abort(call: AbortController | undefined): void {

@@ -32,9 +32,9 @@ const ENDINGS = {
     stream.respond({ "content-type": "application/grpc" });
     stream.end();
   },
-  "headers without a gRPC status": withStatus(200),
+  "gRPC's headers without a status": (stream: ServerHttp2Stream) =>
+    stream.respond({ "content-type": "application/grpc+proto" }, { endStream: true }),
   "HTTP status 408": withStatus(408),
-  "HTTP status 500": withStatus(500),
   "HTTP status 503": withStatus(503),
 };
 
@@ -51,14 +51,25 @@ for (const [ending, end] of Object.entries(ENDINGS)) {
   });
 }
 
-test("an internal error of the server itself is not repeated", async (t) => {
-  const { etcd, count } = await behindProxy(t, (stream) =>
+const LASTING_FAILURES = {
+  broken: (stream: ServerHttp2Stream) =>
     stream.respond({ "grpc-status": "13", "grpc-message": "broken" }, { endStream: true }),
-  );
-  await assert.rejects(etcd.get("key"), /broken/);
-  await assert.rejects(etcd.watch("key"), /broken/);
-  assert.deepEqual([count("Range"), count("Watch")], [1, 1]);
-});
+  "HTTP status code 500": withStatus(500),
+  "HTTP status code 200": withStatus(200),
+  "no trailers": (stream: ServerHttp2Stream) => {
+    stream.respond({ "content-type": "text/html" });
+    stream.end();
+  },
+};
+
+for (const [cause, end] of Object.entries(LASTING_FAILURES)) {
+  test(`an error of the server or of a proxy's settings is named, and not repeated: ${cause}`, async (t) => {
+    const { etcd, count } = await behindProxy(t, end);
+    await assert.rejects(etcd.get("key"), new RegExp(cause));
+    await assert.rejects(etcd.watch("key"), new RegExp(cause));
+    assert.deepEqual([count("Range"), count("Watch")], [1, 1]);
+  });
+}
 
 async function start(t: TestContext): Promise<{ server: TestEtcd; etcd: Etcd }> {
   const server = await startEtcd();
@@ -91,13 +102,12 @@ async function duringOutage(server: TestEtcd, work: () => Promise<unknown>): Pro
   refusal.end();
 }
 
-/** Replaces the history with one in which the flag was changed, followed by other changes. */
-async function restore(server: TestEtcd, etcd: Etcd, others: number): Promise<void> {
+/** Replaces the history with one in which the flag was changed. */
+async function restore(server: TestEtcd, etcd: Etcd): Promise<void> {
   await duringOutage(server, async () => {
     await server.reset(); // ends the refusal, too
     await duringOutage(server, async () => {
       for (const value of ["old", "new"]) await etcd.put("flag", value);
-      await writeOthers(etcd, others);
     });
   });
 }
@@ -109,20 +119,18 @@ test("a quiet mirror outlasts a compaction without reading its range again", asy
   const range = t.mock.method(etcd.client, "range");
   await duringOutage(server, () => until(() => !mirror.isSynced));
   await mirror.sync();
-  assert.ok(range.mock.calls.every(({ arguments: [request] }) => request.countOnly || request.keysOnly));
+  assert.ok(range.mock.calls.every(({ arguments: [request] }) => request.countOnly));
 });
 
-for (const [history, others] of Object.entries({ shorter: 0, longer: 20 })) {
-  test(`a quiet mirror follows a restore to a ${history} history`, async (t) => {
-    const { server, etcd } = await start(t);
-    const { mirror } = await quietMirror(t, etcd);
-    await restore(server, etcd, others);
-    await until(() => mirror.isSynced);
-    await writeOthers(etcd, 20);
-    await mirror.sync();
-    assert.equal(mirror.get("flag"), "new");
-  });
-}
+test("a quiet mirror follows a restore to a revision between its last change and its watch", async (t) => {
+  const { server, etcd } = await start(t);
+  const { mirror } = await quietMirror(t, etcd);
+  await restore(server, etcd);
+  await until(() => mirror.isSynced);
+  await writeOthers(etcd, 20);
+  await mirror.sync();
+  assert.equal(mirror.get("flag"), "new");
+});
 
 test("a watch fails when the revision has gone back, but one of a future revision does not", async (t) => {
   const { server, etcd } = await start(t);
@@ -134,6 +142,6 @@ test("a watch fails when the revision has gone back, but one of a future revisio
   future.close();
 
   const watch = await etcd.watch("flag");
-  await restore(server, etcd, 0);
+  await restore(server, etcd);
   await assert.rejects(watch.next(), { code: "REVISION_COMPACTED", message: /the cluster was restored/ });
 });

@@ -92,10 +92,8 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["No message received", UNKNOWN],
 
   // A proxy that loses its member, or its patience, ends the call without a gRPC status.
-  ["the answer has no trailers", INTERRUPTED],
-  ["Received HTTP status code 200", INTERRUPTED],
+  ["the gRPC response ended without a status", INTERRUPTED],
   ["Received HTTP status code 408", INTERRUPTED],
-  ["Received HTTP status code 500", INTERRUPTED],
 ]);
 
 const BY_START: readonly (readonly [start: string, meaning: Meaning])[] = [

@@ -11,15 +11,16 @@ const OK = Symbol("ok");
  * The error in a call's trailers, or in the headers of an answer without content; undefined if the call succeeded.
  *
  * @param httpStatus from the headers of the answer: used if there is no gRPC status, as in the answers of proxies
+ * @param contentType from the same headers
  */
-export function errorIn(fields: FieldBlock, httpStatus: string): GrpcError | undefined {
+export function errorIn(fields: FieldBlock, httpStatus: string, contentType?: string): GrpcError | undefined {
   if (fields.memo === OK) return undefined;
   const status = fields.get("grpc-status");
   if (status === "0") {
     fields.memo = OK; // the same block is returned for each successful call
     return undefined;
   }
-  if (status === undefined) return httpError(httpStatus);
+  if (status === undefined) return interruptionOf(httpStatus, contentType) ?? httpError(httpStatus);
   const code = /^\d{1,3}$/.test(status) ? Number(status) : GrpcStatus.unknown;
   return new GrpcError(code as GrpcStatus, decodeStatusText(fields.get("grpc-message") ?? ""));
 }
@@ -52,11 +53,16 @@ function httpError(httpStatus: string): GrpcError {
   return new GrpcError(STATUS_OF_HTTP[httpStatus] ?? GrpcStatus.unknown, `Received HTTP status code ${httpStatus}`);
 }
 
+/** A response that has begun as gRPC was cut short, as by a proxy that loses its server. Any other never was gRPC. */
+function interruptionOf(httpStatus: string, contentType: string | undefined): GrpcError | undefined {
+  const isGrpc = httpStatus === "200" && /^application\/grpc($|[+;])/.test(contentType ?? "");
+  return isGrpc ? new GrpcError(GrpcStatus.internal, "the gRPC response ended without a status") : undefined;
+}
+
 /** For an answer that ends with its body, such as the error page of a proxy. */
-export function errorWithoutTrailers(httpStatus: string): GrpcError {
-  return httpStatus === "200"
-    ? new GrpcError(GrpcStatus.internal, "the answer has no trailers")
-    : httpError(httpStatus);
+export function errorWithoutTrailers(httpStatus: string, contentType: string | undefined): GrpcError {
+  if (httpStatus !== "200") return httpError(httpStatus);
+  return interruptionOf(httpStatus, contentType) ?? new GrpcError(GrpcStatus.internal, "the answer has no trailers");
 }
 
 /** @param cause why the connection has ended, if it has */

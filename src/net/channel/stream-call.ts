@@ -53,6 +53,7 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
   #waitsForRoom: (() => void)[] = [];
 
   #httpStatus = "";
+  #contentType: string | undefined;
   #encoding: string | undefined;
   readonly #deframer = new Deframer(MESSAGE_BYTES_MAX, (message, format) => this.#onMessage(message, format));
   #received: Received[] = [];
@@ -127,14 +128,15 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
 
   onAnswer(fields: FieldBlock, ended: boolean): void {
     this.#httpStatus = fields.values[0]!;
-    if (ended) return this.#finish(errorIn(fields, this.#httpStatus));
+    this.#contentType = fields.get("content-type");
+    if (ended) return this.#finish(errorIn(fields, this.#httpStatus, this.#contentType));
     this.#encoding = fields.get("grpc-encoding");
   }
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
     if (this.#httpStatus === "200") this.#deframer.push(bytes, start, end);
     this.#refill();
-    if (ended) this.#finish(errorWithoutTrailers(this.#httpStatus));
+    if (ended) this.#finish(errorWithoutTrailers(this.#httpStatus, this.#contentType));
   }
 
   /** Opens the window wide enough for the whole next message, which saves a round trip for each window. */
@@ -153,7 +155,7 @@ export class StreamCall implements StreamUser, QueuedCall, AsyncIterableIterator
   }
 
   onTrailers(fields: FieldBlock): void {
-    this.#finish(errorIn(fields, this.#httpStatus));
+    this.#finish(errorIn(fields, this.#httpStatus, this.#contentType));
   }
 
   onEarlyEnd(end: EarlyEnd, cause: Error | undefined): void {

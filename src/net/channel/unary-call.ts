@@ -47,6 +47,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
   #connection: Connection | undefined;
   #stream: Http2Stream<StreamUser> | undefined;
   #httpStatus = "";
+  #contentType: string | undefined;
   #encoding: string | undefined;
   #deframer: Deframer | undefined;
   #message: Uint8Array | undefined;
@@ -94,6 +95,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
 
   onAnswer(fields: FieldBlock, ended: boolean): void {
     this.#httpStatus = fields.values[0]!;
+    this.#contentType = fields.get("content-type");
     if (ended) return this.#finish(fields);
     this.#encoding = fields.get("grpc-encoding");
   }
@@ -108,7 +110,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
       this.#deframer.push(bytes, start, end);
     }
     this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
-    if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus));
+    if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));
   }
 
   #onMessage(message: Uint8Array, format: number): void {
@@ -134,7 +136,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
   }
 
   #finish(trailers: FieldBlock): void {
-    const error = errorIn(trailers, this.#httpStatus);
+    const error = errorIn(trailers, this.#httpStatus, this.#contentType);
     if (error !== undefined) return this.#settle(error);
     const message = this.#message;
     if (message === undefined) return this.#settle(new GrpcError(GrpcStatus.unimplemented, "No message received"));

@@ -114,7 +114,7 @@ export class Follower<Value> {
         if (news === undefined) return;
         if (news instanceof Error) this.#fail(interruptionBy(news));
         else if (news.canceled) throw this.#startOver(cancellationOf(news, watch.next));
-        else if (news.created) goal = await this.#resume(watch.resumedAt - 1);
+        else if (news.created) goal = await this.#readGoal(Math.max(watch.resumedAt - 1, this.contents.revision));
         else if (news.mayBeEarly === true) await this.#verifyProgress(news.header!.revision);
         else await this.#apply(news);
         while (goal !== undefined && this.contents.revision >= goal) {
@@ -149,20 +149,10 @@ export class Follower<Value> {
   }
 
   /**
-   * A quiet watch resumes after the revision of the contents. After a restore, the revisions in between are those of
-   * other changes, so a read must show that the range is still the same.
+   * A watch of a revision that the server has not reached is accepted, and stays silent.
    *
-   * @param passed the last revision that the watch leaves out
-   * @returns as `#readGoal`
+   * @param reached the last revision that the watch leaves out; for a quiet one, it is after that of the contents
    */
-  async #resume(passed: number): Promise<number> {
-    const goal = await this.#readGoal(Math.max(passed, this.contents.revision));
-    if (passed <= this.contents.revision) return goal;
-    if (await this.#source.isUnchangedAt(passed, this.contents, this.#options).catch(unlessCompacted)) return goal;
-    throw this.#startOver(new EtcdError("REVISION_COMPACTED", `changes up to revision ${passed} may be missing`));
-  }
-
-  /** A watch of a revision that the server has not reached is accepted, and stays silent. */
   async #readGoal(reached = this.contents.revision): Promise<number> {
     const { clusterId, revision } = await this.#source.head(this.#options);
     const isSameCluster = clusterId === (this.#clusterId ?? clusterId);

@@ -7,8 +7,8 @@
  * - A stream is always read, so that no watch waits for another.
  * - A stream asks for progress at intervals. So a proxy does not take it for dead, and a quiet watch does not have to
  *   resume at an old revision, which may be compacted. `watch-progress.ts` decides which answers to believe.
- * - A stream whose server is silent sends one ping, and then waits. Each request would restart the timeout with which
- *   a proxy ends the streams of a member that hangs.
+ * - A stream whose server is silent sends one ping, and then asks at doubling intervals. Only a request finds a dead
+ *   connection, but each one restarts the timeout with which a proxy ends the streams of a member that hangs.
  */
 import type { StreamCall } from "../net/channel/index.js";
 import { GrpcStatus } from "../net/grpc/status.js";
@@ -86,6 +86,8 @@ export class WatchStream {
   #hasProgressAnswer = false;
   /** Whether the server has sent anything since the stream has last asked by itself. */
   #contact: "heard" | "unheard" | "pinged" = "heard";
+  /** After a ping: the number of intervals between two requests, and how many of them are left. */
+  #silence = { intervals: 0, left: 0 };
   /** The highest store revision that an answer has shown. */
   #newestRevision = 0;
   readonly #routes = new Set<Route>();
@@ -208,7 +210,10 @@ export class WatchStream {
   }
 
   #sendProgressRequest(): void {
-    if (this.#state.kind !== "open" || this.#contact === "pinged") return;
+    if (this.#state.kind === "open" && this.#contact !== "pinged") this.#writeProgressRequest();
+  }
+
+  #writeProgressRequest(): void {
     this.#proof.onRequest();
     this.#send({ $case: "progressRequest", value: {} });
   }
@@ -228,6 +233,15 @@ export class WatchStream {
     this.#planProgress(this.#timing.answerMs, () => this.#checkProgress());
     // `etcd grpc-proxy` does not support the request.
     if (this.#server === "member") this.#sendProgressRequest();
+    if (this.#contact === "pinged" && --this.#silence.left === 0) {
+      this.#writeProgressRequest();
+      this.#keepSilent(2 * this.#silence.intervals);
+    }
+  }
+
+  #keepSilent(intervals: number): void {
+    this.#contact = "pinged";
+    this.#silence = { intervals, left: intervals };
   }
 
   #checkProgress(): void {
@@ -253,7 +267,7 @@ export class WatchStream {
       this.remove(copy);
     }
     // Without a confirmed watch, the request for another one does as well.
-    if (this.#unconfirmed.length > 0) this.#contact = "pinged";
+    if (this.#unconfirmed.length > 0) this.#keepSilent(2);
   }
 
   /** After a ping, sends the requests that were held back. */
@@ -299,7 +313,9 @@ export class WatchStream {
     } else {
       route.state = { kind: "confirmed", id, requestsBefore: state.requestsBefore, confirmedAt: revisionOf(answer) };
       this.#confirmed.set(id, route);
-      if (revisionOf(answer) < route.subscription.storeRevision) this.#owner.onBehind(route);
+      const { next, storeRevision } = route.subscription;
+      // A watch that still waits for a future revision has missed nothing. One of the very next revision continues a read.
+      if (revisionOf(answer) < storeRevision && next <= storeRevision + 1) this.#owner.onBehind(route);
       this.#deliver(route, answer, bytes);
     }
   }

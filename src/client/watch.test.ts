@@ -235,27 +235,51 @@ function silentServer(readRevision?: () => Promise<number>) {
   return { source, streams, asked, send, confirm };
 }
 
-test("a stream whose server is silent sends one ping, and holds its requests back until the answer", async () => {
-  const timing = { intervalMs: 1, answerMs: 1 };
+test("a stream whose server is silent sends one ping, then asks ever more rarely, and holds other requests back", async () => {
   const { source, asked, send, confirm } = silentServer();
+  /** For each interval, how many requests were sent before it. The stream reads `intervalMs` when one begins. */
+  const askedBefore: number[] = [];
+  const timing = {
+    answerMs: 1,
+    get intervalMs(): number {
+      askedBefore.push(asked.length);
+      return 1;
+    },
+  };
   const shared = new SharedWatches(source, false, timing);
   const [first, second] = [0, 1].map(() => new Watch(WatchCreateRequest.create(), shared));
   await Promise.all([first!.read(), confirm(1, 4)]);
   await until(() => asked.filter((each) => each === "createRequest").length === 2, "the ping");
-  asked.length = 0;
+  const ping = asked.lastIndexOf("createRequest");
 
   first!.requestProgress();
   void second!.read();
-  // A stream that is answered shows that many intervals have passed.
-  const clock = silentServer();
-  const ticking = new Watch(WatchCreateRequest.create(), new SharedWatches(clock.source, false, timing));
-  await Promise.all([ticking.read(), clock.confirm(1, 4)]);
-  while (clock.asked.length < 20) await clock.send(4, { watchId: -1 });
-  assert.deepEqual(asked, []);
+  await until(() => asked.length > ping + 3);
+  assert.deepEqual(new Set(asked.slice(ping + 1)), new Set(["progressRequest"]));
+  const pauses = [1, 2, 3].map((nth) => askedBefore.filter((count) => count === ping + nth).length);
+  // The first pause has two intervals, but one of them began just before the ping.
+  assert.deepEqual(pauses, [1, 4, 8]);
 
   await send(4, { created: true, watchId: 2 ** 30 + 1 });
-  assert.deepEqual(asked.slice(0, 3), ["cancelRequest", "progressRequest", "createRequest"]);
-  for (const watch of [first!, second!, ticking]) watch.close();
+  const afterAnswer = asked.slice(asked.indexOf("cancelRequest"));
+  assert.deepEqual(afterAnswer.slice(0, 3), ["cancelRequest", "progressRequest", "createRequest"]);
+  for (const watch of [first!, second!]) watch.close();
+});
+
+test("after a restore, a watch of a future revision waits on, and one that continues a read ends", async () => {
+  const outcomes: boolean[] = [];
+  for (const startRevision of [11, 10]) {
+    const { source, streams, send, confirm } = silentServer(() => Promise.resolve(2));
+    const watch = new Watch(WatchCreateRequest.create({ startRevision }), source);
+    const first = watch.answers().next();
+    await confirm(1, 9);
+    streams[0]!.end();
+    await confirm(2, 2);
+    if (!streams[1]!.destroyed) await send(11, { ...answer(11, [["a", 11]]), watchId: 2 ** 30 });
+    outcomes.push(((await first).value as WatchResponse).canceled);
+    watch.close();
+  }
+  assert.deepEqual(outcomes, [false, true]);
 });
 
 test("a watch that resumes at an older revision ends after a restore, but not at a member that lags", async () => {

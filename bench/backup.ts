@@ -8,7 +8,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
-import { humanBytes } from "../src/base/human-bytes.js";
+import { humanBytes } from "../src/base/display/human-bytes.js";
 import { until } from "../src/base/testing/until.js";
 import { PutRequest } from "../src/client/index.js";
 import { listOf, type Fleet, type Machine } from "../test/cluster/autopilot/fleet.js";

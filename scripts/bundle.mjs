@@ -33,6 +33,8 @@ const EMBEDDING = {
 };
 const nameOf = (id) => moduleName(id, join(root, "dist"));
 
+const BASE_FOLDERS = ["addresses", "binary", "collections", "display", "go", "input", "reports"];
+
 /**
  * Modules that most starts load together are one file each: a few files load faster than the many that the bundler would make for all entries.
  * The log's writer, which brings packages of its own, stays apart. `module-patterns.mjs` explains the patterns; each must match a module.
@@ -46,7 +48,7 @@ const GROUPS = [
   { name: "system", modules: ["libc", "own-files", "runtime"].map((name) => `src/base/platform/node/${name}.js`) },
   {
     name: "common",
-    modules: ["src/base/*", "src/base/platform/**"],
+    modules: ["src/base/*", ...BASE_FOLDERS.map((name) => `src/base/${name}/*`), "src/base/platform/**"],
     except: ["src/base/platform/node/log.js", "src/base/platform/node/index.js"],
   },
   // Loaded by the server and by tokens, which are loaded later.

@@ -70,8 +70,8 @@ const FORBIDDEN = [
 
 /** Names that the changed code may use, and the module below src/ that exports them. */
 const IMPORTS = [
-  ["EMPTY_BYTES", "base/bytes.js"],
-  ["exactBigint", "base/exact-integers.js"],
+  ["EMPTY_BYTES", "base/binary/bytes.js"],
+  ["exactBigint", "base/input/exact-integers.js"],
   ["base64FromBytes", "base/proto/base64.js"],
   ["bytesFromBase64", "base/proto/base64.js"],
   ["BinaryReader", "base/proto/binary.js"],

@@ -4,7 +4,7 @@
  *
  * Requests that the model does not support are rejected, so that no response is checked against another request than the actual one.
  */
-import { latin1FromBytes } from "../../src/base/text.js";
+import { latin1FromBytes } from "../../src/base/binary/text.js";
 import {
   HistoryError,
   type Change,

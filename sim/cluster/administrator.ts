@@ -5,7 +5,7 @@
  * No role gets two permissions that begin with the same key: which of them a change affects would depend on their order, as in etcd.
  */
 import { CodedError } from "../../src/base/errors.js";
-import { bytesFromLatin1 } from "../../src/base/text.js";
+import { bytesFromLatin1 } from "../../src/base/binary/text.js";
 import { Permission_Type as PermissionType } from "../../src/base/proto/generated/authpb/auth.js";
 import type { AuthRequestKind, AuthRequests, CallContext, Member } from "../../src/server/member/index.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";

@@ -6,7 +6,7 @@
  *
  * A segment counts only when its name is durable, too; a file with another name (the next segment) does not.
  */
-import { crc32c, crc32cSpan } from "../../src/base/crc32c.js";
+import { crc32c, crc32cSpan } from "../../src/base/binary/crc32c.js";
 import { parentPath } from "../../src/base/platform/index.js";
 import {
   decodeEntry,

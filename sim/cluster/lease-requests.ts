@@ -1,6 +1,6 @@
 /** Requests of clients about leases, and their responses. */
 import { CodedError } from "../../src/base/errors.js";
-import { latin1FromBytes } from "../../src/base/text.js";
+import { latin1FromBytes } from "../../src/base/binary/text.js";
 import type { CallContext, Member } from "../../src/server/member/index.js";
 import type { LeaseAnswer } from "../check/leases.js";
 

@@ -6,7 +6,7 @@
 import { describeError, InvariantError } from "../../src/base/errors.js";
 import { RangeRequest } from "../../src/base/proto/generated/etcdserverpb/kv.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
-import { bytesFromLatin1 } from "../../src/base/text.js";
+import { bytesFromLatin1 } from "../../src/base/binary/text.js";
 import type { CallContext } from "../../src/server/member/index.js";
 import type { ClientEnvironment } from "./clients.js";
 import { sendLeaseRequest } from "./lease-requests.js";

@@ -1,5 +1,5 @@
 /** Converts log entries to the requests of the simple model. Requests that the model does not support do not change its state. */
-import { latin1FromBytes } from "../../src/base/text.js";
+import { latin1FromBytes } from "../../src/base/binary/text.js";
 import {
   Permission_Type as PermissionType,
   type Permission as WirePermission,

@@ -3,8 +3,8 @@
  * that users and roles can change while a password is checked.
  */
 import { SimpleTokens, type Credentials } from "../../src/server/auth/index.js";
-import { equalBytes } from "../../src/base/bytes.js";
-import { utf8FromText } from "../../src/base/text.js";
+import { equalBytes } from "../../src/base/binary/bytes.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import type { Clock, Random } from "../../src/base/platform/index.js";
 
 /** The user with all permissions, and the users whose permissions the administrator changes. */

@@ -3,7 +3,7 @@
  * members are serving.
  */
 import { openBolt } from "../../src/storage/bolt/index.js";
-import { hexText, utf8FromText } from "../../src/base/text.js";
+import { hexText, utf8FromText } from "../../src/base/binary/text.js";
 import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { SimClock } from "../clock.js";
 import { recordingLog } from "../log.js";

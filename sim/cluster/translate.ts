@@ -1,6 +1,6 @@
 /** Converts requests and responses between the form of a history and the server's messages. Data of the server is copied. */
 import { CodedError } from "../../src/base/errors.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../src/base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../src/base/binary/text.js";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,

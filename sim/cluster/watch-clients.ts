@@ -6,7 +6,7 @@
  * interface `src/server/member/watches/watch-contract.ts`: splitting responses for the network is tested elsewhere.
  */
 import { CodedError } from "../../src/base/errors.js";
-import { latin1FromBytes } from "../../src/base/text.js";
+import { latin1FromBytes } from "../../src/base/binary/text.js";
 import { Event } from "../../src/base/proto/generated/mvccpb/kv.js";
 import type { Member, WatchNotice, WatchStream, WatchStreamReceiver } from "../../src/server/member/index.js";
 import type { Change, Span } from "../check/history.js";

@@ -4,7 +4,7 @@
  *
  *     open the ports → repair the files or move them aside, if the last run asks for it → arrive or return → serve, with rounds → close
  */
-import { passwordDoubt } from "../base/password-file.js";
+import { passwordDoubt } from "../base/input/password-file.js";
 import { CodedError } from "../base/errors.js";
 import type { Platform } from "../base/platform/index.js";
 import { memberIdText } from "../storage/membership/member.js";

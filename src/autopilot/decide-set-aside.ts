@@ -1,5 +1,5 @@
 /** Decides whether a member moves its unusable files aside and continues as an empty member. */
-import { shellPath } from "../base/shell-word.js";
+import { shellPath } from "../base/display/shell-word.js";
 import { isContained, relate } from "../backup/service/index.js";
 import { UNKNOWN_ID } from "./history/own-history.js";
 import { ownSide } from "./history/sides.js";

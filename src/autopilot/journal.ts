@@ -1,5 +1,5 @@
 /** What autopilot did, and what it waits for: each is a line in the log, a count in the metrics and a row for `walnut doctor --endpoints`. */
-import type { AutopilotAction, WaitCause } from "../base/autopilot-codes.js";
+import type { AutopilotAction, WaitCause } from "../base/reports/autopilot-codes.js";
 import type { Clock, Log } from "../base/platform/index.js";
 import type { WaitBrief } from "../base/wait-brief.js";
 import type { Choice } from "./orders/order.js";

@@ -9,7 +9,7 @@ import { malformed } from "./errors.js";
 import { memberIdText, type Member } from "../storage/membership/member.js";
 import type { LogPoint } from "../storage/membership/forks.js";
 import type { History } from "../backup/service/index.js";
-import { count, flag, id, idText, list, object, optional, text, type Reader, readJson } from "../base/json.js";
+import { count, flag, id, idText, list, object, optional, text, type Reader, readJson } from "../base/input/json.js";
 
 export interface Question {
   /** The member ID of the asker, or its `Report.process` if it has no ID. */

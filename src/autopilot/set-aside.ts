@@ -9,7 +9,7 @@
  * Invariant: `member` is renamed first, and the next start completes a move that was interrupted after that.
  */
 import { parentPath, type Disk } from "../base/platform/index.js";
-import { utcText } from "../base/utc-time.js";
+import { utcText } from "../base/display/utc-time.js";
 import { PART_NAMES, type Layout } from "../storage/data-directory/index.js";
 
 /** `unused` is a log without entries, so it has no data. `kept` files may be the only copy of a write, and are never deleted. */

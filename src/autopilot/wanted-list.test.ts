@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../sim/index.js";
-import { utf8FromText } from "../base/text.js";
+import { utf8FromText } from "../base/binary/text.js";
 import { readSettingFile } from "../server/member/index.js";
 import { THREE } from "./testing/answers.js";
 import { ListSource, parseMembersFile } from "./wanted-list.js";

@@ -1,6 +1,6 @@
 /** The members that the cluster should have: `--initial-cluster`, or a file with the same pairs that may change at any time. */
 import { CodedError } from "../base/errors.js";
-import { parseMemberList } from "../base/member-list.js";
+import { parseMemberList } from "../base/addresses/member-list.js";
 import { MemberError } from "../server/member/index.js";
 import type { MemberAddress } from "./survey.js";
 

@@ -5,7 +5,7 @@
  * Modules are loaded only when a command needs them. So commands start fast, and `wal verify` of any log takes less than 100 MB of memory. In the
  * package, `start/launcher.ts` runs first.
  */
-import { escapeLines } from "../base/control-characters.js";
+import { escapeLines } from "../base/display/control-characters.js";
 import { describeFailure } from "../base/errors.js";
 import { asErrorLines } from "../base/platform/node/journal.js";
 import { withoutPasswords } from "./given-passwords.js";

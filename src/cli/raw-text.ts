@@ -6,8 +6,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
-import { concatBytes } from "../base/bytes.js";
-import { utf8FromText } from "../base/text.js";
+import { concatBytes } from "../base/binary/bytes.js";
+import { utf8FromText } from "../base/binary/text.js";
 
 const REPLACED = "\ufffd";
 /** With the flag `u` only lone surrogates match. */

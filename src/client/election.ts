@@ -5,7 +5,7 @@
  * As with a mutex, a leader that is cut off may believe for a while that it still leads: add `isLeading` to its
  * transactions.
  */
-import { utf8FromText } from "../base/text.js";
+import { utf8FromText } from "../base/binary/text.js";
 import { type Compare, Event_EventType, type KeyValue, type RangeResponse } from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
 import { changesOf } from "./key-changes.js";

@@ -1,6 +1,6 @@
 /** The keys of a queue of sessions, and the requests that read and change them. `session-key.ts` and `session-queue.ts` send them. */
-import { concatBytes } from "../base/bytes.js";
-import { utf8FromText } from "../base/text.js";
+import { concatBytes } from "../base/binary/bytes.js";
+import { utf8FromText } from "../base/binary/text.js";
 import {
   Compare,
   Compare_CompareResult,

@@ -7,8 +7,8 @@
  *
  * This file waits for the head. `session-key.ts` creates the key, and decides when it is removed.
  */
-import { concatBytes, equalBytes } from "../base/bytes.js";
-import { utf8FromText } from "../base/text.js";
+import { concatBytes, equalBytes } from "../base/binary/bytes.js";
+import { utf8FromText } from "../base/binary/text.js";
 import type { Compare } from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
 import { nextChange } from "./key-changes.js";

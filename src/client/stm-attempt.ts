@@ -6,7 +6,7 @@
  * - A key is read from the store once.
  * - A key has one put at most, and none before a delete of it: etcd rejects other transactions.
  */
-import { latin1FromBytes } from "../base/text.js";
+import { latin1FromBytes } from "../base/binary/text.js";
 
 /**
  * What a transaction is protected from.

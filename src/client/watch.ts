@@ -6,7 +6,7 @@
  * reopened; a watch whose reader is slow leaves the stream until it is read, so that memory stays bounded.
  */
 import type { WatchCreateRequest, WatchResponse } from "../base/proto/index.js";
-import { exactNumber } from "../base/exact-integers.js";
+import { exactNumber } from "../base/input/exact-integers.js";
 import { mebibytes } from "../base/units.js";
 import { isClosed } from "./errors.js";
 import { SharedWatches } from "./shared-watches.js";

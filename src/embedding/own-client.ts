@@ -1,5 +1,5 @@
 /** The client that `walnut.client` returns: connected to the program's own member. */
-import { withoutUndefined } from "../base/optional.js";
+import { withoutUndefined } from "../base/input/optional.js";
 import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.js";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/index.js";
 import { leaseDeputies } from "../client/lease-deputy.js";

@@ -3,7 +3,7 @@
  *
  * Invariant: the URL and the reasons of problems go only to root.
  */
-import { withoutUndefined } from "../base/optional.js";
+import { withoutUndefined } from "../base/input/optional.js";
 import { ThreadBackup } from "../backup/continuous/thread/index.js";
 import type { Clock, Platform } from "../base/platform/index.js";
 import { absolutePath } from "../base/platform/node/systems.js";

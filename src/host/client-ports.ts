@@ -4,7 +4,7 @@
  *
  * Invariant: URLs with the same host and port share one port. If it has an http and an https URL, the first byte of a connection decides.
  */
-import type { Optional } from "../base/optional.js";
+import type { Optional } from "../base/input/optional.js";
 import {
   type ClientHttpOptions,
   type ClientPortDependencies,
@@ -17,7 +17,7 @@ import {
   type StandInDependencies,
 } from "../server/api/index.js";
 import { RESERVED_FILE_DESCRIPTORS, PEER_CONNECTIONS_MAX } from "../base/limits.js";
-import { includesAddress, listeningHost } from "../base/addresses.js";
+import { includesAddress, listeningHost } from "../base/addresses/addresses.js";
 import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../net/grpc/index.js";
 import type { Address, Log, Platform } from "../base/platform/index.js";
 import { openFilesMax } from "../base/platform/node/index.js";

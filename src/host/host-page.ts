@@ -1,6 +1,6 @@
 /** `GET /walnut/host`: the member's free disk space, its own peer URLs, the peers that it rejects and a lost write, for clients that may read the member list. */
 import { describeError } from "../base/errors.js";
-import { HOST_PATH, type HostPage, type PartSpace, type RejectedPeer } from "../base/host-page.js";
+import { HOST_PATH, type HostPage, type PartSpace, type RejectedPeer } from "../base/reports/host-page.js";
 import type { Disk } from "../base/platform/index.js";
 import { plainAnswer } from "../net/grpc/index.js";
 import { isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";

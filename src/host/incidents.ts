@@ -3,7 +3,7 @@
  *
  * Invariant: the page is for clients that may read the member list. Users, keys and autopilot's reasons go only to root.
  */
-import type { AutopilotAction } from "../base/autopilot-codes.js";
+import type { AutopilotAction } from "../base/reports/autopilot-codes.js";
 import { EVENTS_PATH } from "../base/incidents/events.js";
 import type { Platform } from "../base/platform/index.js";
 import { NodeThreadCounters } from "../base/platform/node/thread-counters.js";

@@ -5,7 +5,7 @@ import { backupsWait } from "../autopilot/restore/agreement.js";
 import { failureWait } from "../autopilot/restore/decide-restore.js";
 import { restoreCommand } from "../backup/service/index.js";
 import { nodePlatform } from "../base/platform/node/index.js";
-import { shellWord } from "../base/shell-word.js";
+import { shellWord } from "../base/display/shell-word.js";
 import { JournalPage } from "./journal-page.js";
 
 test("only root sees the URLs of this member's and the others' backups, however they are written", () => {

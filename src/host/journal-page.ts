@@ -4,7 +4,7 @@
  * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
  * `/metrics` has, too, and the times. The backup's URL and the errors of its store go only to root.
  */
-import { shellWord } from "../base/shell-word.js";
+import { shellWord } from "../base/display/shell-word.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
 import { isUser, onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";

@@ -2,8 +2,8 @@
  * The resources of a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
  * serve when there is one.
  */
-import { withoutUndefined } from "../base/optional.js";
-import { urlAsPathFault } from "../base/url-as-path.js";
+import { withoutUndefined } from "../base/input/optional.js";
+import { urlAsPathFault } from "../base/addresses/url-as-path.js";
 import {
   ClientUsage,
   profileEndpoints,
@@ -31,7 +31,7 @@ import {
   type Metrics,
   type PeerTransport,
 } from "../server/member/index.js";
-import type { DescribeFolder } from "../base/security-page.js";
+import type { DescribeFolder } from "../base/reports/security-page.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { HostedEvents } from "./incidents.js";
 import type { ServerOptions } from "./options.js";

@@ -1,5 +1,5 @@
 /** The options of a member in this process. */
-import type { Optional } from "../base/optional.js";
+import type { Optional } from "../base/input/optional.js";
 import type { ClientHttpOptions } from "../server/api/index.js";
 import type { AutopilotPart } from "../autopilot/index.js";
 import type { BackupOptions } from "../backup/service/contract.js";

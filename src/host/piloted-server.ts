@@ -13,7 +13,7 @@ import { WAITING_ELECTIONS, type StartControl } from "../server/member/member.js
 import type { HostedBackup } from "./backup.js";
 import { JournalPage } from "./journal-page.js";
 import { GRACE_MS, stopServing } from "./stop-serving.js";
-import type { DescribeFolder } from "../base/security-page.js";
+import type { DescribeFolder } from "../base/reports/security-page.js";
 import type { MemberResources } from "./member-resources.js";
 
 /** For a caller that follows the member through its starts. */

@@ -7,7 +7,7 @@ import {
   type PortCertificates,
   type SecurityPage,
   type UsedCertificate,
-} from "../base/security-page.js";
+} from "../base/reports/security-page.js";
 import type { Tls } from "../net/tls/index.js";
 import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { MemberServices } from "../server/member/index.js";

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { dirname, join } from "node:path";
 import { wallNow } from "../base/platform/node/real-time.js";
 import { PEM_FILE, readLimitedFile } from "../base/platform/node/limited-file.js";
-import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../base/security-page.js";
+import { hostOfUrl, REVOKED_CLIENTS_FILE } from "../base/reports/security-page.js";
 import {
   autoTls,
   issue,

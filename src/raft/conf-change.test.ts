@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { ConfChangeTransition, ConfChangeType, EMPTY_CONF_STATE, type ConfChangeSingle } from "../base/proto/raft.js";
 import {
   changeSimply,

@@ -1,5 +1,5 @@
 /** The configuration of a member, with its defaults. */
-import type { Complete } from "../base/optional.js";
+import type { Complete } from "../base/input/optional.js";
 import type { Entry } from "../base/proto/raft.js";
 import { exactId, isLocalTarget, NONE } from "./ids.js";
 import { RaftError } from "./errors.js";

@@ -9,7 +9,7 @@
  * Invariants: all sets are in ascending order; `learners` is disjoint from both voter sets; `learnersNext` is a subset of `outgoing`; outside a joint
  * configuration `outgoing` and `learnersNext` are empty, and `autoLeave` is false.
  */
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { invariant } from "../base/errors.js";
 import {
   ConfChangeTransition,

@@ -16,9 +16,9 @@
  * - All other messages are collected in `messages` and may be sent at once.
  * - A leader appends a configuration change only when it has applied `pendingConfIndex`, and a candidate has applied all changes in its log but the last.
  */
-import { EMPTY_BYTES, equalBytes } from "../base/bytes.js";
+import { EMPTY_BYTES, equalBytes } from "../base/binary/bytes.js";
 import { invariant } from "../base/errors.js";
-import { bytesFromLatin1 } from "../base/text.js";
+import { bytesFromLatin1 } from "../base/binary/text.js";
 import {
   makeMessage,
   MessageType,

@@ -9,7 +9,7 @@
  * release the entries. The array is compacted when more than half of it is empty.
  */
 import { invariant } from "../base/errors.js";
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { entrySize, EntryType, type Entry } from "../base/proto/raft.js";
 
 const REMOVED: Entry = { type: EntryType.normal, term: 0, index: 0, data: EMPTY_BYTES };

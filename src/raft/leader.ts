@@ -1,5 +1,5 @@
 /** How a leader handles messages of its own term. */
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { invariant } from "../base/errors.js";
 import { EntryType, makeMessage, MessageType, type Entry, type Message } from "../base/proto/raft.js";
 import { confChangeOf, describeConfiguration, isConfChange, isJoint } from "./configuration.js";

@@ -1,7 +1,7 @@
 /** Rules for late messages and changes of leadership. A cluster recovers when one is broken, so random runs do not notice. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { ConfChangeType, MessageType, type ConfChange } from "../base/proto/raft.js";
 import { memberOf } from "./testing/member.js";
 import { entriesOf, textsOf } from "./testing/messages.js";

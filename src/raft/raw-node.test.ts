@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "../base/errors.js";
-import { utf8FromText } from "../base/text.js";
+import { utf8FromText } from "../base/binary/text.js";
 import {
   ConfChangeTransition,
   ConfChangeType,

@@ -11,7 +11,7 @@
  *     requests  1 2 3 4 5        acked: leader 5, a 3, b 4  ->  requests up to 4 are confirmed
  *               confirmed ^
  */
-import { EMPTY_BYTES, readUint32LE, readUint64LE, writeUint64LE } from "../base/bytes.js";
+import { EMPTY_BYTES, readUint32LE, readUint64LE, writeUint64LE } from "../base/binary/bytes.js";
 import type { Message } from "../base/proto/raft.js";
 import { jointCommittedIndex, type JointVoters } from "./quorum.js";
 

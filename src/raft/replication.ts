@@ -1,6 +1,6 @@
 /** How a leader sends appends, snapshots and heartbeats, within the limits of each follower's progress. */
 import { invariant } from "../base/errors.js";
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { makeMessage, MessageType, type Entry, type Snapshot } from "../base/proto/raft.js";
 import type { RaftState } from "./state.js";
 import { payloadBytes } from "./entry-window.js";

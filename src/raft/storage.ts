@@ -9,7 +9,7 @@
  * Invariants: `firstIndex() - 1 <= lastIndex()`; the term at `firstIndex() - 1` is known although the entry is compacted, so that an append
  * directly after it can be matched.
  */
-import { EMPTY_BYTES } from "../base/bytes.js";
+import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { invariant } from "../base/errors.js";
 import {
   EMPTY_HARD_STATE,

@@ -1,6 +1,6 @@
 /** Misspelt names of options. */
 import process from "node:process";
-import { closestWord } from "../base/closest-word.js";
+import { closestWord } from "../base/display/closest-word.js";
 
 /** The text for an unknown option, with the nearest one that exists. */
 export function unknownOption(where: string, name: string, known: readonly string[]): string {

@@ -1,5 +1,5 @@
 /** The options of members in memory, with their defaults for tests. */
-import { withoutUndefined } from "../base/optional.js";
+import { withoutUndefined } from "../base/input/optional.js";
 import { OPTIONS, type Table } from "../embedding/options/forms.js";
 import type { EtcdVersion, ServerOptions } from "../host/index.js";
 import { unknownOption, warnOfUnknown } from "./option-names.js";

@@ -13,7 +13,7 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { parse } from "yaml";
 import { ALERTS_FILE } from "../../packaging/monitoring.js";
 import { VERSION } from "../../packaging/release.js";
-import { isObject } from "../../src/base/json.js";
+import { isObject } from "../../src/base/input/json.js";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { queriesOf, selectorsIn } from "../monitoring/files.js";
 import { PROJECT, walnut } from "../support/binaries.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { walnut } from "../support/binaries.js";
 import { run, skipWithout } from "../support/tools.js";
 

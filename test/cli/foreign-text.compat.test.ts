@@ -16,7 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after, before } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { nodeLog } from "../../src/base/platform/node/log.js";

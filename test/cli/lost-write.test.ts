@@ -7,7 +7,7 @@ import test, { type TestContext } from "node:test";
 import { snapshotName } from "../../src/backup/archive/layout.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { KeyValue } from "../../src/base/proto/generated/mvccpb/kv.js";
-import { utf8FromText } from "../../src/base/text.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import { sealPage } from "../../src/storage/bolt/format.js";
 import { openBolt } from "../../src/storage/bolt/index.js";
 import { changeSum } from "../../src/storage/bolt/testing/change-sum.js";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { utf8FromText } from "../../src/base/text.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { CommandRunner } from "../support/command-runner.js";
 

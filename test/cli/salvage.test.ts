@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { until } from "../../src/base/testing/until.js";
-import { utf8FromText } from "../../src/base/text.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { openWal } from "../../src/storage/wal/index.js";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.js";

@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { utf8FromText } from "../../src/base/text.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { Backend, BUCKETS } from "../../src/storage/mvcc/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";

@@ -8,7 +8,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { utf8FromText } from "../../src/base/text.js";
+import { utf8FromText } from "../../src/base/binary/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { until } from "../../src/base/testing/until.js";
 import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/tools/explorer/views.js";

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { urlAsPathFault } from "../../src/base/url-as-path.js";
+import { urlAsPathFault } from "../../src/base/addresses/url-as-path.js";
 import { parseArguments } from "../../src/cli/server/arguments.js";
 import { parseConfigFile } from "../../src/cli/server/config-file.js";
 import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "../../src/cli/server/flags.js";

@@ -1,7 +1,7 @@
 /** The start and `walnut doctor` name a port that is open to the network. The network is a namespace that leads nowhere. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { skipNamespaces } from "../support/netns.js";
 import { SecureSite } from "../support/secure-site.js";

@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { humanBytes } from "../../src/base/human-bytes.js";
+import { humanBytes } from "../../src/base/display/human-bytes.js";
 import { Client, DeleteRangeRequest, PutRequest, WatchCreateRequest } from "../../src/client/index.js";
 import { etcd, underTest } from "../support/binaries.js";
 import { Cluster, eventually } from "../support/cluster.js";

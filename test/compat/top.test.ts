@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { Etcd } from "../../src/client/index.js";
 import type { Top } from "../../src/tools/top/index.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";

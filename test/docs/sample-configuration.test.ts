@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { parseConfigFile } from "../../src/cli/server/config-file.js";
 import { flagDescription } from "../../src/cli/server/flags.js";
-import { parseDuration } from "../../src/base/go-values.js";
+import { parseDuration } from "../../src/base/go/go-values.js";
 import { PROJECT, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 

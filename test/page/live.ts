@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { generateIdentity } from "age-encryption";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { CREDENTIAL, HTML } from "../../src/tools/explorer/testing/sample-keys.js";
 import { readSamples } from "../../src/tools/kubernetes/testing/samples.js";
 import { reference, walnut } from "../support/binaries.js";

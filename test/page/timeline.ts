@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { RangeRequest } from "../../src/base/proto/generated/etcdserverpb/kv.js";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { Client } from "../../src/client/index.js";
 import { HTML } from "../../src/tools/explorer/testing/sample-keys.js";
 import {

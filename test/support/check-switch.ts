@@ -1,7 +1,7 @@
 /** Runs `walnut check switch` and the commands that it prints, and writes to etcd meanwhile. */
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import type { SwitchReport } from "../../src/cli/switch/report.js";
 import { walnut } from "./binaries.js";
 import { type Output, run } from "./tools.js";

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { shellWord } from "../../src/base/shell-word.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { until } from "../../src/base/testing/until.js";
 import { Etcd } from "../../src/client/index.js";
 import type { ClusterReport } from "../../src/tools/doctor/cluster/index.js";

@@ -1,5 +1,5 @@
 /** A machine whose service manager runs the same command for ever: the real `Autopilot`, or a member without it. */
-import { utf8FromText } from "../../../src/base/text.js";
+import { utf8FromText } from "../../../src/base/binary/text.js";
 import type { LogFields } from "../../../src/base/platform/index.js";
 import type { Message } from "../../../src/base/proto/raft.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";

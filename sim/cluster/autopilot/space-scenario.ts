@@ -6,7 +6,7 @@ import { CodedError } from "../../../src/base/errors.js";
 import { DeleteRangeRequest, PutRequest } from "../../../src/base/proto/generated/etcdserverpb/kv.js";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../src/base/proto/generated/etcdserverpb/maintenance.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { utf8FromText } from "../../../src/base/text.js";
+import { utf8FromText } from "../../../src/base/binary/text.js";
 import type { Member } from "../../../src/server/member/index.js";
 import { CALM_DISK } from "../machine.js";
 import { ViolationError } from "../violation.js";

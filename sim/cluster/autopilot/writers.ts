@@ -1,10 +1,10 @@
 /** Clients that write keys which nobody else writes, and remember what was acknowledged. */
-import { EMPTY_BYTES } from "../../../src/base/bytes.js";
+import { EMPTY_BYTES } from "../../../src/base/binary/bytes.js";
 import { CodedError } from "../../../src/base/errors.js";
 import { AuthUserAddRequest } from "../../../src/base/proto/generated/etcdserverpb/auth.js";
 import { PutRequest, RangeRequest } from "../../../src/base/proto/generated/etcdserverpb/kv.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { textFromUtf8, utf8FromText } from "../../../src/base/text.js";
+import { textFromUtf8, utf8FromText } from "../../../src/base/binary/text.js";
 import type { CallContext, Member } from "../../../src/server/member/index.js";
 import { ViolationError } from "../violation.js";
 import type { Fleet } from "./fleet.js";

@@ -1,5 +1,5 @@
 /** Checks the bucket after each change: it has no gap, only committed entries, all that the retention keeps, and one cluster in each timeline. */
-import { equalBytes } from "../../../src/base/bytes.js";
+import { equalBytes } from "../../../src/base/binary/bytes.js";
 import type { Bucket, Change, Request } from "./bucket.js";
 import {
   endOf,

@@ -1,7 +1,7 @@
 /** The committed entries of each cluster, from the disks of its members, and the state that they give. */
 import { decodeRaftRequest } from "../../../src/base/proto/raft-request.js";
 import { EntryType } from "../../../src/base/proto/raft.js";
-import { textFromUtf8 } from "../../../src/base/text.js";
+import { textFromUtf8 } from "../../../src/base/binary/text.js";
 import type { Member } from "../../../src/server/member/index.js";
 import type { DiskOperation } from "../../disk-state.js";
 import type { Host } from "../autopilot/host.js";

@@ -1,5 +1,5 @@
 /** Checks that the backup keeps its history, and that a person can restore its newest state and an earlier moment. */
-import { equalBytes } from "../../../src/base/bytes.js";
+import { equalBytes } from "../../../src/base/binary/bytes.js";
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { BackupError } from "../../../src/backup/service/index.js";

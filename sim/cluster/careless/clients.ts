@@ -1,9 +1,9 @@
 /** Clients that write keys of their own, read all keys, and tell the oracle what they see. */
-import { EMPTY_BYTES } from "../../../src/base/bytes.js";
+import { EMPTY_BYTES } from "../../../src/base/binary/bytes.js";
 import { CodedError } from "../../../src/base/errors.js";
 import { PutRequest, RangeRequest } from "../../../src/base/proto/generated/etcdserverpb/kv.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { textFromUtf8, utf8FromText } from "../../../src/base/text.js";
+import { textFromUtf8, utf8FromText } from "../../../src/base/binary/text.js";
 import type { Member } from "../../../src/server/member/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { World } from "../backup/world.js";

@@ -1,5 +1,5 @@
 /** Reads a choice as a person does: from the words that the command shows before it asks for a confirmation. */
-import { textFromUtf8 } from "../../../src/base/text.js";
+import { textFromUtf8 } from "../../../src/base/binary/text.js";
 import type { Order } from "../../../src/autopilot/index.js";
 import type { Host } from "../autopilot/host.js";
 

@@ -1,5 +1,5 @@
 /** Builds log entries from the model's short notation, such as `2w7`. */
-import { EMPTY_BYTES } from "../../../src/base/bytes.js";
+import { EMPTY_BYTES } from "../../../src/base/binary/bytes.js";
 import { encodeConfChange, EntryType, type Entry } from "../../../src/base/proto/raft.js";
 
 /** @param word a term, then `e` for an election, `f` for a forced removal, or another letter and the ID of a request, as in `2w7` */

@@ -4,7 +4,7 @@ import { CodedError } from "../../base/errors.js";
 import { joinPath, type Platform } from "../../base/platform/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
-import { count, flag, idText, list, object, optional, text } from "../../base/json.js";
+import { count, flag, idText, list, object, optional, text } from "../../base/input/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 
 const NOTES_FILE = "autopilot.json";

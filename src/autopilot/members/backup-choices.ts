@@ -3,7 +3,7 @@
  * files, so the member gives the facts, asks the person, and calls no choice free of loss.
  */
 import { majorityOf } from "../../base/majority.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { timeText, type WaitBrief } from "../../base/wait-brief.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { sharesNoAddress } from "../../backup/service/index.js";

@@ -4,7 +4,7 @@
  *
  * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of its log, and has no effect in any other state.
  */
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import type { WaitBrief } from "../../base/wait-brief.js";
 import { sideText } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";

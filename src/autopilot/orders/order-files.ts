@@ -6,7 +6,7 @@
  */
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import type { Wait } from "../journal.js";
-import { count, flag, list, object, optional, text, type Reader } from "../../base/json.js";
+import { count, flag, list, object, optional, text, type Reader } from "../../base/input/json.js";
 import { waitBrief } from "../../base/wait-brief.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import type { Choice, Order, OrderKind, Promised } from "./order.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WaitCause } from "../../base/autopilot-codes.js";
+import type { WaitCause } from "../../base/reports/autopilot-codes.js";
 import { SimDisk } from "../../../sim/index.js";
 import { machineOf } from "../../server/member/testing/fixture.js";
 import { Journal, OVERDUE_MS, waitFor } from "../journal.js";

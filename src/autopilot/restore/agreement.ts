@@ -3,7 +3,7 @@
  * older copy of the settings would otherwise decide for all, and restore a backup that ended long ago.
  */
 import { groupsOf } from "../../base/majority.js";
-import { utcText } from "../../base/utc-time.js";
+import { utcText } from "../../base/display/utc-time.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { BackupReport } from "../report.js";
 import { namesOf, type Answer, type MemberAddress } from "../survey.js";

@@ -3,8 +3,8 @@
  * the cluster that wrote it, so that cluster must be known to be gone. Equal peer URLs do not show that: `localhost` is the same everywhere.
  */
 import { majorityOf } from "../../base/majority.js";
-import { formatDuration } from "../../base/go-values.js";
-import { utcText } from "../../base/utc-time.js";
+import { formatDuration } from "../../base/go/go-values.js";
+import { utcText } from "../../base/display/utc-time.js";
 import { restoreCommand, type BackupFinding, type Ownership } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { MemberAddress } from "../survey.js";

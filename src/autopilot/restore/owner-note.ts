@@ -1,7 +1,7 @@
 /** The file by which an empty member remembers that the backup at its URL belongs to another cluster that it has seen running. */
-import { crc32c } from "../../base/crc32c.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { makeFolderWithParents } from "../../server/member/index.js";
 
 export class OwnerNote {

@@ -13,7 +13,7 @@ import { DiskError, joinPath, parentPath, type Clock, type Disk, type Platform }
 import { makeFolderWithParents } from "../../server/member/index.js";
 import { layoutOf, PART_NAMES } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
-import { list, object, optional, text } from "../../base/json.js";
+import { list, object, optional, text } from "../../base/input/json.js";
 import type { Run } from "../run.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 import { beginRestored, hasSeparateLog, keepRestored } from "./restored-files.js";

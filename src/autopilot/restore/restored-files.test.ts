@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exploreCrashes, SimDisk } from "../../../sim/index.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { completeSetAside, setAside } from "../set-aside.js";
 import { beginRestored, installRestored, keepRestored } from "./restored-files.js";

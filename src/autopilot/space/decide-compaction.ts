@@ -1,5 +1,5 @@
 /** Decides how much history to give up near the quota. */
-import { humanBytes } from "../../base/human-bytes.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
 import type { MeasuredHistory } from "../../server/member/index.js";
 import { CLEAR_SHARE, TARGET_SHARE } from "./levels.js";
 

@@ -1,5 +1,5 @@
 /** Decides, at each round, about the alarm, the defragmentation of this member, and the hourly compaction. */
-import { humanBytes } from "../../base/human-bytes.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Timing } from "../settings.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { LargestPrefixes } from "./largest-prefixes.js";
 
 function describe(...groups: [count: number, bytes: number, keyOf: (n: number) => string][]): string[] {

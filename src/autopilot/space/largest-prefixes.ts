@@ -1,7 +1,7 @@
 /** Finds the prefixes under which most of the data lies, from keys in any order and with bounded memory. */
-import { quoteBytes } from "../../base/go-quote.js";
-import { humanBytes } from "../../base/human-bytes.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 
 const DEPTH_MAX = 4;
 const LENGTH_MAX = 100;

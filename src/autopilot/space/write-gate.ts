@@ -1,5 +1,5 @@
 /** Delays the writes that this member receives while `db` is about to fill, so that a compaction can make room for them. */
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import type { Clock, Timer } from "../../base/platform/index.js";
 
 /** Interval at which waiting writes look for room. */

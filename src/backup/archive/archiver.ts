@@ -7,7 +7,7 @@
  * - a snapshot is complete before older files are removed.
  */
 import { describeError } from "../../base/errors.js";
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import { joinPath, type DiskFile } from "../../base/platform/index.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
 import { listSegments, type SegmentName } from "../../storage/wal/index.js";

@@ -7,7 +7,7 @@
  * The entries FIRST to LAST arrived at TIME, in milliseconds since 1970, or at most WITHIN milliseconds earlier. A later line replaces earlier
  * ones for the same entries: a change of leaders can replace entries that were not committed. A last line without a line break is incomplete.
  */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import type { SegmentName } from "../../storage/wal/index.js";
 import { ArchiveError } from "./errors.js";

@@ -7,7 +7,7 @@
  *
  * The open segment and its times are carried as partial copies (`partial-names.ts`). The list names only the newest copy, until the file is finished.
  */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import { listSegments, parseSegmentName } from "../../storage/wal/index.js";

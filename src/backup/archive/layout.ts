@@ -13,7 +13,7 @@
  *
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are incomplete.
  */
-import { hexText, textFromUtf8 } from "../../base/text.js";
+import { hexText, textFromUtf8 } from "../../base/binary/text.js";
 import { DiskError, joinPath, type Disk } from "../../base/platform/disk.js";
 import { parseSegmentName, type SegmentName } from "../../storage/wal/index.js";
 

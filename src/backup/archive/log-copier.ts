@@ -9,8 +9,8 @@
  *
  * The position is not stored: it is the end of the newest copy. So the process can be killed at any time.
  */
-import { equalBytes } from "../../base/bytes.js";
-import { hexText } from "../../base/text.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { hexText } from "../../base/binary/text.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";

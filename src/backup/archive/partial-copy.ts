@@ -2,7 +2,7 @@
  * Copies the open segment and its times for the archive command, which needs files that do not change while it reads them. The copies are
  * not synced: they are made again after a crash, and a sync would delay a server on the same disk.
  */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { SegmentFollower } from "../../storage/wal/follow/segment-follower.js";
 import type { SegmentName } from "../../storage/wal/index.js";

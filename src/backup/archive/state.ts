@@ -1,6 +1,6 @@
 /** The archive's own small file: what cannot be read from the archived files themselves. */
-import { maybeJson } from "../../base/json.js";
-import { utf8FromText } from "../../base/text.js";
+import { maybeJson } from "../../base/input/json.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import type { AgeMark } from "./age-marks.js";

@@ -1,8 +1,8 @@
 /** The backup at one URL, for a member or an archiver. */
 import { invariant } from "../../base/errors.js";
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import type { Entry } from "../../base/proto/raft.js";
-import { hexOfBytes, hexText } from "../../base/text.js";
+import { hexOfBytes, hexText } from "../../base/binary/text.js";
 import {
   advertisedBy,
   BackupError,

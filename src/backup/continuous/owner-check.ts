@@ -7,7 +7,7 @@
  */
 import { describeError } from "../../base/errors.js";
 import type { Timer } from "../../base/platform/index.js";
-import { hexOfBytes } from "../../base/text.js";
+import { hexOfBytes } from "../../base/binary/text.js";
 import { BackupError, OWNER_POLL_MS, OWNER_SILENT_MS, type Addressee, type OwnerReply } from "../service/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import { ANSWER_KEY, QUESTION_KEY } from "./format/keys.js";

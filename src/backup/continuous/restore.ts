@@ -9,7 +9,7 @@
  */
 import { joinPath, parentPath } from "../../base/platform/index.js";
 import { CodedError } from "../../base/errors.js";
-import { hexText } from "../../base/text.js";
+import { hexText } from "../../base/binary/text.js";
 import { BackupError } from "../service/index.js";
 import { layoutOf, type CopyOrigin } from "../../storage/data-directory/index.js";
 import {

@@ -1,5 +1,5 @@
 /** Distinguishes the writes of clients from a cluster's own entries. Two histories are compared by these writes since their fork. */
-import { WireError } from "../../base/bytes.js";
+import { WireError } from "../../base/binary/bytes.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 

@@ -1,5 +1,5 @@
 /** The command that restores a backup, for messages. */
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 
 /**
  * @param point flags that choose an earlier state

@@ -1,5 +1,5 @@
 /** Merges the records of members into one list of sentences, for `walnut doctor`, the page and a member's log. */
-import { AUTOPILOT_ACTIONS, type AutopilotAction } from "../autopilot-codes.js";
+import { AUTOPILOT_ACTIONS, type AutopilotAction } from "../reports/autopilot-codes.js";
 import { type Cause, type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall, secondsText } from "./causes.js";
 import { changeText, type Election, electionsOf, reasonOfElection } from "./elections.js";
 import type { EventRecord, MemberEvent } from "./events.js";

@@ -2,7 +2,7 @@
  * Base64 as in protobuf's JSON: written in the standard alphabet with padding; read in the standard and the URL-safe alphabet, with
  * or without padding.
  */
-import { WireError } from "../bytes.js";
+import { WireError } from "../binary/bytes.js";
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 const VALUES = makeValues();

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { WireError } from "../bytes.js";
+import { WireError } from "../binary/bytes.js";
 import { BinaryReader, BinaryWriter } from "./binary.js";
 import {
   base64FromBytes,

@@ -7,7 +7,7 @@
  *
  * An entry may contain both forms, for members of all versions (`server/member/log/membership-requests.ts`): then the newer one is used.
  */
-import { WireError } from "../bytes.js";
+import { WireError } from "../binary/bytes.js";
 import { InternalRaftRequest } from "./generated/etcdserverpb/raft_internal.js";
 import { decodeV2Request, type V2Request } from "./v2-request.js";
 

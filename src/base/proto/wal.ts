@@ -1,5 +1,5 @@
 /** The messages in a write-ahead log (etcd's `walpb`), in the same form as Go writes them. */
-import { EMPTY_BYTES, WireReader, WireWriter } from "../bytes.js";
+import { EMPTY_BYTES, WireReader, WireWriter } from "../binary/bytes.js";
 import { decodeConfState, encodeConfState, type ConfState } from "./raft.js";
 
 /** A snapshot record in a log: index and term and, since 3.5, the configuration at that index. */

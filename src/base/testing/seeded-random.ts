@@ -5,7 +5,7 @@
  * Named streams are independent of each other, so that an additional number in one does not change the others.
  */
 import { invariant } from "../errors.js";
-import { utf8FromText } from "../text.js";
+import { utf8FromText } from "../binary/text.js";
 
 const TWO_32 = 0x1_0000_0000;
 const MASK_64 = 0xffff_ffff_ffff_ffffn;

@@ -4,7 +4,7 @@ import { isBackupUrl } from "../../backup/continuous/node/url.js";
 import { handOver } from "../../backup/continuous/index.js";
 import { openBackupDependencies } from "../../backup/continuous/node/index.js";
 import { fetchArchive } from "../../backup/archive/index.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import { NodeDisk } from "../../base/platform/node/index.js";
 import { type GivenArchiveFlags } from "./flags.js";
 import type { OwnContext } from "../command-line/command.js";

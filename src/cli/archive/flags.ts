@@ -1,7 +1,7 @@
 /** The values of the flags of `archive run` and `archive verify`, for both formats. */
-import { parseTime } from "../../base/typed-values.js";
+import { parseTime } from "../../base/input/typed-values.js";
 
-export { parseInterval, parseTime } from "../../base/typed-values.js";
+export { parseInterval, parseTime } from "../../base/input/typed-values.js";
 
 /** The values of the flags of `archive run`, as they were given; the functions here read them. */
 export interface GivenArchiveFlags extends Readonly<Record<string, unknown>> {

@@ -11,7 +11,7 @@ import {
   archiveSamples,
   type SnapshotSource,
 } from "../../backup/archive/index.js";
-import { hexText } from "../../base/text.js";
+import { hexText } from "../../base/binary/text.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import type { Client } from "../../client/index.js";

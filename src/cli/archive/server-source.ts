@@ -2,7 +2,7 @@
 import { describeError } from "../../base/errors.js";
 import { joinPath, type Clock, type Disk } from "../../base/platform/index.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
-import { hexText } from "../../base/text.js";
+import { hexText } from "../../base/binary/text.js";
 import type { Client, StatusResponse } from "../../client/index.js";
 import { BackupError, type BackupSource, type KeysHash, type SourceStatus } from "../../backup/service/index.js";
 import { SegmentFollower } from "../../storage/wal/follow/segment-follower.js";

@@ -1,7 +1,7 @@
 /** The commands `auth`, `user` and `role`, with etcdctl's messages. */
-import { concatBytes, equalBytes } from "../../base/bytes.js";
-import { quoteBytes } from "../../base/go-quote.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { concatBytes, equalBytes } from "../../base/binary/bytes.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import type { BinaryWriter } from "../../base/proto/binary.js";
 import {
   AuthDefinition,

@@ -1,7 +1,7 @@
 /** `walnut autopilot`. `continue` and `set-aside` show what a decision would lose, ask, and give it to the member. */
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { urlAsPathFault } from "../../base/addresses/url-as-path.js";
 import { type OrderKind, type PlannedOrder, AutopilotError, planOrder } from "../../autopilot/index.js";
 import { maybeDataDirAround, locate } from "../../storage/data-directory/index.js";
 import { maybeDataDirNear } from "../sources/source.js";

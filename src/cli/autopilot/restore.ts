@@ -13,7 +13,7 @@ import {
 } from "../../autopilot/index.js";
 import { REVISION_BUMP } from "../../backup/continuous/restore.js";
 import type { Platform } from "../../base/platform/index.js";
-import { isBackupUrl } from "../../base/url-as-path.js";
+import { isBackupUrl } from "../../base/addresses/url-as-path.js";
 import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
 import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
 import { layoutOf, tableOf, withDatabaseFile, locate } from "../../storage/data-directory/index.js";

@@ -1,6 +1,6 @@
 /** Lays out a wait with choices, for `doctor` and for the confirmation of an order. Pure. */
-import { columnsTable } from "../../base/columns.js";
-import { escapeLine } from "../../base/control-characters.js";
+import { columnsTable } from "../../base/display/columns.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import type { Side, WaitBrief } from "../../base/wait-brief.js";
 import { paragraph } from "../wrapped-text.js";
 

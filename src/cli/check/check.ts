@@ -6,9 +6,9 @@
  */
 import { performance } from "node:perf_hooks";
 import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";
-import { quoteBytes } from "../../base/go-quote.js";
-import { shellWord } from "../../base/shell-word.js";
-import { utf8FromText } from "../../base/text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { shellWord } from "../../base/display/shell-word.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { DeleteRangeRequest, RangeRequest } from "../../base/proto/index.js";
 import { type Client, prefixRange } from "../../client/index.js";
 import type { Run, CommandContext } from "../command-line/command.js";

@@ -3,7 +3,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Client } from "../../client/index.js";
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { PutRequest } from "../../base/proto/index.js";
 import type { CommandIo } from "../command-line/command-io.js";

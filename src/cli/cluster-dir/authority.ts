@@ -14,7 +14,7 @@ import { X509Certificate } from "node:crypto";
 import { truncate } from "node:fs/promises";
 import { recipientsIdOf } from "../../backup/continuous/node/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import { type Authority, cleanPem, createAuthority, type OwnAuthorities, pemBlocks } from "../../net/tls/index.js";
 import { gatherFacts } from "../../tools/doctor/cluster/gather/index.js";
 import { whyOldKeyIsNeeded, whyStepIsUnsafe } from "../../tools/doctor/cluster/index.js";

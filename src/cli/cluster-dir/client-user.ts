@@ -1,6 +1,6 @@
 /** The user of a client's certificate, and the role of the same name that has its permissions. A repeated command completes one that has failed. */
-import { equalBytes } from "../../base/bytes.js";
-import { quoteBytes } from "../../base/go-quote.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 import { AuthDefinition, authpb } from "../../base/proto/index.js";
 import { type Client, prefixEnd, RpcError } from "../../client/index.js";
 import { refuse } from "./layout.js";

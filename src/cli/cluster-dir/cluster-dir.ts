@@ -3,12 +3,12 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describeError } from "../../base/errors.js";
 import { type FileLimit, readLimitedFile } from "../../base/platform/node/limited-file.js";
-import { clientUrlOf, type ListedMember, parseMemberList } from "../../base/member-list.js";
+import { clientUrlOf, type ListedMember, parseMemberList } from "../../base/addresses/member-list.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { COMMAND_ORGANIZATION } from "../../base/security-page.js";
-import { textOfFile } from "../../base/text-file.js";
+import { COMMAND_ORGANIZATION } from "../../base/reports/security-page.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import { mebibytes } from "../../base/units.js";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { urlAsPathFault } from "../../base/addresses/url-as-path.js";
 import { issue, type OwnAuthorities, readAuthorities } from "../../net/tls/index.js";
 import { ClusterDirError, FILES, type Port } from "./layout.js";
 

@@ -1,7 +1,7 @@
 /** A drill: a copy (`snapshot restore --copy`) that is started with the cluster directory of its source. */
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import type { ListedMember } from "../../base/member-list.js";
+import type { ListedMember } from "../../base/addresses/member-list.js";
 import { decodeOrigin, maybeSourceUrl, originPath } from "../../storage/data-directory/copy-origin.js";
 import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";

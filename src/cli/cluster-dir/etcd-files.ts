@@ -1,9 +1,9 @@
 /** The certificates and variables with which etcd takes the place of a member of a cluster directory. */
 import { join } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { hostOfUrl } from "../../base/security-page.js";
-import { shellWord } from "../../base/shell-word.js";
-import { textOfFile } from "../../base/text-file.js";
+import { hostOfUrl } from "../../base/reports/security-page.js";
+import { shellWord } from "../../base/display/shell-word.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import { type CertificateRequest, issue, MEMBER_NAME, memberHosts } from "../../net/tls/index.js";
 import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
 import type { ClusterDir } from "./cluster-dir.js";

@@ -6,9 +6,9 @@
 import { createHash, createHmac } from "node:crypto";
 import { existsSync } from "node:fs";
 import { CodedError } from "../../base/errors.js";
-import { passwordOfFile } from "../../base/password-file.js";
-import type { FolderFile } from "../../base/security-page.js";
-import { textOfFile } from "../../base/text-file.js";
+import { passwordOfFile } from "../../base/input/password-file.js";
+import type { FolderFile } from "../../base/reports/security-page.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import type { ClusterDir } from "./cluster-dir.js";
 import { parseConfiguration } from "./configuration.js";
 import { FILES } from "./layout.js";

@@ -7,9 +7,9 @@ import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import { type FileLimit, PEM_FILE, readLimitedFile, REVOCATION_FILE } from "../../base/platform/node/limited-file.js";
-import { fieldsOf, maybeJson, textOf } from "../../base/json.js";
+import { fieldsOf, maybeJson, textOf } from "../../base/input/json.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import {
   MEMBER_NAME,
   pemBlocks,

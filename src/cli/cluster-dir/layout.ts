@@ -1,6 +1,6 @@
 /** The files of a cluster directory, and how a command names one (docs/start/secure-cluster.md). It loads nothing else. */
 import { CodedError } from "../../base/errors.js";
-import { REVOKED_CLIENTS_FILE } from "../../base/security-page.js";
+import { REVOKED_CLIENTS_FILE } from "../../base/reports/security-page.js";
 import type { Environment } from "../environment.js";
 
 export const PORTS = ["peer", "client"] as const;

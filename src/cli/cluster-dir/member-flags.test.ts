@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { parseMemberList } from "../../base/member-list.js";
+import { parseMemberList } from "../../base/addresses/member-list.js";
 import { parseArguments } from "../server/arguments.js";
 import { settingsOf, type ServerSettings } from "../server/settings.js";
 import { impliedFlags } from "./member-flags.js";

@@ -7,9 +7,9 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { newIdentityFile } from "../../backup/continuous/node/index.js";
-import { passwordOfFile } from "../../base/password-file.js";
+import { passwordOfFile } from "../../base/input/password-file.js";
 import { AuthDefinition } from "../../base/proto/index.js";
-import { textOfFile } from "../../base/text-file.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import type { Client } from "../../client/index.js";
 import type { ClusterDir } from "./cluster-dir.js";
 import { readConfiguration } from "./configuration.js";

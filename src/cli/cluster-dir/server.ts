@@ -1,7 +1,7 @@
 /** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
 import { statSync } from "node:fs";
-import { passwordOfFile } from "../../base/password-file.js";
-import type { DescribeFolder, FolderFile } from "../../base/security-page.js";
+import { passwordOfFile } from "../../base/input/password-file.js";
+import type { DescribeFolder, FolderFile } from "../../base/reports/security-page.js";
 import type { Member } from "../../server/member/index.js";
 import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";

@@ -1,7 +1,7 @@
 /** `member`, `move-leader`, `alarm`, `endpoint` and `downgrade`, with the messages of etcdctl. */
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import { describeError } from "../../base/errors.js";
-import { parsePeerUrls } from "../../base/peer-urls.js";
+import { parsePeerUrls } from "../../base/addresses/peer-urls.js";
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,

@@ -1,5 +1,5 @@
 /** `version`: that of this program, and with `--cluster` that of each member. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { describeError } from "../../base/errors.js";
 import { versionText } from "../../tools/doctor/cluster/facts.js";
 import { Metrics } from "../../tools/doctor/cluster/gather/metrics.js";

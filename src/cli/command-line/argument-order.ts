@@ -2,8 +2,8 @@
  * Finds the command in a command line, and converts the line to the order and the forms that the parser accepts. As in etcdctl and etcdutl, the flags
  * of a command may stand before its words and between them.
  */
-import { parseGoBoolean } from "../../base/go-values.js";
-import { parseOnOff } from "../../base/typed-values.js";
+import { parseGoBoolean } from "../../base/go/go-values.js";
+import { parseOnOff } from "../../base/input/typed-values.js";
 import { SWITCH_FLAGS, VALUE_FLAGS } from "../connection/global-flag-table.js";
 import { mayStandAlone } from "../server/flag-description.js";
 import { flagDescription, isFlagName } from "../server/flags.js";

@@ -1,7 +1,7 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
 import { spawn } from "node:child_process";
-import { escapeLines } from "../../base/control-characters.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { escapeLines } from "../../base/display/control-characters.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
 import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";

@@ -1,5 +1,5 @@
 /** Finds commands in the table by their names, also abbreviated and mistyped ones. */
-import { editDistance } from "../../base/closest-word.js";
+import { editDistance } from "../../base/display/closest-word.js";
 import { COMMANDS_BY_TASK } from "../command-table.js";
 import { type Command, commandsIn, type Entry, type Group, isOwn } from "./command.js";
 

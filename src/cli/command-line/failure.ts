@@ -1,6 +1,6 @@
 /** Errors of commands: etcdctl's message and exit code, and what to do next. */
 import { describeError } from "../../base/errors.js";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { urlAsPathFault } from "../../base/addresses/url-as-path.js";
 import { LoginError, SessionError } from "../../client/index.js";
 import { unreachableIn } from "../../client/unreachable.js";
 import { quoteText } from "./go-text.js";

@@ -1,7 +1,7 @@
 /** Parsers for the values of flags in `command-table.ts`. Each throws `InvalidArgumentError` with a sentence on the valid values. */
 import { InvalidArgumentError } from "commander";
-import { parseDuration } from "../../base/go-values.js";
-import { parseTime, parseSize, parseInterval } from "../../base/typed-values.js";
+import { parseDuration } from "../../base/go/go-values.js";
+import { parseTime, parseSize, parseInterval } from "../../base/input/typed-values.js";
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.js";
 import { CHECK_NAMES, type CheckName } from "../../tools/doctor/cluster/facts.js";
 import { quoteText, goInteger, clampInteger, quoteAscii } from "./go-text.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { quoteBytes } from "../../base/go-quote.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 import { bytesFromRaw } from "../raw-text.js";
 import { goJson, goUnquote, hexEscaped, humanBytes } from "./go-text.js";
 

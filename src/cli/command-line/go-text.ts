@@ -2,12 +2,12 @@
  * Formats and parses text as Go's standard library does, so that the output equals etcdctl's byte for byte: quoted strings, JSON, durations,
  * sizes.
  */
-import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go-quote.js";
+import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go/go-quote.js";
 import { base64FromBytes } from "../../base/proto/index.js";
-import { parseGoInteger } from "../../base/go-values.js";
+import { parseGoInteger } from "../../base/go/go-values.js";
 import { bytesFromRaw, rawByte } from "../raw-text.js";
 
-export { humanBytes } from "../../base/human-bytes.js";
+export { humanBytes } from "../../base/display/human-bytes.js";
 
 /** A string literal of Go, in double quotes or back quotes. */
 export const GO_QUOTED = /"(?:[^"\\]|\\.)*"|`[^`]*`/;

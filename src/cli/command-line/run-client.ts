@@ -1,6 +1,6 @@
 /** Runs a command with the syntax, output and exit codes of etcdctl and etcdutl (`base/versions/commands.ts` has what differs by version). */
 import { type Command as Parser, CommanderError } from "commander";
-import { closestWord } from "../../base/closest-word.js";
+import { closestWord } from "../../base/display/closest-word.js";
 import { COMMANDS } from "../../base/versions/index.js";
 import { openClient, resolveGlobals, resolveOfflineGlobals, withPassword } from "../connection/global-flags.js";
 import { commandVersion, emulateFlagIn } from "../emulated-version.js";

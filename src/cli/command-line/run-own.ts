@@ -1,8 +1,8 @@
 /** Runs one of Walnut's own commands, after the checks and the defaults that all of them share. */
 import { type Command as Parser, CommanderError } from "commander";
-import { escapeLines } from "../../base/control-characters.js";
+import { escapeLines } from "../../base/display/control-characters.js";
 import { describeFailure } from "../../base/errors.js";
-import { isBackupUrl, SNAPSHOT_OF_BACKUP, urlAsPathFault } from "../../base/url-as-path.js";
+import { isBackupUrl, SNAPSHOT_OF_BACKUP, urlAsPathFault } from "../../base/addresses/url-as-path.js";
 import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { withoutPasswords } from "../given-passwords.js";

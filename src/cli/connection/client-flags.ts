@@ -1,6 +1,6 @@
 /** Connects one of Walnut's own commands to running servers, by the flags and the variables of etcdctl. */
 import { resolve } from "node:path";
-import { maskEndpoint } from "../../base/mask.js";
+import { maskEndpoint } from "../../base/display/mask.js";
 import { type Connection, variableOf } from "../../tools/doctor/cluster/index.js";
 import type { Client, ClientOptions } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";

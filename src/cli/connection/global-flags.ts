@@ -1,7 +1,7 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { existsSync } from "node:fs";
-import { parseGoBoolean, formatDuration, parseDuration } from "../../base/go-values.js";
-import { maskEndpoint } from "../../base/mask.js";
+import { parseGoBoolean, formatDuration, parseDuration } from "../../base/go/go-values.js";
+import { maskEndpoint } from "../../base/display/mask.js";
 import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
 import { shownValue } from "../given-passwords.js";
 import { COMMENT_ADVICE, variablesWithComments } from "../inline-comments.js";

@@ -1,5 +1,5 @@
 /** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, a sign of it, or the command failed. */
-import { columnsLine } from "../../base/columns.js";
+import { columnsLine } from "../../base/display/columns.js";
 import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";

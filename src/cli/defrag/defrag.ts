@@ -2,7 +2,7 @@
 import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.js";
 import { Backend, boltEngine, makeBoltEngine } from "../../storage/mvcc/index.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.js";

@@ -1,10 +1,10 @@
 /** The report on a running cluster as text and as JSON. Pure. */
 import { isUnasked, versionText } from "../../tools/doctor/cluster/facts.js";
-import { columnsTable } from "../../base/columns.js";
-import { escapeLine } from "../../base/control-characters.js";
+import { columnsTable } from "../../base/display/columns.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { groupsOf } from "../../base/majority.js";
 import { type Incident, REPORTED_MS } from "../../base/incidents/incidents.js";
-import { humanBytes } from "../../base/human-bytes.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
 import {
   backupOf,
   type ClusterFacts,

@@ -20,7 +20,7 @@ import { describeLoss, type WayOut } from "../../tools/doctor/directory/ways-out
 import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.js";
 import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/index.js";
 import { describeSign } from "../../recovery/restore/findings.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { counted } from "../print/print.js";
 

@@ -1,6 +1,6 @@
 /** `walnut history`: every version of one key that a data directory still knows, and who made it. Changes nothing in the directory. */
 import { resolve } from "node:path";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import {
   type DbView,
   historyLines,

@@ -7,7 +7,7 @@
  */
 import { tlsAdviceOf } from "../../client/unreachable.js";
 import { CommanderError } from "commander";
-import { quoteBytes } from "../../base/go-quote.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 import { WatchCreateRequest, WatchResponse } from "../../base/proto/index.js";
 import { prefixEnd, RpcError, type Watch } from "../../client/index.js";
 import { bytesFromRaw } from "../raw-text.js";

@@ -1,6 +1,6 @@
 /** The commands of `lease`, and their output. */
-import { quoteBytes } from "../../base/go-quote.js";
-import { signedLeaseText } from "../../base/lease-text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { signedLeaseText } from "../../base/display/lease-text.js";
 import {
   type LeaseKeepAliveResponse,
   LeaseRevokeResponse,

@@ -1,5 +1,5 @@
 /** `lock` and `elect`: hold a lock or leadership while the command runs, or observe an election, as in etcdctl. */
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { RangeRequest } from "../../base/proto/index.js";
 import { Election, Mutex, RpcError, Session, SessionError, type SessionOptions } from "../../client/index.js";
 import { untilDeleted } from "../../client/key-changes.js";

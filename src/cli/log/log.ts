@@ -4,7 +4,7 @@
  * Exit codes: 0; 1 a part of the log is damaged, or the command failed.
  */
 import { resolve } from "node:path";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { readDatabaseBeside } from "../../tools/doctor/directory/log-verdict.js";
 import {
   type LogSource,

@@ -6,8 +6,8 @@
  * - Changes are applied in order and none is skipped. Where the source's history was compacted too early, the command ends.
  * - Other keys at the destination are not changed.
  */
-import { maskEndpoint } from "../../base/mask.js";
-import { concatBytes } from "../../base/bytes.js";
+import { maskEndpoint } from "../../base/display/mask.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { mebibytes } from "../../base/units.js";
 import {
   DeleteRangeRequest,

@@ -13,7 +13,7 @@ import {
   serveExplorer,
   type WarningView,
 } from "../../tools/explorer/index.js";
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { issuedBy, userOf } from "../cluster-dir/issued.js";

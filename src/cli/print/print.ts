@@ -1,8 +1,8 @@
 /** Output of Walnut's own commands. It has no control characters, even in a pipe: that often ends on a terminal. */
-import { escapeLine, escapeLines } from "../../base/control-characters.js";
-import { shellPath } from "../../base/shell-word.js";
-import { quoteBytes } from "../../base/go-quote.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { escapeLine, escapeLines } from "../../base/display/control-characters.js";
+import { shellPath } from "../../base/display/shell-word.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
 import { writeOutput, writeError, writePacedOutput } from "../output.js";
 

@@ -1,7 +1,7 @@
 /** The five output formats, each as in the selected version of etcdctl and etcdutl. */
-import { WireReader } from "../../base/bytes.js";
-import { signedLeaseText } from "../../base/lease-text.js";
-import { utf8FromText } from "../../base/text.js";
+import { WireReader } from "../../base/binary/bytes.js";
+import { signedLeaseText } from "../../base/display/lease-text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import type { HistoryHash } from "../../storage/mvcc/index.js";
 import {
   AlarmResponse,
@@ -26,7 +26,7 @@ import {
 import type { SnapshotStatus } from "../../recovery/restore/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { quoteBytes } from "../../base/go-quote.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 import { goJson, type GoJson } from "../command-line/go-text.js";
 import {
   alarmJson,

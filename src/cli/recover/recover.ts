@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { resolve, dirname } from "node:path";
-import { SNAPSHOT_OF_BACKUP } from "../../base/url-as-path.js";
+import { SNAPSHOT_OF_BACKUP } from "../../base/addresses/url-as-path.js";
 import type { Source } from "../../tools/inspect/source.js";
 import {
   type Recovered,

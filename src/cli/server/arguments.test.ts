@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { warningsOfVariables } from "./unknown-variables.js";
 import { ArgumentError, parseArguments, parseEnvironment } from "./arguments.js";
 import { parseConfigFile } from "./config-file.js";
-import { parseDuration, parseGoBoolean, parseGoInteger } from "../../base/go-values.js";
+import { parseDuration, parseGoBoolean, parseGoInteger } from "../../base/go/go-values.js";
 
 const given = (...args: string[]): Record<string, string> => Object.fromEntries(parseArguments(args).given);
 const file = (text: string): Record<string, string> => Object.fromEntries(parseConfigFile(text, "etcd.yml").given);

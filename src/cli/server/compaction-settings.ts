@@ -1,5 +1,5 @@
 /** Interprets the flags of the automatic compaction. etcd accepts more values than make sense; the others cause a warning. */
-import { formatDuration, parseDuration } from "../../base/go-values.js";
+import { formatDuration, parseDuration } from "../../base/go/go-values.js";
 import type { AutoCompaction } from "../../server/member/options.js";
 import { type GivenFlags, type Warning, valuesOf, rejectFlag } from "./arguments.js";
 import { type FlagName } from "./flags.js";

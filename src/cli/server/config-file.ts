@@ -10,13 +10,13 @@
  * Unlike etcd, it also accepts a time with a unit, such as `5s`.
  */
 import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptions, type SchemaOptions } from "yaml";
-import { isObject } from "../../base/json.js";
-import { closestWord } from "../../base/closest-word.js";
+import { isObject } from "../../base/input/json.js";
+import { closestWord } from "../../base/display/closest-word.js";
 import { describeError } from "../../base/errors.js";
 import { ArgumentError, checked, type GivenFlags, type Warning, rejectFlag } from "./arguments.js";
 import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
-import { parseDuration } from "../../base/go-values.js";
+import { parseDuration } from "../../base/go/go-values.js";
 import { noEffect } from "./ignored-settings.js";
 import { adviceFor, meantFlag } from "./meant-flag.js";
 

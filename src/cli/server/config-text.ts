@@ -3,7 +3,7 @@
  *
  * Other encodings are rejected: a wrong guess could select another data directory, and the member would start empty.
  */
-import { decodeTextFile } from "../../base/text-file.js";
+import { decodeTextFile } from "../../base/input/text-file.js";
 import { ArgumentError } from "./arguments.js";
 
 /** Characters that YAML does not allow. */

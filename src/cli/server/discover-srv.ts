@@ -8,7 +8,7 @@
  * `clusterOf` evaluates the records; `discoverCluster` queries the system's DNS.
  */
 import { describeError } from "../../base/errors.js";
-import { canonicalAddress } from "../../base/ip-address.js";
+import { canonicalAddress } from "../../base/addresses/ip-address.js";
 import type { Log } from "../../base/platform/log.js";
 import { resolveHost } from "../../base/platform/node/names.js";
 import { lookUpSrv } from "../../base/platform/node/srv-lookup.js";

@@ -1,6 +1,6 @@
 /** The syntax of `--feature-gates`, `NAME=true,NAME=false`, and its help. */
 import { ALL_OF_STAGE, FEATURE_GATES, GATE_NAMES, isOnByDefault, type GateName } from "../../base/versions/index.js";
-import { parseGoBoolean } from "../../base/go-values.js";
+import { parseGoBoolean } from "../../base/go/go-values.js";
 
 export type { GateName } from "../../base/versions/index.js";
 

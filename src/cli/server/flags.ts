@@ -4,7 +4,7 @@
  */
 import type { FlagDescription } from "./flag-description.js";
 import { SERVER_FLAGS } from "./flag-table.js";
-import { parseDuration } from "../../base/go-values.js";
+import { parseDuration } from "../../base/go/go-values.js";
 
 export { SERVER_FLAGS } from "./flag-table.js";
 

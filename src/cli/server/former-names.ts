@@ -6,7 +6,7 @@ import { invariant } from "../../base/errors.js";
 import { type GivenFlags, rejectFlag } from "./arguments.js";
 import { parseGates, resolveGates, type GateName, type GivenGates } from "./feature-gates.js";
 import { flagDescription, type FlagName } from "./flags.js";
-import { parseDuration } from "../../base/go-values.js";
+import { parseDuration } from "../../base/go/go-values.js";
 
 /** etcd has rules of its own for this flag: 0 means that it is not set, and the error is another one. */
 const SLOW_CALLS: FlagName = "warning-unary-request-duration";

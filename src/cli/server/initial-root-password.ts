@@ -2,7 +2,7 @@
 import { createReadStream, existsSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { passwordFault, passwordOfFile } from "../../base/password-file.js";
+import { passwordFault, passwordOfFile } from "../../base/input/password-file.js";
 import { kibibytes } from "../../base/units.js";
 import { describeError } from "../../base/errors.js";
 import { PASSWORD_BYTES_MAX } from "../../base/limits.js";

@@ -1,5 +1,5 @@
 /** Interprets the flags of the log: its outputs and the rotation of its file. Invalid values are rejected as in etcd. */
-import { isObject, maybeJson } from "../../base/json.js";
+import { isObject, maybeJson } from "../../base/input/json.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { JOURNAL_OUTPUT } from "../../base/platform/node/journal.js";
 import { ArgumentError, rejectFlag } from "./arguments.js";

@@ -1,5 +1,5 @@
 /** Which flag an unknown variable, key or flag was meant to be. */
-import { closestWord } from "../../base/closest-word.js";
+import { closestWord } from "../../base/display/closest-word.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 
 /** Names that are no typing errors: those of Bitnami's image, and those that people guess. */

@@ -5,9 +5,9 @@
  * with the default log, or where the log is written to files alone. Elsewhere, and on a terminal under the name `etcd`, the message is a line of the log.
  */
 import { withoutPasswords } from "../given-passwords.js";
-import { escapeLine, escapeLines } from "../../base/control-characters.js";
+import { escapeLine, escapeLines } from "../../base/display/control-characters.js";
 import { CodedError, describeError } from "../../base/errors.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import type { Log } from "../../base/platform/log.js";
 import { asErrorLines } from "../../base/platform/node/journal.js";
 import { earlyLog } from "../../base/platform/node/log.js";

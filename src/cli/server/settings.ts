@@ -1,8 +1,8 @@
 /** Converts the server's flags to the options of the member, of its ports and of its log. */
 import { resolve } from "node:path";
-import { parseInterval } from "../../base/typed-values.js";
-import { formatDuration } from "../../base/go-values.js";
-import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
+import { parseInterval } from "../../base/input/typed-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
+import { parseInitialCluster, type ClusterPair } from "../../base/addresses/initial-cluster.js";
 import type { AutopilotOptions, ServerOptions } from "../../host/options.js";
 import type { BackupOptions } from "../../backup/service/index.js";
 import type { ClientLimits } from "../../host/client-ports.js";

@@ -1,5 +1,5 @@
 /** Warns of variables that look like settings of the server and set nothing. One of them may have been meant to protect it. */
-import { parseOnOff } from "../../base/typed-values.js";
+import { parseOnOff } from "../../base/input/typed-values.js";
 import { GLOBAL_FLAGS } from "../connection/global-flag-table.js";
 import type { Environment } from "../environment.js";
 import type { GivenFlags, Warning } from "./arguments.js";

@@ -1,11 +1,11 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
-import { columnsTable } from "../../base/columns.js";
-import { escapeLine } from "../../base/control-characters.js";
-import { quotaBytesText } from "../../base/human-bytes.js";
-import { type PrefixQuota, quotaShare } from "../../base/quota-page.js";
+import { columnsTable } from "../../base/display/columns.js";
+import { escapeLine } from "../../base/display/control-characters.js";
+import { quotaBytesText } from "../../base/display/human-bytes.js";
+import { type PrefixQuota, quotaShare } from "../../base/reports/quota-page.js";
 import { readQuotas } from "../../tools/doctor/cluster/gather/read-quotas.js";
 import type { Source } from "../../tools/inspect/source.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { dataDirOfDb } from "../../storage/data-directory/layout.js";
 import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
 import {

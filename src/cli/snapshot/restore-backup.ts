@@ -4,8 +4,8 @@ import { Catalog, restoreBackup, timeText, type BackupRestored } from "../../bac
 import { advertisedBy, isUnreadable, sharesNoAddress } from "../../backup/service/index.js";
 import { accessCommands, type Restored, type RestoreOptions } from "../../recovery/restore/index.js";
 import { CodedError } from "../../base/errors.js";
-import { parseInitialCluster } from "../../base/initial-cluster.js";
-import { shellPath, shellWord } from "../../base/shell-word.js";
+import { parseInitialCluster } from "../../base/addresses/initial-cluster.js";
+import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import { ageClause } from "../print/backup-age.js";
 import { withRemovalAtExit } from "../temporary-folders.js";
 import { backupPointOf } from "../sources/sources.js";

@@ -1,7 +1,7 @@
 /** Which members a restored cluster has, by the flags of `snapshot restore` and the cluster directory. */
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
-import { initialClusterOf, type ListedMember } from "../../base/member-list.js";
+import { initialClusterOf, type ListedMember } from "../../base/addresses/member-list.js";
 import type { RestoreOptions } from "../../recovery/restore/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { PEER_URL_DEFAULT } from "../cluster-dir/layout.js";

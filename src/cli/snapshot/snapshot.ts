@@ -1,7 +1,7 @@
 /** `snapshot restore`, `snapshot status` and `hashkv`, which need no running member. The output is etcdutl's. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { isBackupUrl } from "../../base/url-as-path.js";
+import { isBackupUrl } from "../../base/addresses/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";

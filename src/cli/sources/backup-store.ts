@@ -1,7 +1,7 @@
 /** Opens a backup for a command. Loaded only when a URL is given. */
 import { type BackupDependencies, patiently, type RebuildProgress } from "../../backup/continuous/index.js";
 import { openBackupDependencies } from "../../backup/continuous/node/index.js";
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import { note } from "../print/print.js";
 import type { NodePlatform } from "../command-line/command.js";
 import { withBars } from "../print/progress.js";

@@ -3,7 +3,7 @@ import { entryAt } from "../../backup/archive/arrival-times.js";
 import { listTimes } from "../../backup/archive/layout.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { LOCAL_TIME } from "../print/local-time.js";
 import type { NodePlatform } from "../command-line/command.js";

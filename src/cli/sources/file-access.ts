@@ -1,5 +1,5 @@
 /** What the commands of etcdutl share: finding their files, waiting for a `db` that is in use, and errors in etcdutl's form. */
-import { escapeLines } from "../../base/control-characters.js";
+import { escapeLines } from "../../base/display/control-characters.js";
 import { CodedError } from "../../base/errors.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";

@@ -5,7 +5,7 @@ import { UNKNOWN_CLUSTER } from "../../backup/continuous/format/records.js";
 import { type BackupDependencies, Catalog, fetchBackup, type Need } from "../../backup/continuous/index.js";
 import type { Fetched, FetchOptions } from "../../backup/continuous/reading/fetch.js";
 import { BackupError } from "../../backup/service/errors.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import type { ClientOptions } from "../../client/index.js";
 import { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { readConfiguration } from "../cluster-dir/configuration.js";

@@ -9,7 +9,7 @@ import type { DbView, LogSource } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
-import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
+import { isBackupUrl, urlAsPathFault } from "../../base/addresses/url-as-path.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { openFileMemory } from "../../base/platform/node/file-memory.js";
 import { note } from "../print/print.js";

@@ -1,6 +1,6 @@
 /** The commands that switch a member, and those that go back. They are for a shell of the user who has run the check. No I/O. */
 import { posix } from "node:path";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { VERSION } from "../../host/version.js";
 import { nameOf } from "../../tools/doctor/cluster/cluster-view.js";
 import { type Step, step } from "../../tools/doctor/cluster/finding.js";

@@ -1,5 +1,5 @@
 /** The report of `check switch` as text and as JSON. Pure. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import type { Step } from "../../tools/doctor/cluster/finding.js";
 import { type ClusterReport, isKnown } from "../../tools/doctor/cluster/index.js";
 import {

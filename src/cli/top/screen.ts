@@ -1,6 +1,6 @@
 /** The screen of `walnut top` as lines of text, none wider than the terminal and none with a control character. No I/O. */
-import { escapeLine } from "../../base/control-characters.js";
-import { humanBytes } from "../../base/human-bytes.js";
+import { escapeLine } from "../../base/display/control-characters.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
 import { type RateRow, type Rates, type TableName, TABLES, type Top } from "../../tools/top/index.js";
 
 /** A line, and whether it stands out. */

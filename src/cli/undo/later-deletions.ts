@@ -2,7 +2,7 @@
  * Finds the keys that a running cluster has deleted since the end of a backup. A key that was created and deleted again in that time looks
  * untouched to a read, so `undo` would bring it back.
  */
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { type Client, RangeRequest, RpcError, WatchCreateRequest } from "../../client/index.js";
 import { Watch } from "../../client/watch.js";
 

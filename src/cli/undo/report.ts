@@ -1,6 +1,6 @@
 /** What `walnut undo` prints: the plan, the keys that were not restored, the counts, and what is missing or uncertain. */
-import { shellPath, shellWord } from "../../base/shell-word.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { shellPath, shellWord } from "../../base/display/shell-word.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type {
   Doubt,

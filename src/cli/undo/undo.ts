@@ -4,7 +4,7 @@
  */
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { ReplayProgress } from "../../recovery/replay/index.js";
 import {

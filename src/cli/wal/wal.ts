@@ -3,7 +3,7 @@
  *
  * Exit codes: 0 no damage; 1 damage, or the command failed; 2 a torn record at the end of the log, which the next start repairs.
  */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import type { Layout } from "../../storage/data-directory/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/member.js";

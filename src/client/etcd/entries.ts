@@ -1,5 +1,5 @@
 /** Keys with their values and revisions, as programs get them. */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import type { KeyValue } from "../../base/proto/index.js";
 import { checkOptions } from "../options.js";
 import { EVERYTHING_FROM, prefixEnd, prefixRange } from "../prefix-ranges.js";

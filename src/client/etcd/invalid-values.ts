@@ -1,5 +1,5 @@
 /** Stored values that a program cannot use: any client can put any bytes under a key. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { describe, type Problem, type SchemaIssue, textOf } from "./values.js";
 
 /** A value is not UTF-8 text, is not JSON, or does not match the schema. */

@@ -1,6 +1,6 @@
 /** Ranges of keys, read page by page at one revision. */
-import { concatBytes } from "../../base/bytes.js";
-import { exactNumber } from "../../base/exact-integers.js";
+import { concatBytes } from "../../base/binary/bytes.js";
+import { exactNumber } from "../../base/input/exact-integers.js";
 import { type KeyValue, RangeRequest, RangeRequest_SortOrder } from "../../base/proto/index.js";
 import type { CallOptions, Connection } from "./connection.js";
 import type { InvalidValueError } from "./invalid-values.js";

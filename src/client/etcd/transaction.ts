@@ -1,5 +1,5 @@
 /** Transactions: conditions, and what to do when they hold and when they do not. Everything happens at one revision. */
-import { exactNumber } from "../../base/exact-integers.js";
+import { exactNumber } from "../../base/input/exact-integers.js";
 import {
   type Compare,
   Compare_CompareResult,

@@ -1,6 +1,6 @@
 /** One watch of a program: its changes as an async iterator. */
 import { describeError } from "../../base/errors.js";
-import { exactNumber } from "../../base/exact-integers.js";
+import { exactNumber } from "../../base/input/exact-integers.js";
 import { type Event, Event_EventType, WatchCreateRequest } from "../../base/proto/index.js";
 import { isClosed } from "../errors.js";
 import { monotonicNow, within } from "../timers.js";

@@ -1,5 +1,5 @@
 /** The client: the namespace of all keys, and the services for the cluster. */
-import type { Optional } from "../../base/optional.js";
+import type { Optional } from "../../base/input/optional.js";
 import { Role, User } from "./auth.js";
 import { Namespace } from "./namespace.js";
 import { DEFAULT_HOST, type IOptions } from "./options.js";

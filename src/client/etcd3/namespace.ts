@@ -1,5 +1,5 @@
 /** Keys with a common prefix, and everything that can be done with them. */
-import type { Optional } from "../../base/optional.js";
+import type { Optional } from "../../base/input/optional.js";
 import { ComparatorBuilder, type comparator, type compareTarget } from "./builders/comparator-builder.js";
 import { MultiRangeBuilder, SingleRangeBuilder } from "./builders/range-builders.js";
 import { DeleteBuilder, PutBuilder } from "./builders/write-builders.js";

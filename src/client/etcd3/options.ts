@@ -1,6 +1,6 @@
 /** Options of the client and of its calls, and what they mean to the client below. */
 import { splitEndpoints } from "../endpoint.js";
-import type { Optional } from "../../base/optional.js";
+import type { Optional } from "../../base/input/optional.js";
 import type { ClientOptions } from "../index.js";
 import { warnIfMisspelt, warnOfIgnored } from "./ignored.js";
 import type { CallContext } from "./rpc/call-context.js";

@@ -1,5 +1,5 @@
 /** Turns the options that a program wrote into those of the server, of its thread and of its client. */
-import type { Complete } from "../../base/optional.js";
+import type { Complete } from "../../base/input/optional.js";
 import type { EtcdOptions } from "../../client/index.js";
 import type { ServerOptions } from "../../host/index.js";
 import { CLUSTER, OPTIONS } from "./forms.js";

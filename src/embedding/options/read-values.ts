@@ -4,8 +4,8 @@
  * Invariant: what a release accepted is not rejected. An unknown name, or a value of another type, is a warning.
  */
 import { fileURLToPath } from "node:url";
-import { closestWord } from "../../base/closest-word.js";
-import { parseInitialCluster } from "../../base/initial-cluster.js";
+import { closestWord } from "../../base/display/closest-word.js";
+import { parseInitialCluster } from "../../base/addresses/initial-cluster.js";
 import { MemberError } from "../../server/member/errors.js";
 import type { Form, Table } from "./forms.js";
 

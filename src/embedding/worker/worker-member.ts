@@ -4,7 +4,7 @@
  * Invariant: a start that fails, and `stop`, settle only when the thread has exited, so its files and ports are free.
  */
 import { MessageChannel, Worker } from "node:worker_threads";
-import type { Complete } from "../../base/optional.js";
+import type { Complete } from "../../base/input/optional.js";
 import { describeError, unreachable } from "../../base/errors.js";
 import { DiskError } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";

@@ -1,5 +1,5 @@
 /** The status of a call, from the server's trailers or from what ended the call without them. */
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import { type EarlyEnd } from "../http2/client-listener.js";
 import type { FieldBlock } from "../http2/fields.js";

@@ -9,7 +9,7 @@
  * - An idle channel does not keep the process alive; a closed one holds no socket and no timer.
  */
 import process from "node:process";
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { Farewell } from "../http2/client-listener.js";
 import { ErrorCode } from "../http2/frames.js";

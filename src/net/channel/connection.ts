@@ -8,7 +8,7 @@
  * - `onClosed` is called once, after all streams have ended.
  */
 import type { Socket } from "node:net";
-import { plainBytes } from "../../base/bytes.js";
+import { plainBytes } from "../../base/binary/bytes.js";
 import { BufferPool } from "../grpc/buffer-pool.js";
 import type { FieldBlock, OutgoingFields } from "../http2/fields.js";
 import { Http2ClientConnection } from "../http2/client-connection.js";

@@ -11,7 +11,7 @@
  * - Errors of handlers are converted by the `ErrorMapper` before they are sent.
  * - A handler receives messages in the order in which they were sent, including compressed ones.
  */
-import { readUint32BE } from "../../base/bytes.js";
+import { readUint32BE } from "../../base/binary/bytes.js";
 import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";
 import type { CallConnection, CallStream } from "./call-connection.js";
 import { WheelEntry } from "./deadline-wheel.js";

@@ -13,8 +13,8 @@
  * - When the connection ends, all calls are notified, and no timer or socket is left.
  */
 import type { Duplex } from "node:stream";
-import { plainBytes } from "../../base/bytes.js";
-import { Fifo } from "../../base/fifo.js";
+import { plainBytes } from "../../base/binary/bytes.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import type { HeaderMemory } from "../../base/header-memory.js";
 import {
   type BodyInParts,

@@ -6,7 +6,7 @@
  */
 import { Readable } from "node:stream";
 import { createGzip, gunzip, gzip } from "node:zlib";
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import type { MessageInParts } from "./handler.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 

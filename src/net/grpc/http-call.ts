@@ -6,7 +6,7 @@
  * read in parts, the client can send one window ahead. The next part of an answer is requested when the
  * previous ones were sent.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { mebibytes } from "../../base/units.js";
 import { BodyTooLarge, type HttpAnswer, type HttpTransport, type BodyPart, withoutChunks } from "../http/index.js";
 import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";

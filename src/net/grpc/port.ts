@@ -11,7 +11,7 @@
  */
 import net from "node:net";
 import tls from "node:tls";
-import { listeningHost } from "../../base/addresses.js";
+import { listeningHost } from "../../base/addresses/addresses.js";
 import { CodedError, invariant } from "../../base/errors.js";
 import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
 import type { HttpServer } from "../http/index.js";

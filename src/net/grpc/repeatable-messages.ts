@@ -10,7 +10,7 @@
  * - Spare messages and those in use take at most the limit together, or about one message of each kind if that is larger. A buffer that spare ones share counts once.
  * - Messages in use are not dropped, so a client that keeps reading has them generated again at most once.
  */
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import type { BodyOnDemand } from "../http2/index.js";
 import { messagePrefix } from "./framing.js";
 import type { MessagePieces, RepeatMessages } from "./handler.js";

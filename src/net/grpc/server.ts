@@ -10,7 +10,7 @@
  */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { remoteText } from "../../base/addresses.js";
+import { remoteText } from "../../base/addresses/addresses.js";
 import { HeaderMemory } from "../../base/header-memory.js";
 import { HTTP2_LIMITS } from "../http2/index.js";
 import type { Clock, Timer } from "../../base/platform/clock.js";

@@ -13,8 +13,8 @@
 import http from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { type Optional, withoutUndefined } from "../../base/optional.js";
-import { remoteText } from "../../base/addresses.js";
+import { type Optional, withoutUndefined } from "../../base/input/optional.js";
+import { remoteText } from "../../base/addresses/addresses.js";
 import { HeaderMemory } from "../../base/header-memory.js";
 import { mebibytes } from "../../base/units.js";
 import type { RequestHead } from "./http1/index.js";

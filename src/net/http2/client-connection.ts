@@ -8,7 +8,7 @@
  * - Streams are opened only after the server's SETTINGS, up to its limit, and never after a GOAWAY.
  * - Memory: one incomplete frame, one field block, and a window of data for each stream.
  */
-import { NumberTable } from "../../base/number-table.js";
+import { NumberTable } from "../../base/collections/number-table.js";
 import { answerHeadFlaw, answerTrailersFlaw } from "./answer-rules.js";
 import { BlockReader } from "./block-reader.js";
 import type { Http2ClientListener, EarlyEnd } from "./client-listener.js";

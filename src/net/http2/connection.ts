@@ -16,7 +16,7 @@
  * - Priorities are ignored (section 5.3). Server push is not used.
  */
 import { HeaderMemory } from "../../base/header-memory.js";
-import { NumberTable } from "../../base/number-table.js";
+import { NumberTable } from "../../base/collections/number-table.js";
 import type { FieldBlock, OutgoingFields } from "./fields.js";
 import {
   DEFAULT_FRAME_BYTES_MAX,

@@ -13,7 +13,7 @@
  * - Memory: the table's size, `CACHE_SLOTS` blocks of `CACHED_LIST_BYTES_MAX`, and the current block.
  */
 import { CodedError } from "../../base/errors.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { FieldBlock } from "./fields.js";
 import { DynamicTable, ENTRY_OVERHEAD_BYTES, STATIC_COUNT, STATIC_TABLE } from "./hpack-table.js";
 import { huffmanTextMax, readHuffman } from "./huffman.js";

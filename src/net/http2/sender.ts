@@ -13,7 +13,7 @@
  * - The time to send a frame does not depend on the number of streams.
  */
 import { invariant } from "../../base/errors.js";
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,

@@ -6,7 +6,7 @@
  * Connections are encrypted, but no certificate is verified, so every client is accepted.
  */
 import { isIP } from "node:net";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { type Clock, type Disk, joinPath, publishFile } from "../../base/platform/index.js";
 import { makeCertificate } from "./certificates.js";
 import { invalid } from "./errors.js";

@@ -1,5 +1,5 @@
 /** The certificates of a port: loaded from files that may change, or issued with the key of an authority. */
-import { type CertificateSummary, MEMBER_CERTIFICATE_MS } from "../../base/security-page.js";
+import { type CertificateSummary, MEMBER_CERTIFICATE_MS } from "../../base/reports/security-page.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";

@@ -6,7 +6,7 @@
  */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { bitString, integer, oid, pem, sequence, set, Tag, time, tlv } from "./der.js";
 import { invalid } from "./errors.js";
 

@@ -4,7 +4,7 @@
  *
  * Invariants: output is in canonical form; input has definite lengths that match the enclosing field.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { invalid } from "./errors.js";
 
 export const Tag = {

@@ -3,11 +3,11 @@
  * the list, and the issuer of a certificate, are ignored.
  */
 import { sign, type X509Certificate } from "node:crypto";
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { REVOCATION_FILE } from "../../base/platform/node/limited-file.js";
 import type { Log } from "../../base/platform/index.js";
-import type { PortCertificates } from "../../base/security-page.js";
-import { textOfFile } from "../../base/text-file.js";
+import type { PortCertificates } from "../../base/reports/security-page.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import type { Authority } from "./authority.js";
 import { extension, signatureOf } from "./certificates.js";
 import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv } from "./der.js";

@@ -15,7 +15,7 @@
 import { constants, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TlsOptions, TLSSocket } from "node:tls";
-import { remoteHost, remoteText } from "../../base/addresses.js";
+import { remoteHost, remoteText } from "../../base/addresses/addresses.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";

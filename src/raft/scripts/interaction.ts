@@ -25,8 +25,8 @@
  * Members are numbered from 1 in the order of their creation. The state of a member is the concatenated data of all entries that it has
  * applied.
  */
-import { EMPTY_BYTES, concatBytes } from "../../base/bytes.js";
-import { utf8FromText } from "../../base/text.js";
+import { EMPTY_BYTES, concatBytes } from "../../base/binary/bytes.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import {
   ConfChangeTransition,
   EMPTY_CONF_STATE,

@@ -1,5 +1,5 @@
 /** A single member; the test sends the messages of the other members. */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { makeMessage, MessageType, type Entry, type Message } from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { confChangeOf, isConfChange } from "../configuration.js";

@@ -1,5 +1,5 @@
 /** Short forms for entries, snapshots and members in tests. */
-import { utf8FromText, textFromUtf8 } from "../../base/text.js";
+import { utf8FromText, textFromUtf8 } from "../../base/binary/text.js";
 import { EMPTY_CONF_STATE, EntryType, type ConfState, type Entry, type Snapshot } from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { SILENT_LOGGER } from "../logger.js";

@@ -1,5 +1,5 @@
 /** A partly known key, and the compares of a transaction on such keys. */
-import { compareBytes, EMPTY_BYTES } from "../../base/bytes.js";
+import { compareBytes, EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { Compare_CompareResult as Result, type Compare } from "../../base/proto/generated/etcdserverpb/kv.js";
 
 /** True, false, or undefined for unknown. */

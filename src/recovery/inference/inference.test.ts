@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Compare, RequestOp, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { applyTxn } from "../../storage/mvcc/testing/at-once.js";
 import { MvccError, noLeases, type Store } from "../../storage/mvcc/index.js";
 import { one, storeFixture } from "../../storage/mvcc/testing/fixture.js";

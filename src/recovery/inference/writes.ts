@@ -1,5 +1,5 @@
 /** The walk through a transaction: which writes a request makes, and what they do to one key. */
-import { compareBytes, equalBytes } from "../../base/bytes.js";
+import { compareBytes, equalBytes } from "../../base/binary/bytes.js";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { evaluateAll, UNKNOWN_KEY, type FactsOf, type KeyFacts, type Truth } from "./compares.js";

@@ -5,7 +5,7 @@
  * the leader's revocations are entries, too.
  */
 import type { Tokens } from "../../server/auth/index.js";
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { mebibytes } from "../../base/units.js";
 import { configurationAfter } from "../../storage/membership/forced-voter.js";
 import { Membership } from "../../storage/membership/membership.js";

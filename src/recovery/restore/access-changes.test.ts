@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Permission } from "../../base/proto/generated/authpb/auth.js";
-import { bytesFromLatin1 as bytes } from "../../base/text.js";
+import { bytesFromLatin1 as bytes } from "../../base/binary/text.js";
 import { accessCommands, type Access } from "./access-changes.js";
 
 type Users = Record<string, [hash: string, ...roles: string[]]>;

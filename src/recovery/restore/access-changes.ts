@@ -1,8 +1,8 @@
 /** The commands that bring the users and roles of an earlier state to those of a later one. They contain no password and no hash. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import type { Permission, Role, User } from "../../base/proto/generated/authpb/auth.js";
-import { shellWord } from "../../base/shell-word.js";
-import { hexOfBytes, textFromUtf8, utf8FromText } from "../../base/text.js";
+import { shellWord } from "../../base/display/shell-word.js";
+import { hexOfBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 
 /** Who may do what, in one state. */
 export interface Access {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimClock, SimDisk } from "../../../sim/index.js";
 import { silentLog } from "../../base/platform/index.js";
 import { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { openBolt } from "../../storage/bolt/index.js";
 import { changeSum } from "../../storage/bolt/testing/change-sum.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { exploreCrashes, recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { openBolt } from "../../storage/bolt/index.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { createWal } from "../../storage/wal/index.js";

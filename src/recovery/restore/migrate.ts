@@ -5,9 +5,9 @@
  * - `db` is locked from the first read to the end, so no member runs on the directory meanwhile;
  * - the only write is one transaction, after all checks: a crash leaves the old version or the new one.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
-import { WireReader } from "../../base/bytes.js";
-import { textFromUtf8 } from "../../base/text.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { WireReader } from "../../base/binary/bytes.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { openBolt } from "../../storage/bolt/index.js";
 import { layoutOf, META_KEYS, writableTableOf } from "../../storage/data-directory/index.js";
 import { alignStorageVersion, readStorageVersion, storageVersionIn } from "../../storage/membership/index.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test, type TestContext } from "node:test";
 import { exploreCrashes, recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { checkBolt, openBolt } from "../../storage/bolt/index.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import { revisionBytes } from "../../storage/mvcc/index.js";

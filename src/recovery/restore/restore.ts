@@ -14,9 +14,9 @@
  *   the same holds for `member`. A WAL directory outside that folder is renamed before, because a member would start a new log without one;
  * - no existing file is overwritten.
  */
-import { writeUint64BE } from "../../base/bytes.js";
+import { writeUint64BE } from "../../base/binary/bytes.js";
 import { CodedError } from "../../base/errors.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { openBolt, type WriteTransaction } from "../../storage/bolt/index.js";
 import {
   copyIdFrom,

@@ -2,7 +2,7 @@
 import { SLICE_MS_MAX } from "../../base/limits.js";
 import type { Clock } from "../../base/platform/index.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import type { ReadTransaction } from "../../storage/bolt/index.js";
 import { databasePoint } from "../../storage/data-directory/index.js";
 import { BUCKETS, mainOf, revisionBytes, RevisionSequence, subOf } from "../../storage/mvcc/index.js";

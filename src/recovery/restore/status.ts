@@ -1,6 +1,6 @@
 /** The status and the hash of a snapshot, or of any `db` that no server has open, with the values of `etcdutl`. The file is only read. */
-import { crc32c } from "../../base/crc32c.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { crc32c } from "../../base/binary/crc32c.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { boltStats } from "../../storage/bolt/index.js";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
 import { readStorageVersion } from "../../storage/membership/index.js";

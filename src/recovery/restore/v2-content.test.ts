@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
 import { createWal } from "../../storage/wal/index.js";
 import { readV2Content } from "./index.js";

@@ -1,5 +1,5 @@
 /** Works out the new database from a surveyed file, its log and its donors, and what that loses. Writes nothing. */
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes } from "../../storage/mvcc/index.js";

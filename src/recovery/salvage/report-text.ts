@@ -1,7 +1,7 @@
 /** A salvage's report for people and for programs. */
-import { quoteBytes } from "../../base/go-quote.js";
-import { equalBytes } from "../../base/bytes.js";
-import { hexText, textFromUtf8, utf8FromText } from "../../base/text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { FATES, type Fate, type KeyLoss, type LostRevisions, type SalvageLoss, type SalvageReport } from "./report.js";
 
 /** Items of each list in the text. */

@@ -1,5 +1,5 @@
 /** Makes a new database from a damaged one. The damaged file and all sources are only read. */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { DiskError, parentPath, type DiskFile } from "../../base/platform/index.js";
 import { publishFile } from "../../base/platform/publish.js";
 import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";

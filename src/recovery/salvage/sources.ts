@@ -1,5 +1,5 @@
 /** Further sources of a salvage: a backup, or the `db` of another member. They may be damaged, too. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import type { DiskFile } from "../../base/platform/index.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { memberIdText } from "../../storage/membership/member.js";

@@ -1,6 +1,6 @@
 /** Whose a damaged `db` is, and how far it had applied the log. */
 import type { Disk } from "../../base/platform/index.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
 import { META_KEYS, type DatabaseFacts } from "../../storage/data-directory/index.js";
 import { decodeConfStateJson } from "../../storage/membership/conf-state-json.js";

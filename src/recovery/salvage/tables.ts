@@ -1,6 +1,6 @@
 /** The small buckets of the new database: the rows that are left, and what replaces the others. Access is never wider than before without a word. */
-import { equalBytes, writeUint64BE } from "../../base/bytes.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { equalBytes, writeUint64BE } from "../../base/binary/bytes.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { Lease } from "../../base/proto/generated/leasepb/lease.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { encodeConfStateJson } from "../../storage/membership/conf-state-json.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { CRASH_MODES, recordingLog, SimDisk } from "../../../sim/index.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { encodeChangeContext, encodeMember, type Member } from "../../storage/membership/member.js";
 import { readMembership } from "../../storage/membership/stored-members.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";

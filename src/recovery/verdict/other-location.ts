@@ -1,6 +1,6 @@
 /** A place with the files that a directory lacks, and the way to use them. Pure. */
 import { baseName, parentPath } from "../../base/platform/index.js";
-import { shellPath } from "../../base/shell-word.js";
+import { shellPath } from "../../base/display/shell-word.js";
 import { doctorCommand } from "../../server/member/start/refusal.js";
 import { layoutOf, layoutOfMember, PART_NAMES, type Layout } from "../../storage/data-directory/index.js";
 

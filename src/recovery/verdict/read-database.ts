@@ -2,7 +2,7 @@
 import { Alarms } from "../../server/alarm/alarms.js";
 import { CodedError } from "../../base/errors.js";
 import { SLICE_MS_MAX } from "../../base/limits.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { openBolt, type BoltError, type ReadTransaction } from "../../storage/bolt/index.js";
 import {
   databaseFacts,

@@ -1,5 +1,5 @@
 /** Reads the members' names and URLs from the log, for a directory in which neither `db` nor a snapshot has them. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { followConfChange, publishedAttributes } from "../../storage/membership/logged-members.js";
 import type { Member } from "../../storage/membership/member.js";
 import type { Platform } from "../../base/platform/index.js";

@@ -7,7 +7,7 @@
  * one is renamed; an interrupted repair is completed by the next one.
  */
 import { v2StoreAt } from "../restore/v2-content.js";
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
 import { copyBase } from "../replay/base.js";

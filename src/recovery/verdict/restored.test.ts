@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { EMPTY_CONF_STATE, EntryType } from "../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../base/proto/wal.js";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.js";
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { Alarms } from "./alarms.js";
 
 function tableFixture(): BucketTable & { readonly rows: Set<string> } {

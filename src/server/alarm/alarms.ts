@@ -5,8 +5,8 @@
  * While NOSPACE is active, no request that makes the store larger is applied; while CORRUPT is active, none at all.
  */
 import { AlarmMember, AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.js";
-import type { BucketTable } from "../../base/bucket-table.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 
 export const ALARM_BUCKET = "alarm";
 

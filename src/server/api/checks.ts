@@ -3,8 +3,8 @@
  * mistakes must get the same error.
  */
 import { TXN_LEVELS_MAX } from "../../base/limits.js";
-import { parsePeerUrls } from "../../base/peer-urls.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { parsePeerUrls } from "../../base/addresses/peer-urls.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import {
   type DeleteRangeRequest,
   type PutRequest,

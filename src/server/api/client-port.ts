@@ -1,7 +1,7 @@
 /** The client ports of a member: gRPC and HTTP on one address or on two, and metrics on a port of their own. */
-import { type Optional, withoutUndefined } from "../../base/optional.js";
+import { type Optional, withoutUndefined } from "../../base/input/optional.js";
 import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.js";
-import { QUOTAS_PATH } from "../../base/quota-page.js";
+import { QUOTAS_PATH } from "../../base/reports/quota-page.js";
 import {
   BoundPort,
   type CallObserver,

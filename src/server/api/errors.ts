@@ -4,7 +4,7 @@
  *
  * An error without an entry is reported as UNKNOWN with its message, as in etcd; stack traces are never sent.
  */
-import type { WireError } from "../../base/bytes.js";
+import type { WireError } from "../../base/binary/bytes.js";
 import { CodedError, InvariantError } from "../../base/errors.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { AnswerBehaviour } from "../../base/versions/index.js";

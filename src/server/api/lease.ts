@@ -2,7 +2,7 @@
  * The Lease service. Each renewal on a keep-alive stream is answered as soon as it is done: one that has to wait (its
  * lease has expired and is being revoked) does not block the others, as it would in etcd.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { KEEP_ALIVES_WAITING_MAX } from "../../base/limits.js";
 import { CodedError } from "../../base/errors.js";
 import type { Clock } from "../../base/platform/clock.js";

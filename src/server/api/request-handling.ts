@@ -1,6 +1,6 @@
 /** Shared by all services: decoding, encoding, and the checks before every call. */
 import { isUtf8 } from "node:buffer";
-import { WireError } from "../../base/bytes.js";
+import { WireError } from "../../base/binary/bytes.js";
 import type { Call, Handler } from "../../net/grpc/handler.js";
 import { GrpcError } from "../../net/grpc/status.js";
 import type { Clock } from "../../base/platform/clock.js";

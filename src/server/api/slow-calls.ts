@@ -4,7 +4,7 @@
  *
  * It wraps another observer of calls and costs one comparison for each call.
  */
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import { SLOW_CALL_MS } from "../../base/limits.js";
 import { LineSampler } from "../member/keys/line-sampler.js";
 import type { CallObserver, HandlerKind, HandlerTable, MessageCounters } from "../../net/grpc/handler.js";

@@ -2,7 +2,7 @@
  * What the client and metrics ports answer while they have no member behind them: the process is alive, but not ready, and says why. Only with
  * autopilot, where that can rightly last for hours; otherwise connections wait for the start.
  */
-import { withoutUndefined } from "../../base/optional.js";
+import { withoutUndefined } from "../../base/input/optional.js";
 import { kibibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { ClientSecurity, Handler } from "../../net/grpc/handler.js";

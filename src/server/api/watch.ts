@@ -9,7 +9,7 @@
  * - Events that a client does not read need not stay in memory, even in the middle of a response: they are read from
  *   the history again.
  */
-import { WireError } from "../../base/bytes.js";
+import { WireError } from "../../base/binary/bytes.js";
 import { CodedError } from "../../base/errors.js";
 import { REQUEST_OVERHEAD_BYTES, WATCH_QUEUE_BYTES_MAX, WATCH_QUEUE_BYTES_PER_WATCHER } from "../../base/limits.js";
 import type { Call, Handler, MessagePieces, MessageStream, RepeatMessages } from "../../net/grpc/handler.js";

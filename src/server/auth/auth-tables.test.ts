@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1, latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { silentLog } from "../../base/platform/log.js";
 import { Permission_Type as PermissionType, User } from "../../base/proto/generated/authpb/auth.js";
 import { AUTH_USERS_BUCKET, AuthTables } from "./auth-tables.js";
 import { type Caller, ANONYMOUS } from "./caller.js";
 import { AuthError } from "./errors.js";
 import { SimpleTokens } from "./simple-tokens.js";
-import { MemoryTable } from "../../base/memory-table.js";
+import { MemoryTable } from "../../base/collections/memory-table.js";
 
 interface Fixture {
   readonly tables: AuthTables;

@@ -11,10 +11,10 @@
  *   of a leader's snapshot a new object is created, so no cached permissions survive (etcd #14571);
  * - every user with the role `root` is an administrator, whatever the user's name is.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
-import { compareBytes, equalBytes, readUint64BE, writeUint64BE } from "../../base/bytes.js";
-import { goSort } from "../../base/go-sort.js";
-import { latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/text.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { compareBytes, equalBytes, readUint64BE, writeUint64BE } from "../../base/binary/bytes.js";
+import { goSort } from "../../base/go/go-sort.js";
+import { latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import type { Log } from "../../base/platform/log.js";
 import { bytesFromBase64 } from "../../base/proto/base64.js";
 import {

@@ -6,11 +6,11 @@
  * - a suggested permission covers only the denied range, takes none away, and goes to a role that no other user has;
  * - it allows no write to a key that another user may write.
  */
-import { type DeniedCall, grantCommands } from "../../base/denied-call.js";
-import { quoteBytes } from "../../base/go-quote.js";
+import { type DeniedCall, grantCommands } from "../../base/reports/denied-call.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 import type { Clock, Log } from "../../base/platform/index.js";
 import { Permission_Type as PermissionType } from "../../base/proto/generated/authpb/auth.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { AuthTables } from "./auth-tables.js";
 import { DeniedError, type Need } from "./errors.js";
 

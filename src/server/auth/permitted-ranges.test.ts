@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { isValidPermissionRange, type KeyRange, PermittedRanges } from "./permitted-ranges.js";
 
 const range = (key: string, rangeEnd = ""): KeyRange => ({

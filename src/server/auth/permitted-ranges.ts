@@ -12,7 +12,7 @@
  *
  * Keys are latin1 text, which sorts like its bytes.
  */
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { PermissionTree } from "./permission-tree.js";
 
 /** The end of a range without an upper bound. */

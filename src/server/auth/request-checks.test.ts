@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { silentLog } from "../../base/platform/log.js";
 import { Permission_Type as PermissionType } from "../../base/proto/generated/authpb/auth.js";
 import {
@@ -16,7 +16,7 @@ import {
 import { AuthTables } from "./auth-tables.js";
 import { AuthError, DeniedError } from "./errors.js";
 import { RequestChecks } from "./request-checks.js";
-import { MemoryTable } from "../../base/memory-table.js";
+import { MemoryTable } from "../../base/collections/memory-table.js";
 
 const bytes = bytesFromLatin1;
 

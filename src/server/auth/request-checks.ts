@@ -7,9 +7,9 @@
  * - a put that attaches a key to a lease needs permission to write ALL keys of that lease, because revoking it deletes them; in a
  *   transaction as well (3.5.30).
  */
-import { EMPTY_BYTES } from "../../base/bytes.js";
-import type { KeySet } from "../../base/byte-heap.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
+import type { KeySet } from "../../base/collections/byte-heap.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,

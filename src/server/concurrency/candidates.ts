@@ -18,9 +18,9 @@
  *
  * A key that is first stays first. So after a grant, no other call can meet the second rule.
  */
-import { concatBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.js";
+import { concatBytes, EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
 import { CodedError, invariant } from "../../base/errors.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type {
   Compare,

@@ -7,7 +7,7 @@
  * wait fails remains one unless its caller canceled or is no longer permitted.
  */
 import { CodedError } from "../../base/errors.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import type { KeySpan } from "../../storage/mvcc/index.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.js";

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodedError } from "../../base/errors.js";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import type { CallContext } from "../member/contract.js";
 import { Elections, Locks } from "./index.js";
 import { type Pending, runningCall, SteppedLog } from "./testing/stepped-log.js";

@@ -1,5 +1,5 @@
 /** JSON Web Tokens in their compact form: `HEADER.CLAIMS.SIGNATURE`, each in base64url (RFC 7519). */
-import { isObject } from "../../base/json.js";
+import { isObject } from "../../base/input/json.js";
 import type { SignMethod } from "./auth-token.js";
 import { isSignedBy, type Key, signatureOf } from "./signatures.js";
 

@@ -5,7 +5,7 @@
  * Verifying a signature takes tens of microseconds and a promise, so valid tokens are cached until they expire.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
-import { textOfFile } from "../../base/text-file.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import { PEM_FILE, readLimitedFile } from "../../base/platform/node/limited-file.js";
 import { AuthError, type Bearer, type Tokens } from "../auth/index.js";
 import { describeError } from "../../base/errors.js";

@@ -1,5 +1,5 @@
 /** Reads the consecutive JSON values of a request's body. */
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { BodyFault, type HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { InputPace } from "../../net/http/input-pace.js";

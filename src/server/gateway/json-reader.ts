@@ -9,7 +9,7 @@
  * needs no stack; only values that were not returned yet are kept.
  */
 import { CodedError } from "../../base/errors.js";
-import { quoteBytes } from "../../base/go-quote.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 
 /** The JSON is invalid or does not match the message. `detail` is etcd's text. */
 export class JsonError extends CodedError<"JSON_INVALID"> {

@@ -3,7 +3,7 @@
  * surrogates are rejected.
  */
 import { JsonError, type Span } from "./json-reader.js";
-import { quoteBytes } from "../../base/go-quote.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 

@@ -12,7 +12,7 @@
  *
  * Invariant: the result can be decoded by the handler's codec, otherwise a `JsonError` is thrown.
  */
-import { WireType } from "../../base/bytes.js";
+import { WireType } from "../../base/binary/bytes.js";
 import { BinaryWriter, DEPTH_MAX } from "../../base/proto/binary.js";
 import type { Field, MessageType, ScalarKind } from "../../base/proto/descriptors.js";
 import { JsonError, type JsonDocument, type JsonScalar, type JsonValue, type Span } from "./json-reader.js";

@@ -6,7 +6,7 @@
  * Invariants: large messages are encoded in slices, so that the event loop gets turns in between (`jsonInSlices`); no
  * object is created for a field.
  */
-import { WireReader, WireType } from "../../base/bytes.js";
+import { WireReader, WireType } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Field, MessageType } from "../../base/proto/descriptors.js";

@@ -1,5 +1,5 @@
 /** Reads the fields of a message whose parts are generated one after the other, without joining them. */
-import { EMPTY_BYTES, WireType } from "../../base/bytes.js";
+import { EMPTY_BYTES, WireType } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 
 export class PartReader {

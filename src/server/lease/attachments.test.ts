@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1 as bytes } from "../../base/text.js";
+import { bytesFromLatin1 as bytes } from "../../base/binary/text.js";
 import { Attachments } from "./attachments.js";
 import { NONE } from "./number-rows.js";
 

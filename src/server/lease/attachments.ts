@@ -6,10 +6,10 @@
  *
  * Invariants: a key has at most one row; the rows of a lease form a doubly linked list that begins at its first row.
  */
-import { ByteHeap, type KeySet } from "../../base/byte-heap.js";
+import { ByteHeap, type KeySet } from "../../base/collections/byte-heap.js";
 import { invariant } from "../../base/errors.js";
 import { NONE, NumberRows } from "./number-rows.js";
-import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
+import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
 import type { Steps } from "../../base/steps.js";
 
 const LEASE = 0;

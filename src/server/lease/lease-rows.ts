@@ -9,7 +9,7 @@
  */
 import { invariant } from "../../base/errors.js";
 import { NONE, NumberRows } from "./number-rows.js";
-import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
+import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
 import { bigintOf, requestIdOf } from "../../base/proto/request-id.js";
 import type { FirstRows } from "./attachments.js";
 

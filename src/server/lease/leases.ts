@@ -5,14 +5,14 @@
  *
  * Expiry is not in the log: `lease-expiry.ts` measures it on the leader, which then proposes to revoke the expired leases.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
-import type { KeySet } from "../../base/byte-heap.js";
-import { compareBytes } from "../../base/bytes.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import type { KeySet } from "../../base/collections/byte-heap.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import { CodedError } from "../../base/errors.js";
-import { goSortInSteps } from "../../base/go-sort.js";
+import { goSortInSteps } from "../../base/go/go-sort.js";
 import { NONE } from "./number-rows.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import type { LeaseAttacher } from "../../storage/mvcc/lease-attacher.js";
 import type { Store } from "../../storage/mvcc/store.js";
 import type { LeaseCheckpoint } from "../../base/proto/generated/etcdserverpb/lease.js";

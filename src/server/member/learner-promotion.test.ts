@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { CATCH_UP_THROTTLED_BYTES_MIN, CATCH_UP_DELAY_MS_MAX } from "../../base/limits.js";
 import { MessageType, type Message } from "../../base/proto/raft.js";
 import { Member } from "./index.js";

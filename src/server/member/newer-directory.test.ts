@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
 import { openWal } from "../../storage/wal/index.js";
 import {

@@ -1,6 +1,6 @@
 /** Reads the small files that settings name. */
 import { DiskError, type Disk } from "../../base/platform/index.js";
-import { textOfFile } from "../../base/text-file.js";
+import { textOfFile } from "../../base/input/text-file.js";
 import { kibibytes } from "../../base/units.js";
 import { MemberError } from "./errors.js";
 

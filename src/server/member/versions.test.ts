@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { LEASE_BUCKET } from "../lease/leases.js";
 import { encodeMember, type Member } from "../../storage/membership/member.js";
 import { memberKey, MEMBERS_BUCKET } from "../../storage/membership/membership.js";

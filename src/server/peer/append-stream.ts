@@ -8,7 +8,7 @@
  *      Both sides know the sender, the receiver, and the term and index of the previous entry.
  *   2 any append: length, and the whole message
  */
-import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/bytes.js";
+import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/binary/bytes.js";
 import { PEER_MESSAGE_ENTRIES_MAX } from "../../base/limits.js";
 import { decodeEntry, decodeMessage, type Entry, entrySize, makeMessage } from "../../base/proto/raft.js";
 import { type Message, MessageType, writeEntry } from "../../base/proto/raft.js";

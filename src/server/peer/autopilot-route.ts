@@ -1,7 +1,7 @@
 /** The endpoint at which members with autopilot ask each other. etcd answers it with 404. */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { CodedError, describeError } from "../../base/errors.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { plainAnswer, type HttpRequest } from "../../net/http/index.js";
 import { ATTACHMENT_BYTES_MAX, type AnswerQuestion } from "../../storage/membership/peer-transport.js";
 import { PeerError } from "./errors.js";

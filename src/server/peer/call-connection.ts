@@ -1,6 +1,6 @@
 /** One connection for small requests. Each is written at once, and the answers come in the same order (HTTP/1.1 pipelining). */
 import type { Socket } from "node:net";
-import { plainBytes } from "../../base/bytes.js";
+import { plainBytes } from "../../base/binary/bytes.js";
 import type { Clock, Timer } from "../../base/platform/index.js";
 import { nextTick } from "../../base/platform/node/real-time.js";
 import { type Answer, type AnswerListener, AnswerReader } from "./answer-reader.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import { concatBytes, equalBytes, WireError, WireWriter, writeUint64BE } from "../../base/bytes.js";
+import { concatBytes, equalBytes, WireError, WireWriter, writeUint64BE } from "../../base/binary/bytes.js";
 import { type Entry, makeMessage, type Message, MessageType } from "../../base/proto/raft.js";
 import { AppendDecoder, AppendEncoder } from "./append-stream.js";
 import { PeerError } from "./errors.js";

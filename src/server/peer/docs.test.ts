@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { WireWriter } from "../../base/bytes.js";
+import { WireWriter } from "../../base/binary/bytes.js";
 import { type Message, MessageType } from "../../base/proto/raft.js";
 import { AppendDecoder, AppendEncoder } from "./append-stream.js";
 import {

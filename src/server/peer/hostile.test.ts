@@ -8,7 +8,7 @@ import * as http from "node:http";
 import type * as net from "node:net";
 import test from "node:test";
 import { until } from "../../base/testing/until.js";
-import { concatBytes, writeUint64BE } from "../../base/bytes.js";
+import { concatBytes, writeUint64BE } from "../../base/binary/bytes.js";
 import { PEER_REMOTES_MAX } from "../../base/limits.js";
 import { mebibytes } from "../../base/units.js";
 import { LeaseKeepAliveRequest, leasepb } from "../../base/proto/index.js";

@@ -42,7 +42,7 @@ import { Prober } from "./prober.js";
 import { PeerPort } from "./peer-port.js";
 import { Pipeline } from "./pipeline.js";
 import { PeerClient } from "./peer-client.js";
-import type { RejectedPeer } from "../../base/host-page.js";
+import type { RejectedPeer } from "../../base/reports/host-page.js";
 import { Routes } from "./routes.js";
 import { channelOf } from "./message-checks.js";
 import { release, SnapshotSender } from "./snapshot-sender.js";

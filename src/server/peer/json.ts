@@ -1,6 +1,6 @@
 /** The JSON bodies of the peer protocol, in Go's format. */
-import { isObject } from "../../base/json.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { isObject } from "../../base/input/json.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { CodedError } from "../../base/errors.js";
 import { decodeMember, encodeMember, type Member } from "../../storage/membership/index.js";
 import type { HashKVResponse } from "../../base/proto/index.js";

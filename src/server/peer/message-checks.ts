@@ -1,5 +1,5 @@
 /** Chooses the channel for each message, and validates received ones. Does no I/O. */
-import { WireReader } from "../../base/bytes.js";
+import { WireReader } from "../../base/binary/bytes.js";
 import { kibibytes } from "../../base/units.js";
 import { PEER_MESSAGE_ENTRIES_MAX, RAFT_TERM_MAX } from "../../base/limits.js";
 import { memberIdText } from "../../storage/membership/index.js";

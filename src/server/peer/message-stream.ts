@@ -2,7 +2,7 @@
  * The stream for all messages: a sequence of 8-byte big-endian lengths, each followed by a message. A heartbeat
  * without sender and receiver only keeps the connection open (docs/internals/formats/peer.md).
  */
-import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/bytes.js";
+import { readUint64BE, type WireWriter, writeUint64BE } from "../../base/binary/bytes.js";
 import { decodeMessage, makeMessage, type Message, MessageType, writeMessage } from "../../base/proto/raft.js";
 import { PeerError } from "./errors.js";
 import { assertEntryCount } from "./message-checks.js";

@@ -8,7 +8,7 @@
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
-import { includesAddress, listeningHost, remoteHost } from "../../base/addresses.js";
+import { includesAddress, listeningHost, remoteHost } from "../../base/addresses/addresses.js";
 import {
   PEER_BODY_BYTES_MAX,
   PIPELINE_REQUESTS_MAX,

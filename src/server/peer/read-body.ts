@@ -1,8 +1,8 @@
 /** Reads the answers of other members, up to a size limit. */
 import type { IncomingMessage } from "node:http";
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { PEER_RESPONSE_BYTES_MAX } from "../../base/limits.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { PeerError } from "./errors.js";
 
 /** Reads a whole body. @throws PeerError PEER_TOO_LARGE, PEER_CUT */

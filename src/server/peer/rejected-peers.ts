@@ -1,5 +1,5 @@
 /** Remembers the members of other clusters that ask this one for a stream, so that `walnut doctor` can report them. */
-import type { RejectedPeer } from "../../base/host-page.js";
+import type { RejectedPeer } from "../../base/reports/host-page.js";
 import type { Clock } from "../../base/platform/index.js";
 
 /** A member repeats a rejected request for a stream ten times a second, for as long as it runs. One that is silent for longer has stopped. */

@@ -8,10 +8,10 @@
  *   GET /raft/probing health check GET /downgrade/enabled whether a downgrade is active
  *                                                                         POST /leases[/internal]    renews or reads a lease
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { PEER_REQUESTS_BYTES_MAX, SNAPSHOTS_RECEIVED_MAX } from "../../base/limits.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { chargesNestedPutsDifferently, maybeUpgradeForAuth } from "../../base/versions/index.js";
 import { type ResponseStream, type HttpAnswer, type HttpRequest, plainAnswer } from "../../net/http/index.js";
 import { type StreamedAnswer } from "../../net/http/index.js";

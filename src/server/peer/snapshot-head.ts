@@ -1,5 +1,5 @@
 /** The header of a snapshot request, before the database: an 8-byte big-endian length and the snapshot message. */
-import { WireWriter } from "../../base/bytes.js";
+import { WireWriter } from "../../base/binary/bytes.js";
 import { decodeMessage, type Message } from "../../base/proto/raft.js";
 import { takeLength, writeLengthAndMessage } from "./message-stream.js";
 import { ChunkBuffer } from "./chunk-buffer.js";

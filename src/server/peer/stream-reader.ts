@@ -6,7 +6,7 @@
  * one.
  */
 import type { Socket } from "node:net";
-import { plainBytes } from "../../base/bytes.js";
+import { plainBytes } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { ENTRIES_BYTES_MAX, PEER_DIAL_PAUSE_MS, PEER_RESPONSE_BYTES_MAX } from "../../base/limits.js";
 import { memberIdText } from "../../storage/membership/index.js";

@@ -1,7 +1,7 @@
 /** How a stream divides its messages among the turns of the event loop. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { STREAM_PART_BYTES } from "../../base/limits.js";
 import { NodeClock } from "../../base/platform/node/index.js";
 import { makeMessage, type Message, MessageType } from "../../base/proto/raft.js";

@@ -9,7 +9,7 @@
  * receive window from a connection, and applies about 1 MiB: a leader that commits faster starves its own clients, or
  * those of a follower. Nothing else waits for a turn, so that a member catches up quickly on a busy leader.
  */
-import { WireWriter } from "../../base/bytes.js";
+import { WireWriter } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { kibibytes } from "../../base/units.js";
 import { STREAM_BYTES_MAX, STREAM_MESSAGES_MAX, STREAM_PART_BYTES, STREAM_WRITE_BYTES } from "../../base/limits.js";

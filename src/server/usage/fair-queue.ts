@@ -10,7 +10,7 @@
  * - The first step of a read runs at once: it fixes the revision that the read sees.
  * - Nothing here takes part in applying entries, so what members store does not depend on it.
  */
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import { REQUEST_SLICE_MS } from "../../base/limits.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Steps } from "../../base/steps.js";

@@ -10,7 +10,7 @@
  */
 import type { Clock } from "../../base/platform/clock.js";
 import type { Steps } from "../../base/steps.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { keyText, PREFIX_BYTES_MAX, prefixEnd } from "./key-prefix.js";
 import {
   type Figures,

@@ -1,5 +1,5 @@
 /** A line of the request log (docs/operate/request-log.md). Of a request it shows only keys and the name of a user who has logged in. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { keyText } from "./key-prefix.js";
 import { methodOf } from "./recent-usage.js";
 import { FieldCursor, findFirstKey, keyPlaceOf, operationsIn, rangeEndIn } from "./request-keys.js";

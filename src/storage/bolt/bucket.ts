@@ -7,11 +7,11 @@
  *
  * Ascending keys, such as etcd's revisions, are appended to the last leaf without a search.
  */
-import { checkBytes, compareBytes } from "../../base/bytes.js";
+import { checkBytes, compareBytes } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import type { KeyPositionCache } from "./key-position-cache.js";
 import type { Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { branchIndex, Cursor, type CursorTarget } from "./cursor.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";
 import {

@@ -5,9 +5,9 @@
  * that no page is used twice, that the pages have the stored sum (`tree-sum.ts`), that the free list is well-formed and contains no page in use, and that each page below the high water
  * mark is either in use or free. The work is split into slices, so that the event loop is not blocked.
  */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import { SLICE_MS_MAX } from "../../base/limits.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { parseInline } from "./bucket.js";

@@ -1,5 +1,5 @@
 /** Copies a database without its free pages: etcd's defragmentation. */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import type { Steps } from "../../base/steps.js";
 import { mebibytes } from "../../base/units.js";
 import { BackgroundPacer } from "../../base/platform/background-pacer.js";

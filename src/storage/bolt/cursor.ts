@@ -4,7 +4,7 @@
  * The cursor remains usable after changes to the bucket, by its own `delete` or others: it finds its position again by the current
  * key. `next` then moves to the first key greater than that one.
  */
-import { checkBytes, compareBytes } from "../../base/bytes.js";
+import { checkBytes, compareBytes } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { BoltError } from "./errors.js";
 import { Page, type PairVisitor, type TreePage } from "./page.js";

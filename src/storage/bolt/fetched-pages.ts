@@ -7,7 +7,7 @@
  *
  * Invariant: the owner calls `forget` when an id gets new contents. A read that began before that is not kept.
  */
-import { readUint32LE } from "../../base/bytes.js";
+import { readUint32LE } from "../../base/binary/bytes.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { mebibytes } from "../../base/units.js";

@@ -5,8 +5,8 @@
  * Page ids, transaction ids and sequences are 64 bits wide on disk. `readWide` converts them to a `number`, which is exact up to
  * 2^53; larger ones stay larger, so that every comparison with a limit rejects them.
  */
-import { readUint32LE, writeUint32LE } from "../../base/bytes.js";
-import { crc32c } from "../../base/crc32c.js";
+import { readUint32LE, writeUint32LE } from "../../base/binary/bytes.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { invariant } from "../../base/errors.js";
 import type { BoltErrorCode } from "./errors.js";
 

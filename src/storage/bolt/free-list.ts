@@ -7,7 +7,7 @@
  *
  * Invariants: `free` is a subset of `listed`; `listed` = free + pending; pages 0 and 1 are never listed; a page is freed once.
  */
-import { writeUint32LE } from "../../base/bytes.js";
+import { writeUint32LE } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { BoltError } from "./errors.js";
 import { COUNT_OVERFLOW, PAGE_HEADER_BYTES, PageKind, readWide, SEAL_BYTES, writePageHeader } from "./format.js";

@@ -9,7 +9,7 @@
  * is at most the child's first key and greater than all keys of the previous child; the commit makes it equal to the first key of
  * every child that is a node.
  */
-import { compareBytes, equalBytes, writeUint32LE } from "../../base/bytes.js";
+import { compareBytes, equalBytes, writeUint32LE } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import {
   BUCKET_FLAG,

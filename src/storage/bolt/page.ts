@@ -8,7 +8,7 @@
  * Keys and values are returned as views of the page's bytes. The bytes never change, so a view stays valid as long as it is
  * referenced; it keeps the whole page in memory.
  */
-import { compareBytes, isAllZero, readUint32LE } from "../../base/bytes.js";
+import { compareBytes, isAllZero, readUint32LE } from "../../base/binary/bytes.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";
 import {
   BUCKET_FLAG,

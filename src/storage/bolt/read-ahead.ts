@@ -3,7 +3,7 @@
  *
  * Invariant: the owner calls `drop` before and after a page is written, so that the buffer never contains outdated bytes.
  */
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { DiskError, type DiskFile } from "../../base/platform/disk.js";
 import { parseHeader, type Page, type PageOrigin } from "./page.js";
 

@@ -4,7 +4,7 @@
  *
  * Unlike `check.ts` it does not account for all pages, and does not enter nested buckets.
  */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import type { DiskFile } from "../../base/platform/disk.js";
 import { checkRange } from "./check.js";
 import { BoltError } from "./errors.js";

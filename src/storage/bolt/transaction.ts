@@ -1,5 +1,5 @@
 /** Transactions: read transactions see one committed state, and a single write transaction at a time creates the next one. */
-import { Arena } from "../../base/arena.js";
+import { Arena } from "../../base/collections/arena.js";
 import { invariant } from "../../base/errors.js";
 import type { Steps } from "../../base/steps.js";
 import { Bucket, type BucketOwner, type ReleasedPage } from "./bucket.js";

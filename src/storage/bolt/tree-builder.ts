@@ -3,7 +3,7 @@
  *
  * A leaf is collected as bytes, not as a `Node`: objects for millions of keys would keep the garbage collector busy.
  */
-import { writeUint32LE } from "../../base/bytes.js";
+import { writeUint32LE } from "../../base/binary/bytes.js";
 import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,

@@ -8,8 +8,8 @@
  * A wrong sum stays wrong when the stale page is replaced, because that commit subtracts another checksum than was added. That is intended: the
  * keys of the lost write are still missing.
  */
-import { readUint32LE } from "../../base/bytes.js";
-import { crc32c } from "../../base/crc32c.js";
+import { readUint32LE } from "../../base/binary/bytes.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { invariant } from "../../base/errors.js";
 import { BoltError } from "./errors.js";
 import { hasSealMark, type TreeSum } from "./format.js";

@@ -5,7 +5,7 @@
  *
  * A result that equals the stored sum is proof. Any other is only a reason to walk the tree: bbolt has been known to leave pages out of its free list.
  */
-import { readUint32LE } from "../../base/bytes.js";
+import { readUint32LE } from "../../base/binary/bytes.js";
 import { SLICE_MS_MAX } from "../../base/limits.js";
 import type { CheckSource } from "./check.js";
 import { hasSealMark, OVERFLOW_AT } from "./format.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimClock, SimDisk } from "../../../sim/index.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { checkBolt, openBolt } from "../bolt/index.js";
 import { silentLog } from "../../base/platform/index.js";
 import { copyRunning } from "./copy.js";

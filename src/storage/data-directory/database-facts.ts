@@ -1,5 +1,5 @@
 /** What a `db` says about itself. A few pages are read, whatever its size. */
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import type { ReadTransaction } from "../bolt/index.js";
 import { readDowngrade, type Downgrade } from "../membership/downgrade.js";
 import { MembershipFormatError } from "../membership/member.js";

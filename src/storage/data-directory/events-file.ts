@@ -1,7 +1,7 @@
 /** The file in which a member keeps its recent events. etcd ignores it, and nothing depends on it. */
 import { type EventRecord, parseEventRecord } from "../../base/incidents/events.js";
 import { type Disk, DiskError, joinPath } from "../../base/platform/disk.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { mebibytes } from "../../base/units.js";
 import type { Layout } from "./layout.js";
 

@@ -1,6 +1,6 @@
 /** How far a `db` has applied the log, as it is stored in its bucket `meta`. */
-import type { BucketTable } from "../../base/bucket-table.js";
-import { readUint64BE } from "../../base/bytes.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { readUint64BE } from "../../base/binary/bytes.js";
 import { decodeConfStateJson } from "../membership/conf-state-json.js";
 import { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 import type { ConfState } from "../../base/proto/raft.js";

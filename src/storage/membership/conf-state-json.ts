@@ -1,6 +1,6 @@
 /** raft's configuration as etcd 3.5 stores it in `db`: bucket `meta`, key `confState`, the message as JSON in Go's format. */
 import { EMPTY_CONF_STATE, type ConfState } from "../../base/proto/raft.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { MembershipFormatError } from "./member.js";
 
 export function encodeConfStateJson(state: ConfState): Uint8Array {

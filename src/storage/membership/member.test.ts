@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { silentLog } from "../../base/platform/log.js";
 import { ConfChangeType, type ConfChange } from "../../base/proto/raft.js";
 import {

@@ -6,9 +6,9 @@
  * `--initial-cluster` therefore have the same IDs without communicating.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
-import { isObject } from "../../base/json.js";
-import { goJsonString } from "../../base/go-quote.js";
-import { hexText, textFromUtf8, utf8FromText } from "../../base/text.js";
+import { isObject } from "../../base/input/json.js";
+import { goJsonString } from "../../base/go/go-quote.js";
+import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { CodedError } from "../../base/errors.js";
 
 export interface Member {

@@ -6,9 +6,9 @@
  * (`members`, `members_removed`, `cluster`) are a copy for later versions. An entry at or below the consistent index of `db`
  * changes only the first one, because `db` already has it.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { CodedError, invariant } from "../../base/errors.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { ConfChangeType, type ConfChange } from "../../base/proto/raft.js";
 import type { Log } from "../../base/platform/log.js";
 import { CLUSTER_BUCKET, MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "./buckets.js";

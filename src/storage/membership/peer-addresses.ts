@@ -6,7 +6,7 @@
  * accept the same lists, except that only 3.7 needs no DNS for two spellings of an address.
  */
 import { describeError } from "../../base/errors.js";
-import { canonicalAddress } from "../../base/ip-address.js";
+import { canonicalAddress } from "../../base/addresses/ip-address.js";
 import type { Platform } from "../../base/platform/index.js";
 
 const RETRY_MS = 1_000;

@@ -6,8 +6,8 @@
  * This key is the only difference between the formats of 3.5 and of 3.6 and 3.7. Members of 3.5 neither write nor read it. So a `db` without
  * the key has the format of 3.5, and a cluster of 3.5 must delete the key: 3.6 does not start on a `db` with 3.7.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 import { CLUSTER_BUCKET } from "./buckets.js";
 import {

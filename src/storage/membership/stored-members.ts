@@ -1,6 +1,6 @@
 /** The cluster as the buckets of `db` describe it, at the consistent index. */
-import type { BucketTable } from "../../base/bucket-table.js";
-import { latin1FromBytes } from "../../base/text.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { EMPTY_CONF_STATE, type ConfState } from "../../base/proto/raft.js";
 import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "./buckets.js";
 import { compareIds, decodeMember, parseMemberId, type Member } from "./member.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { settle, SimClock, type SimDisk } from "../../../sim/index.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { openBolt } from "../bolt/index.js";
 import { CommitPlan } from "../bolt/commit-plan.js";
 import { silentLog } from "../../base/platform/index.js";

@@ -17,12 +17,12 @@
  *
  * `defragmenter.ts` rewrites the file while reads and writes go on.
  */
-import type { BucketTable } from "../../base/bucket-table.js";
+import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { describeError, invariant } from "../../base/errors.js";
-import { crc32c } from "../../base/crc32c.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { BATCH_BYTES_MAX, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
 import type { KeyPositionCache } from "../bolt/key-position-cache.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { Clock, Disk, DiskFile, Log, Timer } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import type {

@@ -1,6 +1,6 @@
 /** Reads a large bucket in short steps, between which the event loop runs. */
-import { EMPTY_BYTES } from "../../base/bytes.js";
-import { crc32cSpan } from "../../base/crc32c.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
+import { crc32cSpan } from "../../base/binary/crc32c.js";
 import type { Steps } from "../../base/steps.js";
 import { kibibytes } from "../../base/units.js";
 import { PageMiss, untilRead } from "../bolt/page-miss.js";

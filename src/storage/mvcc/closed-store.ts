@@ -1,5 +1,5 @@
 /** What a store would answer, computed from a `db` or a snapshot that is open for reading only. A `Store` writes when it opens a file. */
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import type { Clock } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";

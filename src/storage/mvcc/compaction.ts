@@ -16,8 +16,8 @@
  * tombstone at the compact revision itself (etcd up to 3.5.15 deletes it, later versions keep it). Where such a read sees nothing, etcd
  * covers what its compaction has not deleted yet, so its hash changes until the end; Walnut covers what is left at the end.
  */
-import { crc32c } from "../../base/crc32c.js";
-import { formatDuration } from "../../base/go-values.js";
+import { crc32c } from "../../base/binary/crc32c.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import {
   COMPACTION_BATCH_BYTES_MAX,
   COMPACTION_BATCH_MAX,
@@ -25,7 +25,7 @@ import {
   REQUEST_SLICE_MS,
   SLICE_MS_MAX,
 } from "../../base/limits.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";

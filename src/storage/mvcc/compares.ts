@@ -1,5 +1,5 @@
 /** The compares of a transaction, which decide between its `success` and its `failure` operations. */
-import { compareBytes, EMPTY_BYTES } from "../../base/bytes.js";
+import { compareBytes, EMPTY_BYTES } from "../../base/binary/bytes.js";
 import type { Steps } from "../../base/steps.js";
 import {
   Compare_CompareResult,
@@ -8,7 +8,7 @@ import {
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { untilRead } from "../bolt/page-miss.js";
 import { allPairs, spanOf } from "./requests.js";
 import type { ReadView, Store } from "./store.js";

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { CRASH_MODES, settle, type SimDisk, type CrashMode } from "../../../sim/index.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { ALL, StoreFixture } from "./testing/fixture.js";
 import { History } from "./testing/history.js";

@@ -1,6 +1,6 @@
 /** The order of effects of an online defragmentation: make a copy (`defragmentation.ts`), then replace `db` with it. */
 import { describeError } from "../../base/errors.js";
-import { formatDuration } from "../../base/go-values.js";
+import { formatDuration } from "../../base/go/go-values.js";
 import { type Clock, type Disk, type Log, parentPath } from "../../base/platform/index.js";
 import type { BoltDatabase, BoltEngine, BoltRead } from "./bolt-interface.js";
 import { type CopyUpdater, type DefragmentationLimits, writeDefragmentedCopy } from "./defragmentation.js";

@@ -1,6 +1,6 @@
 /** The keys that the operations of a transaction have deleted so far: the last operation that touches a key decides. */
 import type { RequestOp } from "../../base/proto/generated/etcdserverpb/kv.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import type { KeySpan } from "./key-index.js";
 import { spanOf } from "./requests.js";
 import { WatcherGroups } from "./watcher-groups.js";

@@ -11,7 +11,7 @@
  */
 import { WATCH_RESPONSE_BYTES_MAX, WATCH_SCAN_BYTES_MAX } from "../../base/limits.js";
 import type { Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { BUCKETS } from "./backend.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { storeFixture } from "./testing/fixture.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { runToCompletion } from "../../base/steps.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
 import { RevisionSet } from "./revision.js";
 

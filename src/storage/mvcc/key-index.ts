@@ -13,10 +13,10 @@
  * A key is identified by a row number. Its data is in four structures that grow block by block and hold only numbers and bytes: the garbage
  * collector has nothing to mark, however many keys there are, and a put of an existing key allocates no objects.
  *
- *     key-rows.ts            newest revision, create revision, version, the key's bytes (base/byte-heap.ts)
+ *     key-rows.ts            newest revision, create revision, version, the key's bytes (base/collections/byte-heap.ts)
  *     revision-lists.ts      the earlier revisions
- *     base/row-table.ts      the row of a key
- *     base/row-order.ts      the rows in the order of their keys, and how many are live
+ *     base/collections/row-table.ts      the row of a key
+ *     base/collections/row-order.ts      the rows in the order of their keys, and how many are live
  *
  * The sub revision of a tombstone is stored as its complement, `-1 - sub`, which is negative.
  *
@@ -26,19 +26,19 @@
  * Memory for a key with one revision: 40 bytes, the key and its header of 8, about 14 for the table and about 6 for the order. Each
  * earlier revision takes 16 to 32 bytes more.
  */
-import { allocateInMemory } from "../../base/allocate.js";
+import { allocateInMemory } from "../../base/collections/allocate.js";
 import { invariant } from "../../base/errors.js";
-import { RowOrder } from "../../base/row-order.js";
-import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
-import { sortRows } from "../../base/sort-rows.js";
+import { RowOrder } from "../../base/collections/row-order.js";
+import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
+import { sortRows } from "../../base/collections/sort-rows.js";
 import type { Steps } from "../../base/steps.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { UnsortedRows } from "./unsorted-rows.js";
 import { KeyRows } from "./key-rows.js";
 import { NO_LIST, RevisionLists } from "./revision-lists.js";
 import { describeRevision, type RevisionSet } from "./revision.js";
 
-export { NO_ROW } from "../../base/row-table.js";
+export { NO_ROW } from "../../base/collections/row-table.js";
 
 /**
  * A span of keys as in etcd's requests: `end` undefined is the one key, an empty `end` is "from `key` on",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { BoltDatabase, BoltWrite } from "./bolt-interface.js";
 import { MissedChanges } from "./missed-changes.js";
 import { MemoryBolt } from "./testing/memory-bolt.js";

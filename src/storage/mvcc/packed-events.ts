@@ -5,8 +5,8 @@
  * Each event is encoded as a field `events` of a `WatchResponse`, so the response is its header followed by the blocks. A block holds whole
  * events and does not change after the next one has begun.
  */
-import { WireReader } from "../../base/bytes.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { WireReader } from "../../base/binary/bytes.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { eventFieldSize, writeEventField } from "../../base/proto/fast/watch-responses.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import { WatchEvent } from "./watch-event.js";

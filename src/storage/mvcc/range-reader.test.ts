@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { goSort } from "../../base/go-sort.js";
-import { compareBytes } from "../../base/bytes.js";
+import { goSort } from "../../base/go/go-sort.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import {
   type RangeRequest,
   RangeRequest_SortOrder as Order,

@@ -14,8 +14,8 @@
  *
  * For `keysOnly` the index and the leases have all the data of the newest pairs, and `db` is not read.
  */
-import { compareBytes, EMPTY_BYTES, WireReader } from "../../base/bytes.js";
-import { goSortInSteps } from "../../base/go-sort.js";
+import { compareBytes, EMPTY_BYTES, WireReader } from "../../base/binary/bytes.js";
+import { goSortInSteps } from "../../base/go/go-sort.js";
 import { orderInSteps } from "./number-order.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import type { Clock } from "../../base/platform/clock.js";

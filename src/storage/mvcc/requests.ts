@@ -6,10 +6,10 @@
  * - a request that fails changes nothing: everything that can fail is checked before the first change;
  * - the header of a response has only the revision.
  */
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { InvariantError } from "../../base/errors.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { type Pace, runAtPace } from "../../base/platform/slices.js";
 import {
   type CompactionRequest,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { crc32c } from "../../base/crc32c.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { crc32c } from "../../base/binary/crc32c.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import type { BoltEngine } from "./bolt-interface.js";
 import type { FinishedCompaction } from "./compaction.js";

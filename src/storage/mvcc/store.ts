@@ -13,19 +13,19 @@
  *
  * At the start the index is built by scanning the bucket `key` once, in the order of revisions. `compaction.ts` describes compaction.
  */
-import type { Allocate } from "../../base/allocate.js";
+import type { Allocate } from "../../base/collections/allocate.js";
 import { invariant } from "../../base/errors.js";
 import { SLICE_MS_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import { KeyPositionCache } from "../bolt/key-position-cache.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { type Clock, DiskError, type Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { decodeKeyValue, encodeKeyValue, KEY_VALUE_CODEC } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import type { PairVisitor } from "./bolt-interface.js";

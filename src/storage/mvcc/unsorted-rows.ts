@@ -2,7 +2,7 @@
  * New rows that are not in their `RowOrder` yet. Finding the place of one row among millions reads memory all over the index; for a sorted batch,
  * each search finds most of it in the processor's cache.
  */
-import { sortRows, type WordOf } from "../../base/sort-rows.js";
+import { sortRows, type WordOf } from "../../base/collections/sort-rows.js";
 import { runToCompletion } from "../../base/steps.js";
 
 /** Sorting fewer rows costs more than it saves. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { Event } from "../../base/proto/generated/mvccpb/kv.js";
 import type { KeySpan } from "./key-index.js";
 import { makeBoltEngine } from "./bolt-engine.js";

@@ -32,10 +32,10 @@
  * While a page of the history is read from the disk, there is none.
  */
 import { invariant } from "../../base/errors.js";
-import { Fifo } from "../../base/fifo.js";
+import { Fifo } from "../../base/collections/fifo.js";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_BYTES_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import type { Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";

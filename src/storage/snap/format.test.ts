@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { encodeSnapshotEnvelope } from "../../base/proto/wal.js";
 import type { Snapshot } from "../../base/proto/raft.js";
 import {

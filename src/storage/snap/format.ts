@@ -4,10 +4,10 @@
  * Decoding is strict: it accepts only what a writer produces. The checksum covers the snapshot but not the envelope around it, so
  * the envelope must be identical to a newly encoded one. Every changed bit and every truncation is rejected with an error code.
  */
-import { checkBytes, equalBytes, WireError } from "../../base/bytes.js";
-import { crc32c } from "../../base/crc32c.js";
+import { checkBytes, equalBytes, WireError } from "../../base/binary/bytes.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { describeError, invariant } from "../../base/errors.js";
-import { hexText } from "../../base/text.js";
+import { hexText } from "../../base/binary/text.js";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "../../base/proto/raft.js";
 import { decodeSnapshotEnvelope, encodeSnapshotEnvelope, type SnapshotEnvelope } from "../../base/proto/wal.js";
 import { SnapshotError } from "./errors.js";

@@ -5,9 +5,9 @@
  * is loaded; a damaged one is renamed to `.snap.broken`, never removed, and the next older one is tried; a read error of the disk is
  * an error, not damage.
  */
-import { checkBytes } from "../../base/bytes.js";
+import { checkBytes } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
-import { hexText } from "../../base/text.js";
+import { hexText } from "../../base/binary/text.js";
 import { joinPath, publishFile, type Disk, type Log } from "../../base/platform/index.js";
 import type { Snapshot } from "../../base/proto/raft.js";
 import { SnapshotError } from "./errors.js";

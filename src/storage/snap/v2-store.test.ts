@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { decodeSnapshotFile } from "./format.js";
 import { goldenSnapshot, REPOSITORY } from "./testing/golden.js";
 import { decodeV2Store, encodeV2Store, V2Store, type V2Membership } from "./v2-store.js";

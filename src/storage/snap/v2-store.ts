@@ -11,12 +11,12 @@
  * The whole store is kept: its tree (including keys written with the v2 API below `/1`), its history of the last 1,000 events, its
  * counters. A store written by etcd is encoded to the same bytes, and changes here have the same result as in etcd.
  */
-import { isObject } from "../../base/json.js";
-import { compareBytes } from "../../base/bytes.js";
+import { isObject } from "../../base/input/json.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import { describeError, invariant } from "../../base/errors.js";
-import { goJsonString } from "../../base/go-quote.js";
-import { exactBigint } from "../../base/exact-integers.js";
-import { hexText, textFromUtf8, utf8FromText } from "../../base/text.js";
+import { goJsonString } from "../../base/go/go-quote.js";
+import { exactBigint } from "../../base/input/exact-integers.js";
+import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { makeV2Request, type V2Request } from "../../base/proto/v2-request.js";
 import { SnapshotError } from "./errors.js";
 import {

@@ -3,7 +3,7 @@
  *
  * Invariant: a request takes an index exactly when it does so in etcd. Later requests compare indexes, and POST names its key after one.
  */
-import { utcText } from "../../base/utc-time.js";
+import { utcText } from "../../base/display/utc-time.js";
 import type { V2Request } from "../../base/proto/v2-request.js";
 
 /** A key or a folder. */

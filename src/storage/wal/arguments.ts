@@ -1,5 +1,5 @@
 /** Checks the arguments of the log's public functions, which untyped programs may leave out or mix up. */
-import { exactNumber } from "../../base/exact-integers.js";
+import { exactNumber } from "../../base/input/exact-integers.js";
 
 /** The snapshot at which a log is opened; `{ index: 0, term: 0 }` for its beginning. */
 export interface SnapshotPoint {

@@ -1,5 +1,5 @@
 /** Reads a log that is being written, as strictly as a start does, and compares it with what its writer has written. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { joinPath } from "../../base/platform/disk.js";
 import { WalError } from "./errors.js";
 import { listSegments, type OnProgress, type ReadDependencies } from "./open.js";

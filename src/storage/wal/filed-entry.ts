@@ -1,5 +1,5 @@
 /** An entry of a log that is too large for the memory. Its data stays in the segment, and is read and checked at each access. */
-import { crc32c } from "../../base/crc32c.js";
+import { crc32c } from "../../base/binary/crc32c.js";
 import { describeError } from "../../base/errors.js";
 import type { Entry, EntryType } from "../../base/proto/raft.js";
 import { WalError } from "./errors.js";

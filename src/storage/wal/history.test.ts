@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { HistorySink } from "./history.js";
 

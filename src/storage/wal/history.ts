@@ -7,7 +7,7 @@
  * Invariant: within a range, every entry follows from the previous one. A place where this is not certain ends the range: a gap, a
  * snapshot of a leader that replaced entries, or damage in which another term may have overwritten entries that were not committed.
  */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { EMPTY_HARD_STATE, EntryType, type Entry, type HardState } from "../../base/proto/raft.js";
 import { joinPath } from "../../base/platform/disk.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";

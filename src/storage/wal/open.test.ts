@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { SimDisk } from "../../../sim/index.js";
-import { concatBytes, equalBytes } from "../../base/bytes.js";
+import { concatBytes, equalBytes } from "../../base/binary/bytes.js";
 import { BytesDisk } from "../../base/platform/testing/bytes-disk.js";
 import {
   repairWal,

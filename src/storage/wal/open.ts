@@ -4,7 +4,7 @@
  * A log is created atomically: in `FOLDER.tmp`, which is then renamed. Opening one for writing first locks its segments, reads
  * it strictly, and changes nothing before the whole log has been checked.
  */
-import { checkBytes, EMPTY_BYTES } from "../../base/bytes.js";
+import { checkBytes, EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { SECTOR_BYTES, SEGMENT_BYTES } from "../../base/limits.js";
 import type { Clock } from "../../base/platform/clock.js";

@@ -2,7 +2,7 @@
  * Applies the reader's rules to each save before a byte of it is written, so that a log returns whatever it has acknowledged.
  * A log can end after any save, so each save must also be a valid end.
  */
-import { checkBytes } from "../../base/bytes.js";
+import { checkBytes } from "../../base/binary/bytes.js";
 import { InvariantError } from "../../base/errors.js";
 import { EntryType, type Entry, type HardState } from "../../base/proto/raft.js";
 import { encodeWalSnapshot, type WalSnapshot } from "../../base/proto/wal.js";

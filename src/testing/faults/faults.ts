@@ -1,5 +1,5 @@
 /** The faults that a test orders: their names and options. `faulty-handlers.ts` has what they do to a call. */
-import { closestWord } from "../../base/closest-word.js";
+import { closestWord } from "../../base/display/closest-word.js";
 import type { HandlerTable } from "../../net/grpc/handler.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import { warnOfUnknown } from "../option-names.js";

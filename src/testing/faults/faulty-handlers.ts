@@ -3,7 +3,7 @@
  *
  * Invariants: a fault also applies to the streams that were open before it; the messages of a stream keep their order.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { PROBE_METADATA } from "../../client/members/probe.js";
 import type { Call, Handler, MessageInParts, MessagePieces, MessageStream, UnaryCall } from "../../net/grpc/handler.js";
 import { KEEP_ALIVE } from "../leases/lease-holders.js";

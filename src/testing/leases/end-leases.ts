@@ -1,7 +1,7 @@
 /** Ends leases on a test's order. */
-import { exactBigint } from "../../base/exact-integers.js";
-import { leaseText } from "../../base/lease-text.js";
-import { utf8FromText } from "../../base/text.js";
+import { exactBigint } from "../../base/input/exact-integers.js";
+import { leaseText } from "../../base/display/lease-text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import type { Leadership, Lease, Lock, Registration } from "../../client/index.js";
 import { type Member, RequestError } from "../../server/member/index.js";
 import { unknownOption } from "../option-names.js";

@@ -1,5 +1,5 @@
 /** Compares the keys of two databases: those that exist, with their newest values. */
-import { compareBytes, equalBytes } from "../../base/bytes.js";
+import { compareBytes, equalBytes } from "../../base/binary/bytes.js";
 import type { KeyValue } from "../../base/proto/index.js";
 import { advancePair, BatchCursor } from "./batch-cursor.js";
 import type { HistoryComparison } from "./compare-histories.js";

@@ -5,7 +5,7 @@
  * version); a batch remains valid after the next one was read.
  */
 import { mebibytes } from "../../base/units.js";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { ELEMENT_BYTES } from "../../storage/bolt/format.js";
 import {
   type BoltDatabase,

@@ -1,5 +1,5 @@
 /** A temporary copy of what is left of a damaged database, for commands that only read. */
-import { WireError } from "../../base/bytes.js";
+import { WireError } from "../../base/binary/bytes.js";
 import { BoltError, type OnProgress } from "../../storage/bolt/index.js";
 import { MvccError } from "../../storage/mvcc/errors.js";
 import type { Clock, Disk, DiskFile } from "../../base/platform/index.js";

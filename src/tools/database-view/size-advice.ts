@@ -1,5 +1,5 @@
 /** What to do about a large database. */
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { gibibytes, mebibytes } from "../../base/units.js";
 import type { SizesReport } from "./sizes.js";
 

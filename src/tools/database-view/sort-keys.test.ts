@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { SORTED_KEYS_MAX, sortKeys } from "./sort-keys.js";
 
 test("keys with the lowest and highest bytes, prefixes of others and equal keys are ordered as by a stable sort", () => {

@@ -3,7 +3,7 @@
  * `forget`.
  */
 import { CodedError, describeError } from "../../base/errors.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { BufferCollector } from "../database-view/buffer-collector.js";
 import type { DatabaseFile } from "../database-view/index.js";
 import { RpcError } from "../../client/index.js";

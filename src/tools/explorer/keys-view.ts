@@ -1,6 +1,6 @@
 /** What fills a database: the keys below a prefix, and the whole file. */
-import { equalBytes } from "../../base/bytes.js";
-import { signedLeaseText } from "../../base/lease-text.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { signedLeaseText } from "../../base/display/lease-text.js";
 import { mebibytes } from "../../base/units.js";
 import {
   type Advice,

@@ -1,5 +1,5 @@
 /** Requests of the log without their values, which can be long and secret. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { RequestSummaries, spanOfPrefix } from "../history/index.js";
 import { markText, outcomeOf, type Mark } from "../history/outcomes/marks.js";
 import { zonedBounds } from "./zoned-time.js";

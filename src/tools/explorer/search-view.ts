@@ -1,5 +1,5 @@
 /** Finds the keys that contain a text, in either case. Values are not searched: that would reveal what is masked. */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import type { Wording } from "./dependencies.js";
 import type { KeyCatalog } from "./key-catalog.js";
 import { bytesOfId, nameOf } from "./name.js";

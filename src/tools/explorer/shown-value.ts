@@ -1,5 +1,5 @@
 /** What the page shows of a value: Kubernetes objects as YAML, never a credential. */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { describeChanges } from "../history/value-changes.js";
 import { describeValue } from "../kubernetes/describe-value.js";
 import { fieldManagers } from "../kubernetes/field-managers.js";

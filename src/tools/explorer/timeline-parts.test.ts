@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { compare, op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import { numberAxis, timeAxis } from "./timeline/axis.js";
 import { ChangeTable } from "./timeline/read/change-table.js";

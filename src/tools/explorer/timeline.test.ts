@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { HANG_MS } from "../../base/testing/until.js";
 import { RangeRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import { Client } from "../../client/index.js";
 import type { MemberServer } from "../../host/index.js";
 import type { ExplorerLocation } from "./index.js";

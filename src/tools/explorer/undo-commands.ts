@@ -1,6 +1,6 @@
 /** The command that undoes one version of a key, and what else it covers. No I/O. */
-import { equalBytes } from "../../base/bytes.js";
-import { shellPath, shellWord } from "../../base/shell-word.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/index.js";
 import type { KeyVersion } from "../history/index.js";
 import type { CommandsView } from "./views.js";

@@ -1,5 +1,5 @@
 /** A value in one line, for a list of keys. The whole value is masked before it is cut, because its beginning does not show whether it is a Secret. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { mebibytes } from "../../base/units.js";
 import { formatJson } from "../kubernetes/json.js";
 import { objectState } from "../kubernetes/object-state.js";

@@ -1,5 +1,5 @@
 /** Times with their zone: the browser may be in another one than `walnut open`. */
-import { zoneText } from "../../base/utc-time.js";
+import { zoneText } from "../../base/display/utc-time.js";
 import type { TimeText } from "../history/index.js";
 import { describeTime } from "../history/time-text.js";
 import { zoneOffset } from "./timeline/axis.js";

@@ -1,6 +1,6 @@
 /** Reads all versions of one key from a database. Memory use does not grow with the database. */
 import { CodedError, describeError } from "../../base/errors.js";
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import type { ReadTransaction } from "../../storage/bolt/index.js";
 import { loadAppliedIndex, tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
 import { isTombstoneKey, mainOf, revisionBytes } from "../../storage/mvcc/index.js";

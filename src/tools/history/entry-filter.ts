@@ -1,5 +1,5 @@
 /** Selects entries by key, user, lease and member. What the bytes already rule out is not decoded. */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { isPut, pathOf } from "../../recovery/inference/index.js";

@@ -1,9 +1,9 @@
 /** The history of a key as text and as JSON lines. */
-import { escapeLine, unicodeEscape } from "../../base/control-characters.js";
-import { leaseText } from "../../base/lease-text.js";
+import { escapeLine, unicodeEscape } from "../../base/display/control-characters.js";
+import { leaseText } from "../../base/display/lease-text.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
-import { quoteBytes } from "../../base/go-quote.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import type { KeyVersion } from "./key-history.js";
 import { SECRET_MASK, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import {
   bytesOf,
   DATA_DIR,

@@ -1,5 +1,5 @@
 /** Spans of keys. */
-import { compareBytes } from "../../base/bytes.js";
+import { compareBytes } from "../../base/binary/bytes.js";
 import { isPut, type Write } from "../../recovery/inference/index.js";
 
 /** The keys in `[low, high)`; without `high` all keys from `low` on. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latin1FromBytes, textFromUtf8 } from "../../base/text.js";
+import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
 import { describeRequest } from "../inspect/describe-request.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { putRequest } from "../../server/member/testing/fixture.js";

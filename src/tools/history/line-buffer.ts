@@ -2,7 +2,7 @@
  * Lines of output as bytes, in one buffer. Each line belongs to a log entry and may be withdrawn until the entry is committed. Text is not joined
  * as strings, because a log has millions of lines.
  */
-import { utf8FromText } from "../../base/text.js";
+import { utf8FromText } from "../../base/binary/text.js";
 
 const INITIAL_BYTES = 1024 * 1024;
 /** As in `describe-request.ts`: longer keys and values are shortened. */

@@ -2,9 +2,9 @@
  * Writes a line for each request in a log that changed something or tried to: when, who, what. Lines are written when their entries are committed,
  * since a new leader may replace an entry until then.
  */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine } from "../../base/display/control-characters.js";
 import { describeError } from "../../base/errors.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { describeEntryRequest, entryRequestJson } from "../inspect/describe-request.js";
 import { withoutSecrets } from "../inspect/secrets.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";

@@ -5,7 +5,7 @@
  * of versions that could have existed before each of them, and then forwards, to drop those that cannot be reached. Only where a single possibility is
  * left is an entry matched with a version.
  */
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { effectsOn, MISSING_KEY, UNKNOWN_KEY, type KeyEffect, type KeyFacts } from "../../recovery/inference/index.js";
 

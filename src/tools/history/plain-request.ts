@@ -1,8 +1,8 @@
 /** Requests that do not concern keys, in words: who reads a log for the first time does not know etcd's messages. */
-import { unicodeEscape } from "../../base/control-characters.js";
+import { unicodeEscape } from "../../base/display/control-characters.js";
 import { CodedError } from "../../base/errors.js";
-import { quoteBytes } from "../../base/go-quote.js";
-import { leaseText } from "../../base/lease-text.js";
+import { quoteBytes } from "../../base/go/go-quote.js";
+import { leaseText } from "../../base/display/lease-text.js";
 import { describeEntryRequest, describeRequest } from "../inspect/describe-request.js";
 import { readObjectFacts } from "../kubernetes/object-facts.js";
 import { decodeAttributes, decodeChangeContext, memberIdText } from "../../storage/membership/member.js";

@@ -1,5 +1,5 @@
 /** Collects from a log the requests that may have changed one key, with their dates and who made them. */
-import { textFromUtf8 } from "../../base/text.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import type { Log } from "../../base/platform/index.js";
 import type { ReplayDependencies } from "../../recovery/replay/index.js";
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.js";

@@ -1,7 +1,7 @@
 /** What changed between two values: by path for JSON, by line for other texts, in bytes otherwise. */
-import { maybeJson } from "../../base/json.js";
-import { equalBytes } from "../../base/bytes.js";
-import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { maybeJson } from "../../base/input/json.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 
 const CHANGES_MAX = 20;
 const SHOWN_MAX = 200;

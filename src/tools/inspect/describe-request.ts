@@ -1,9 +1,9 @@
 /** Describes the request in a log entry, as text and as JSON, the same way wherever an entry is shown. */
-import { unicodeEscape } from "../../base/control-characters.js";
-import { leaseText } from "../../base/lease-text.js";
-import { latin1FromBytes, textFromUtf8 } from "../../base/text.js";
+import { unicodeEscape } from "../../base/display/control-characters.js";
+import { leaseText } from "../../base/display/lease-text.js";
+import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
 import { describeError } from "../../base/errors.js";
-import { equalBytes } from "../../base/bytes.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";

@@ -2,8 +2,8 @@
  * Masks the values in a request that have credentials of Kubernetes. A request is shown with its values as they are stored, so such a value is
  * replaced as a whole.
  */
-import { MASK } from "../../base/mask.js";
-import { utf8FromText } from "../../base/text.js";
+import { MASK } from "../../base/display/mask.js";
+import { utf8FromText } from "../../base/binary/text.js";
 import type { Compare, PutRequest, RequestOp, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { hasCredentials } from "../kubernetes/shown-value.js";

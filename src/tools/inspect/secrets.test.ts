@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { encodeV2Request, makeV2Request } from "../../base/proto/v2-request.js";
 import type { Entry } from "../../base/proto/raft.js";

@@ -2,9 +2,9 @@
  * Masks the passwords, password hashes and session tokens of requests in the log, and values with credentials of Kubernetes. A dump is often shown to others, so secrets are
  * shown only on request.
  */
-import { MASK } from "../../base/mask.js";
+import { MASK } from "../../base/display/mask.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { encodeV2Request } from "../../base/proto/v2-request.js";

@@ -1,7 +1,7 @@
 /** The part of a source that a command needs: its log, a database, or the member's directory. A source without it is refused with a way out. */
 import { listSnapshots, SNAPSHOTS_FOLDER, type SnapshotName } from "../../backup/archive/layout.js";
 import { CodedError } from "../../base/errors.js";
-import { shellPath, shellWord } from "../../base/shell-word.js";
+import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import type { Layout } from "../../storage/data-directory/index.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { listSegments } from "../../storage/wal/index.js";

@@ -5,7 +5,7 @@
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember, locate, type Layout } from "../../storage/data-directory/index.js";
 import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
-import { isBackupUrl } from "../../base/url-as-path.js";
+import { isBackupUrl } from "../../base/addresses/url-as-path.js";
 
 /** `given` is the argument as it was typed, for messages; `path` is its absolute path. */
 export type Source =

@@ -1,5 +1,5 @@
 /** Prints one line for each record of a log, as text or as JSON. Memory use does not grow with the log. */
-import { columnsLine } from "../../base/columns.js";
+import { columnsLine } from "../../base/display/columns.js";
 import { describeError } from "../../base/errors.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { memberIdText } from "../../storage/membership/member.js";

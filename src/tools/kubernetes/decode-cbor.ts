@@ -3,7 +3,7 @@
  *
  * The value begins with the tag 55799. Texts are stored as byte strings; bytes that JSON has in base64 are marked with the tag 22.
  */
-import { concatBytes } from "../../base/bytes.js";
+import { concatBytes } from "../../base/binary/bytes.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { damaged, type KubernetesError } from "./errors.js";
 import { DEPTH_MAX, setField, type Json, type JsonObject } from "./json.js";

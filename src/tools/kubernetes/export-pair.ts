@@ -1,6 +1,6 @@
 /** Keys and values for an export: JSON lines, or a stream of YAML documents. */
-import { escapeLine } from "../../base/control-characters.js";
-import { hexText } from "../../base/text.js";
+import { escapeLine } from "../../base/display/control-characters.js";
+import { hexText } from "../../base/binary/text.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { formatJson, isJsonObject, type JsonObject } from "./json.js";
 import type { Omissions } from "./omissions.js";

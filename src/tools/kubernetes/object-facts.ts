@@ -1,5 +1,5 @@
 /** The name of an object and the times in it. Protobuf is read only as far as needed, since a log has millions of objects. */
-import { WireError, WireReader, WireType } from "../../base/bytes.js";
+import { WireError, WireReader, WireType } from "../../base/binary/bytes.js";
 import { isProtobufObject, readEnvelope } from "./decode-object.js";
 import { KubernetesError } from "./errors.js";
 import { isJsonObject, type Json, type JsonObject } from "./json.js";

@@ -1,6 +1,6 @@
 /** What an export does not contain, so that it can say so: masked credentials, and objects that cannot be read. */
-import { escapeLine } from "../../base/control-characters.js";
-import { MASK } from "../../base/mask.js";
+import { escapeLine } from "../../base/display/control-characters.js";
+import { MASK } from "../../base/display/mask.js";
 
 /** Keys that are named, and fields of each. */
 const KEYS_MAX = 10;

@@ -1,5 +1,5 @@
 /** Finds out what a value in etcd is: an object of Kubernetes, JSON, text or other bytes. */
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { decodeCbor, isCbor } from "./decode-cbor.js";
 import { decodeProtobufObject, isProtobufObject } from "./decode-object.js";
 import { KubernetesError } from "./errors.js";

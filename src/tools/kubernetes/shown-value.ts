@@ -1,6 +1,6 @@
 /** What may be shown of a value: everything but credentials. Every command that shows values asks here. */
-import { MASK } from "../../base/mask.js";
-import { latin1FromBytes, utf8FromText } from "../../base/text.js";
+import { MASK } from "../../base/display/mask.js";
+import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
 import { maskedPaths, withoutCredentials } from "./credentials.js";
 import { isCbor } from "./decode-cbor.js";
 import { isProtobufObject } from "./decode-object.js";

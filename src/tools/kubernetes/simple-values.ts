@@ -1,8 +1,8 @@
 /** Values whose JSON differs from their protobuf: times, durations, quantities, numbers that may be names, and JSON stored as bytes. */
-import { WireError, WireReader, WireType } from "../../base/bytes.js";
-import { formatDuration } from "../../base/go-values.js";
-import { latin1FromBytes, textFromUtf8 } from "../../base/text.js";
-import { utcText } from "../../base/utc-time.js";
+import { WireError, WireReader, WireType } from "../../base/binary/bytes.js";
+import { formatDuration } from "../../base/go/go-values.js";
+import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
+import { utcText } from "../../base/display/utc-time.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { damaged } from "./errors.js";
 import { parseJson, type Json } from "./json.js";

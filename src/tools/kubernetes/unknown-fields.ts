@@ -2,7 +2,7 @@
  * Fields that the table does not have: those of newer versions of Kubernetes, and of kinds outside its own groups. They are shown by
  * their numbers. Protobuf does not say whether bytes are text, a message or data, so the likely form is chosen; each shows all bytes.
  */
-import { WireError, WireReader, WireType } from "../../base/bytes.js";
+import { WireError, WireReader, WireType } from "../../base/binary/bytes.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { type Json, type JsonObject } from "./json.js";
 import { decodeText, signedInteger } from "./simple-values.js";

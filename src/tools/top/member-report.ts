@@ -1,5 +1,5 @@
 /** Asks one member for its report of who uses it. */
-import { fieldsOf, maybeJson } from "../../base/json.js";
+import { fieldsOf, maybeJson } from "../../base/input/json.js";
 import { fetchPage } from "../../client/http-page.js";
 import type { ClientOptions } from "../../client/index.js";
 import { USAGE_PATH, USAGE_TABLES, type UsagePage } from "../../server/usage/report.js";

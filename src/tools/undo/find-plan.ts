@@ -4,7 +4,7 @@
  */
 import { describeError } from "../../base/errors.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { MvccError } from "../../storage/mvcc/index.js";
 import { scanWal, WalError } from "../../storage/wal/index.js";

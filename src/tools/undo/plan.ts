@@ -1,6 +1,6 @@
 /** The keys to put back, with their old values, in the order in which they are written. */
 import type { CodedError } from "../../base/errors.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.js";
 import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.js";
 import { WriteOrder, type OrderedKey } from "./kubernetes/write-order.js";

@@ -2,7 +2,7 @@
  * Puts the old values of changed keys back. The keys are read first. Each is then written by a transaction of its own inside a larger one: only
  * if nothing has changed it since it was read, whatever happens to the other keys.
  */
-import { EMPTY_BYTES, equalBytes } from "../../base/bytes.js";
+import { EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,

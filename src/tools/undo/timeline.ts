@@ -5,7 +5,7 @@
 import type { CodedError } from "../../base/errors.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { latin1FromBytes } from "../../base/text.js";
+import { latin1FromBytes } from "../../base/binary/text.js";
 import type { Store } from "../../storage/mvcc/index.js";
 import type { ReplayTarget } from "../../recovery/replay/index.js";
 

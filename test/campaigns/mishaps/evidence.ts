@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { equalBytes, readUint64BE } from "../../../src/base/bytes.js";
+import { equalBytes, readUint64BE } from "../../../src/base/binary/bytes.js";
 import { CodedError } from "../../../src/base/errors.js";
 import { openBolt } from "../../../src/storage/bolt/index.js";
 import { silentLog } from "../../../src/base/platform/log.js";

@@ -1,7 +1,7 @@
 /** Examines one damaged directory: the verdict, the start, each way out, and whether another one would have lost less. */
 import { rmSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { shellWord } from "../../../src/base/shell-word.js";
+import { shellWord } from "../../../src/base/display/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
 import { chownTree, isUnnoticeable, memberIdOf, type Case } from "./case.js";
 import { type Happened, isDivergence } from "./damage/strike.js";

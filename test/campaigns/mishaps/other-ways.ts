@@ -1,7 +1,7 @@
 /** The ways out that a person can take in a cluster of one, whatever `walnut doctor` says. None may lose less than the way that it puts first. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { shellWord } from "../../../src/base/shell-word.js";
+import { shellWord } from "../../../src/base/display/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
 import type { Case } from "./case.js";
 import { lastRootIn, PAGE_BYTES } from "./damage/pages.js";

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
-import { shellWord } from "../../../src/base/shell-word.js";
+import { shellWord } from "../../../src/base/display/shell-word.js";
 import { etcd, walnut } from "../../support/binaries.js";
 import { run, type Output } from "../../support/tools.js";
 import { runCommand } from "../../../src/cli/command-line/dispatch.js";

@@ -10,7 +10,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { DeleteObjectCommand, ListObjectVersionsCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { encodeFrame, type Frame } from "../../../src/backup/continuous/format/frame.js";
 import { logKey, mergedKey } from "../../../src/backup/continuous/format/keys.js";
-import { EMPTY_BYTES } from "../../../src/base/bytes.js";
+import { EMPTY_BYTES } from "../../../src/base/binary/bytes.js";
 import { storedFrames } from "./stored-frames.js";
 import { DRIVE } from "./stores/minio.js";
 import type { StoreProcess } from "./stores/store-process.js";

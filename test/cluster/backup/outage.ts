@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { humanBytes } from "../../../src/base/human-bytes.js";
+import { humanBytes } from "../../../src/base/display/human-bytes.js";
 import { until } from "../../../src/base/testing/until.js";
 import type { S3Fault } from "../../support/s3-proxy.js";
 import type { Fleet, Machine } from "../autopilot/fleet.js";

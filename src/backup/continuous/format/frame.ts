@@ -9,8 +9,8 @@
  * |       | the payload, packed (`entries.ts`)        |
  * | 32    | SHA-256 of all that                       |
  */
-import { concatBytes, equalBytes, readUint32BE, writeUint32BE } from "../../../base/bytes.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { concatBytes, equalBytes, readUint32BE, writeUint32BE } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { ENTRIES_BYTES_MAX } from "../../../base/limits.js";
 import { BackupError } from "../../service/index.js";
 import type { Digest } from "../../../recovery/restore/index.js";

@@ -12,8 +12,8 @@ import {
   optional,
   text,
   type Reader,
-} from "../../../base/json.js";
-import { textFromUtf8, utf8FromText } from "../../../base/text.js";
+} from "../../../base/input/json.js";
+import { textFromUtf8, utf8FromText } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError, type AutomaticRestore, type Rehearsal } from "../../service/index.js";
 import type { AgeMark } from "../../archive/age-marks.js";

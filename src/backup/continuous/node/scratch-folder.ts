@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
-import { escapeLine } from "../../../base/control-characters.js";
+import { escapeLine } from "../../../base/display/control-characters.js";
 import { BackupError } from "../../service/errors.js";
 import { parseBackupUrl } from "./url.js";
 

@@ -1,5 +1,5 @@
 /** What both stores have in common. */
-import { escapeLine } from "../../../base/control-characters.js";
+import { escapeLine } from "../../../base/display/control-characters.js";
 import { seconds } from "../../../base/units.js";
 import { BackupError } from "../../service/errors.js";
 

@@ -1,6 +1,6 @@
 /** The sentences that end the errors of readers. */
-import { shellWord } from "../../../base/shell-word.js";
-import { utcText } from "../../../base/utc-time.js";
+import { shellWord } from "../../../base/display/shell-word.js";
+import { utcText } from "../../../base/display/utc-time.js";
 import { restoreCommand } from "../../service/index.js";
 import type { Position } from "../format/records.js";
 

@@ -1,5 +1,5 @@
 /** The timelines of a backup, for those who restore or read it: which one has a point, and what is left when one cannot be used. */
-import { shellWord } from "../../../base/shell-word.js";
+import { shellWord } from "../../../base/display/shell-word.js";
 import { BackupError, isUnreadable, type BackupEnd } from "../../service/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { maybeSnapshotName, maybeTimelineOf, timelineKey } from "../format/keys.js";

@@ -1,6 +1,6 @@
 /** Gets a snapshot from the store. */
 import type { DiskFile } from "../../../base/platform/index.js";
-import { hexOfBytes } from "../../../base/text.js";
+import { hexOfBytes } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { damaged } from "../format/frame.js";

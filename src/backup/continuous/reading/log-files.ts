@@ -2,7 +2,7 @@
 import { joinPath, type Disk, type DiskFile } from "../../../base/platform/index.js";
 import type { Entry } from "../../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../../base/proto/wal.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { RecordEncoder } from "../../../storage/wal/encoder.js";
 import { segmentName } from "../../../storage/wal/index.js";

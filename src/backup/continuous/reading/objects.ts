@@ -1,5 +1,5 @@
 /** Reads single objects. Whatever is wrong with one is reported with its URL. */
-import { concatBytes } from "../../../base/bytes.js";
+import { concatBytes } from "../../../base/binary/bytes.js";
 import { BackupError, isUnreadable } from "../../service/index.js";
 import { damaged } from "../format/frame.js";
 import { encodeRecord, RECORD_BYTES_MAX, type Decoder } from "../format/records.js";

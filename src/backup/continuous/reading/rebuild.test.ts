@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { concatBytes } from "../../../base/bytes.js";
+import { concatBytes } from "../../../base/binary/bytes.js";
 import { deleteRequest } from "../../../server/member/testing/fixture.js";
 import { checkBolt } from "../../../storage/bolt/index.js";
 import { changeSum } from "../../../storage/bolt/testing/change-sum.js";

@@ -1,5 +1,5 @@
 /** A store and a codec in memory. */
-import { concatBytes } from "../../../base/bytes.js";
+import { concatBytes } from "../../../base/binary/bytes.js";
 import { BackupError } from "../../service/index.js";
 import type { Codec } from "../codec.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";

@@ -4,7 +4,7 @@
  * Invariant: a thread is started only when the last one has exited, so a disk that hangs never takes more of libuv's pool.
  */
 import { describeError } from "../../../base/errors.js";
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
 import type { BackupService, BackupSetup, BackupSource, BackupState, RestoreOrder } from "../../service/index.js";

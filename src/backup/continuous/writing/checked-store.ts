@@ -1,5 +1,5 @@
 /** Finds out whether a store has conditional writes, before anything relies on them. */
-import { hexOfBytes, utf8FromText } from "../../../base/text.js";
+import { hexOfBytes, utf8FromText } from "../../../base/binary/text.js";
 import type { Log, Random } from "../../../base/platform/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { PROBE_KEY } from "../format/keys.js";

@@ -1,5 +1,5 @@
 /** The folder for copies of `db`. It is usually on the member's disk, which a copy must never fill. */
-import { humanBytes } from "../../../base/human-bytes.js";
+import { humanBytes } from "../../../base/display/human-bytes.js";
 import { joinPath, type Disk } from "../../../base/platform/index.js";
 import { makeFolders } from "../../../base/platform/make-folders.js";
 import { mebibytes } from "../../../base/units.js";

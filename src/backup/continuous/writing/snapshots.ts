@@ -2,9 +2,9 @@
  * Takes and uploads snapshots. One is copied to a local file first: while a member sends its `db`, it cannot reuse the space that becomes
  * free, and that must not last as long as a slow store takes.
  */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { DiskFile } from "../../../base/platform/index.js";
-import { hexOfBytes } from "../../../base/text.js";
+import { hexOfBytes } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError, type BackupSource } from "../../service/index.js";
 import { databasePoint, withDatabaseFile } from "../../../storage/data-directory/index.js";

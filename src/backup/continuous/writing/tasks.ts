@@ -1,6 +1,6 @@
 /** Runs the writer's tasks concurrently, but never one task twice at once. A failed task is repeated after a growing pause, and holds up no other. */
 import { CodedError, describeFailure } from "../../../base/errors.js";
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import { BackupError, type BackupState, type BackupTask } from "../../service/index.js";
 import { Retry } from "../../archive/retry.js";

@@ -8,7 +8,7 @@
  */
 import * as fs from "node:fs";
 import { constants } from "node:fs";
-import { concatBytes } from "../../bytes.js";
+import { concatBytes } from "../../binary/bytes.js";
 import { invariant } from "../../errors.js";
 import {
   diskErrorOf,

@@ -1,6 +1,6 @@
 /** Logging to systemd's journal through standard error. The journal reads the priority of each line from a prefix, and removes the prefix. */
 import { fstatSync } from "node:fs";
-import { unicodeEscape } from "../../control-characters.js";
+import { unicodeEscape } from "../../display/control-characters.js";
 import type { LogLevel } from "../log.js";
 
 /** The name of the journal in `--log-outputs`. */

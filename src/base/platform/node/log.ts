@@ -4,7 +4,7 @@
  */
 import { existsSync, openSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { escapeLine } from "../../control-characters.js";
+import { escapeLine } from "../../display/control-characters.js";
 import type { Log, LogFields, LogLevel } from "../log.js";
 import { BufferedSink } from "./buffered-sink.js";
 import { isStderrJournal, JOURNAL_OUTPUT, PRIORITY_PREFIXES, withoutPriorities } from "./journal.js";

@@ -1,6 +1,6 @@
 /** The real network, based on `node:net`. */
 import * as net from "node:net";
-import { remoteText } from "../../addresses.js";
+import { remoteText } from "../../addresses/addresses.js";
 import { NetworkError, type Address, type Connection, type Listener, type Network } from "../network.js";
 import { lookUpForSocket, resolveHost } from "./names.js";
 import { nextTurn } from "./real-time.js";

@@ -6,7 +6,7 @@
  *
  * Invariants: zero fields are not written; fields are ordered by their numbers; decoded bytes are views of the input.
  */
-import { EMPTY_BYTES, WireError, WireReader } from "../../bytes.js";
+import { EMPTY_BYTES, WireError, WireReader } from "../../binary/bytes.js";
 import type { KeyValue } from "../generated/mvccpb/kv.js";
 import { bytesFieldSize, varint64Size, varintSize, writeBytesField, writeVarint, writeVarint64 } from "./varint.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { WireError } from "../../bytes.js";
+import { WireError } from "../../binary/bytes.js";
 import { PutRequest } from "../generated/etcdserverpb/kv.js";
 import { InternalRaftRequest } from "../generated/etcdserverpb/raft_internal.js";
 import { bigintOf, requestIdOf } from "../request-id.js";

@@ -5,8 +5,8 @@
  * buffer. Decoding supports only the form that encoders produce (fields in the order of their numbers, none repeated, none unknown) and
  * returns undefined for any other: the caller then uses the generated codec, which supports all forms and reports errors.
  */
-import { Arena } from "../../arena.js";
-import { EMPTY_BYTES, plainView } from "../../bytes.js";
+import { Arena } from "../../collections/arena.js";
+import { EMPTY_BYTES, plainView } from "../../binary/bytes.js";
 import type { PutRequest } from "../generated/etcdserverpb/kv.js";
 import type { RequestId } from "../request-id.js";
 import {

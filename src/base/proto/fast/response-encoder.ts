@@ -4,7 +4,7 @@
  *
  * Pairs are copied as stored in `db`: the value stored for a revision is the same message that the response contains.
  */
-import { Arena } from "../../arena.js";
+import { Arena } from "../../collections/arena.js";
 import { invariant } from "../../errors.js";
 import type { ResponseHeader } from "../generated/etcdserverpb/header.js";
 import type { PutResponse, TxnResponse } from "../generated/etcdserverpb/kv.js";

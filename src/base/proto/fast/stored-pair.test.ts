@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { latin1FromBytes } from "../../text.js";
+import { latin1FromBytes } from "../../binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "./key-value.js";
 import { StoredPair } from "./stored-pair.js";
 

@@ -5,7 +5,7 @@
  * Invariant: the result is that of `decodeKeyValue` for the same bytes; it is used for bytes in another form than encoders produce, and for
  * pairs with a lease.
  */
-import { EMPTY_BYTES } from "../../bytes.js";
+import { EMPTY_BYTES } from "../../binary/bytes.js";
 import { decodeKeyValue } from "./key-value.js";
 import { shortVarint, shortVarintSize, varintEnd } from "./varint.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { WireError } from "../../bytes.js";
+import { WireError } from "../../binary/bytes.js";
 import {
   type Compare,
   type DeleteRangeRequest,

@@ -5,8 +5,8 @@
  * produce: encoding a decoded transaction gives the same bytes, which a property test checks. Therefore the entry contains the bytes of
  * the request unchanged. For everything else the result is undefined, and the caller uses the generated codec.
  */
-import { Arena } from "../../arena.js";
-import { EMPTY_BYTES } from "../../bytes.js";
+import { Arena } from "../../collections/arena.js";
+import { EMPTY_BYTES } from "../../binary/bytes.js";
 import type { Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest } from "../generated/etcdserverpb/kv.js";
 import type { RequestId } from "../request-id.js";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { concatBytes } from "../../bytes.js";
+import { concatBytes } from "../../binary/bytes.js";
 import { WatchResponse } from "../generated/etcdserverpb/watch.js";
 import { Event } from "../generated/mvccpb/kv.js";
 import { encodeKeyValue } from "./key-value.js";

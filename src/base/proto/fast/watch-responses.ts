@@ -6,7 +6,7 @@
  * slow watchers receive together: the common part is encoded once.
  */
 import type { WatchId } from "../watch-id.js";
-import { WireReader } from "../../bytes.js";
+import { WireReader } from "../../binary/bytes.js";
 import { invariant } from "../../errors.js";
 import { BinaryWriter } from "../binary.js";
 import { varintSize, writeVarint } from "./varint.js";

@@ -1,5 +1,5 @@
 /** Interprets the flags by which the members of a new cluster find each other: a discovery service, or DNS. The errors are etcd's. */
-import { maskEndpoint } from "../../../base/mask.js";
+import { maskEndpoint } from "../../../base/display/mask.js";
 import type { TlsFlags } from "../../connection/tls-files.js";
 import { type GivenFlags, valuesOf, rejectFlag } from "../arguments.js";
 import type { SrvDiscovery } from "../discover-srv.js";

@@ -5,7 +5,7 @@
  * Turns only save work; the conditions of the commit keep the data right. So a turn may end early, and one that takes
  * long, or waits for another `stm`, cannot block the others.
  */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { startTimer, stopTimer } from "../../timers.js";
 
 const TURN_MS_MAX = 250;

@@ -6,7 +6,7 @@
  * - Closing ends all streams, and everything that was registered with `onClose`.
  */
 import { Readable } from "node:stream";
-import type { Optional } from "../../../base/optional.js";
+import type { Optional } from "../../../base/input/optional.js";
 import { KVDefinition } from "../../../base/proto/index.js";
 import type { Method as Codecs } from "../../calls/wire.js";
 import { type CallOptions, Client } from "../../index.js";

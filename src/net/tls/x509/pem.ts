@@ -4,7 +4,7 @@
  *
  * Unlike Go, it also reads a file with a byte-order mark, in UTF-16, or with CR alone at the end of its lines.
  */
-import { textOfFile } from "../../../base/text-file.js";
+import { textOfFile } from "../../../base/input/text-file.js";
 import { pem } from "../der.js";
 
 export interface PemBlock {

@@ -5,7 +5,7 @@
  * - No request is applied twice.
  * - A read has everything that any member had applied when the read began.
  */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { invariant } from "../../../base/errors.js";
 import type { ConfState, Entry, Snapshot } from "../../../base/proto/raft.js";
 import { equalConfStates, isConfChange } from "../../configuration.js";

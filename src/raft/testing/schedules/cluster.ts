@@ -1,5 +1,5 @@
 /** Members and the links between them. There is no clock: which queue works next is a free choice. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import type { Message, Snapshot } from "../../../base/proto/raft.js";
 import type { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { describeMessage } from "../../describe.js";

@@ -1,5 +1,5 @@
 /** What can happen to a member at any moment: requests, ticks and faults. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { ConfChangeTransition, ConfChangeType, MessageType } from "../../../base/proto/raft.js";
 import type { Cluster } from "./cluster.js";
 import type { Member } from "./member.js";

@@ -1,5 +1,5 @@
 /** An application of raft that follows docs/internals/raft.md, in either mode. It does nothing until one of its queues gets a turn. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { invariant } from "../../../base/errors.js";
 import {
   ConfChangeType,

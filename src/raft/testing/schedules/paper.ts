@@ -1,5 +1,5 @@
 /** The invariants of the Raft paper. Unlike the laws in `clients.ts`, they look inside the members, and so show a fault nearer to its cause. */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { invariant } from "../../../base/errors.js";
 import { describeEntry } from "../../describe.js";
 import type { Clients } from "./clients.js";

@@ -1,6 +1,6 @@
 /** One committed state of a `db`, as far as it can be reached from its root page: the small buckets, and where the rows of `key` are. */
-import { readUint64BE } from "../../../base/bytes.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { readUint64BE } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { parseInline } from "../../../storage/bolt/bucket.js";
 import { BoltError } from "../../../storage/bolt/errors.js";
 import { readBucketHeader } from "../../../storage/bolt/format.js";

@@ -1,5 +1,5 @@
 /** Finds what a damaged file still has: the newest state with a readable root, the state before it, and the leaves that belong to neither. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { ELEMENT_BYTES } from "../../../storage/bolt/format.js";
 import { PageSet } from "../../../storage/bolt/free-list.js";
 import type { Page } from "../../../storage/bolt/page.js";

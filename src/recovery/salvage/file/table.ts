@@ -1,7 +1,7 @@
 /** The small buckets of a `db`, in memory. */
-import { readUint64BE } from "../../../base/bytes.js";
+import { readUint64BE } from "../../../base/binary/bytes.js";
 import { CodedError } from "../../../base/errors.js";
-import { latin1FromBytes, utf8FromText } from "../../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.js";
 import { Role, User } from "../../../base/proto/generated/authpb/auth.js";
 import { AlarmMember } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
 import { Lease } from "../../../base/proto/generated/leasepb/lease.js";

@@ -4,7 +4,7 @@
  * Rows are only added at the end and removed by compactions. So a leaf also shows what does not exist: between two of its rows there is no other,
  * now or later. What no leaf covers in this way is a hole.
  */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { DamagedFile } from "../../../storage/bolt/salvage/damaged-file.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
 import {

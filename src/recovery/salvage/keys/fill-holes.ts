@@ -1,6 +1,6 @@
 /** Reads all rows into a ledger, and puts into each hole what the log and the damaged pages have for it. */
-import { equalBytes } from "../../../base/bytes.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";

@@ -3,8 +3,8 @@
  *
  * Invariant: a key whose newest row is not certain has a `Doubt`, until a later row settles it or `doubts.ts` decides.
  */
-import { crc32c } from "../../../base/crc32c.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { crc32c } from "../../../base/binary/crc32c.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.js";
 import type { Revision } from "../../../storage/mvcc/index.js";

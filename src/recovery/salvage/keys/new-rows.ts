@@ -1,5 +1,5 @@
 /** The rows of the new database. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.js";
 import { revisionBytes, tombstoneBytes } from "../../../storage/mvcc/index.js";
 import type { KnownRows } from "../file/known-rows.js";

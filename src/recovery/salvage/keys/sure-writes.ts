@@ -1,5 +1,5 @@
 /** Finds the keys whose last write in a span cannot have failed, whatever the lost keys were. Permissions and alarms are the caller's concern. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { hasKey } from "../../inference/index.js";
 import type { Logged } from "../log/requests.js";

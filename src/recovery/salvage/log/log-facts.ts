@@ -1,5 +1,5 @@
 /** What the log shows beside the entries of the holes. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
 import type { KnownRows } from "../file/known-rows.js";

@@ -4,8 +4,8 @@
  * Where it is not known whether an entry changed anything, it is assumed that it did. So errors can only add revisions, and arriving at the
  * span's last revision proves every assumption.
  */
-import { equalBytes } from "../../../base/bytes.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";

@@ -1,5 +1,5 @@
 /** Reads the requests of a log that bear on keys. */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { CodedError } from "../../../base/errors.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";

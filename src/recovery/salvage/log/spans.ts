@@ -2,8 +2,8 @@
  * Finds the log entries that made the revisions of a hole. An entry does not say which revision it made. But a row near the hole whose key and
  * value only one entry has put is an anchor, and the hole's entries are between the anchors on both sides.
  */
-import { equalBytes } from "../../../base/bytes.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../../base/proto/index.js";

@@ -3,8 +3,8 @@
  * It keeps no history.
  */
 import { SERVERS, type EtcdVersion } from "../../../base/versions/index.js";
-import { compareBytes } from "../../../base/bytes.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { compareBytes } from "../../../base/binary/bytes.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import type { Member } from "../../../storage/membership/member.js";
 import {
   type AlarmMember,

@@ -8,7 +8,7 @@ import type { Clock } from "../../../base/platform/clock.js";
 import type { Steps } from "../../../base/steps.js";
 import type { Call, CallMeter, HandlerKind } from "../../../net/grpc/handler.js";
 import { GRPC_STATUS_NAMES, GrpcStatus } from "../../../net/grpc/status.js";
-import { textFromUtf8 } from "../../../base/text.js";
+import { textFromUtf8 } from "../../../base/binary/text.js";
 import { type ClientShare, RequestError } from "../../member/index.js";
 import {
   type Customer,

@@ -1,5 +1,5 @@
 /** The account of a watch stream: its watchers are counted, and each one that is requested is logged with its keys. */
-import { Fifo } from "../../../base/fifo.js";
+import { Fifo } from "../../../base/collections/fifo.js";
 import type { WatchCreateRequest } from "../../../base/proto/generated/etcdserverpb/watch.js";
 import { GrpcStatus } from "../../../net/grpc/status.js";
 import type { WatchStream } from "../../member/watches/watch-contract.js";

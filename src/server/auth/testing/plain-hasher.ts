@@ -1,6 +1,6 @@
 /** A hasher without cost and without security, for tests and the simulation. */
-import { utf8FromText } from "../../../base/text.js";
-import { equalBytes } from "../../../base/bytes.js";
+import { utf8FromText } from "../../../base/binary/text.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { PasswordHasher } from "../credentials.js";
 
 const hashOf = (password: string): Uint8Array => utf8FromText(`plain:${password}`);

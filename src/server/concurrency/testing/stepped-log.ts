@@ -9,7 +9,7 @@ import {
   type KeyValueResponse,
   Model,
 } from "../../../../sim/check/index.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import { type CallContext, isAbandoned } from "../../member/contract.js";
 import { canceled } from "../../member/errors.js";
 import type { WatchStream, WatchStreamReceiver } from "../../member/watches/watch-contract.js";

@@ -11,8 +11,8 @@
  */
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
 import { DeniedCalls, type Tokens } from "../../auth/index.js";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import type { AccessChecks, CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";

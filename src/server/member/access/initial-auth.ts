@@ -8,7 +8,7 @@
  * Invariant: a step is proposed only while the earlier steps explain the whole auth revision. Every other change, including `auth disable`,
  * increments the revision, and ends the setup for the life of the cluster.
  */
-import { passwordDoubt, passwordFault } from "../../../base/password-file.js";
+import { passwordDoubt, passwordFault } from "../../../base/input/password-file.js";
 import { AuthError, type AuthTables, type PasswordHasher, ROOT } from "../../auth/index.js";
 import { describeError } from "../../../base/errors.js";
 import type { Clock, Log } from "../../../base/platform/index.js";

@@ -9,7 +9,7 @@
  */
 import { AuthError, type SharedToken, type SharedTokens, type Tokens } from "../../auth/index.js";
 import { CodedError } from "../../../base/errors.js";
-import { count, flag, list, object, readJson, text } from "../../../base/json.js";
+import { count, flag, list, object, readJson, text } from "../../../base/input/json.js";
 import type { Clock } from "../../../base/platform/index.js";
 import type { Peers } from "../../../storage/membership/peer-transport.js";
 import type { CallContext } from "../contract.js";

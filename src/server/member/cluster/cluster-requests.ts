@@ -1,5 +1,5 @@
 /** Cluster requests: membership, leadership transfers and downgrades. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { describeError } from "../../../base/errors.js";
 import { CATCH_UP_DELAY_MS_MAX } from "../../../base/limits.js";
 import { clusterVersionOf } from "../../../storage/membership/downgrade.js";

@@ -6,7 +6,7 @@
  *
  * Times are counted in ticks, so that a pause of this process is not held against the network.
  */
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import { majorityOf } from "../../../base/majority.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import type { MemoryStorage, RawNode } from "../../../raft/index.js";

@@ -6,7 +6,7 @@
  *
  * While the cluster is undecided, the member keeps its version, and stores it as the storage version for the next start.
  */
-import type { BucketTable } from "../../../base/bucket-table.js";
+import type { BucketTable } from "../../../base/collections/bucket-table.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { PeerVersions } from "../../../storage/membership/peer-transport.js";
 import {

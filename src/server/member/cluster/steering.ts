@@ -2,7 +2,7 @@
  * What autopilot sees of a member, and what it does through it. Unlike a client's request, a change made here is checked by its caller, and is
  * either appended to this leader's log at once or not at all: the facts that it was decided on do not hold for a later leader.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import type { Clock } from "../../../base/platform/index.js";
 import { ConfChangeType, EntryType } from "../../../base/proto/raft.js";
 import { bigintOf } from "../../../base/proto/request-id.js";

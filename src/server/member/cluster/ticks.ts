@@ -1,5 +1,5 @@
 /** raft's clock: what happens at each heartbeat interval, and when elections may start early. */
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { Clock, Log } from "../../../base/platform/index.js";

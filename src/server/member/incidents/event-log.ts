@@ -8,7 +8,7 @@
 import { describeError } from "../../../base/errors.js";
 import { type EventRecord, isStartOrEnd, type MemberEvent, shifted } from "../../../base/incidents/events.js";
 import type { Clock, Disk, Log, Timer } from "../../../base/platform/index.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import { eventsPath, maybeReadEvents } from "../../../storage/data-directory/events-file.js";
 import type { Layout } from "../../../storage/data-directory/layout.js";
 

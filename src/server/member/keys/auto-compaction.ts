@@ -14,7 +14,7 @@
  * - If the revision was already compacted by another request, the compaction counts as successful.
  */
 import { CodedError, describeError } from "../../../base/errors.js";
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import type { Clock, Log, Timer } from "../../../base/platform/index.js";
 import type { Store } from "../../../storage/mvcc/index.js";
 import type { Leadership } from "../cluster/leadership.js";

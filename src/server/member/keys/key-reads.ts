@@ -1,6 +1,6 @@
 /** Linearizable and serializable reads of keys, with permission checks. */
 import { AuthError, type Caller, ANONYMOUS, RequestChecks } from "../../auth/index.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import {
   applyRange,
   applyRangeInSlices,

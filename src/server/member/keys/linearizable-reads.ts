@@ -7,8 +7,8 @@
  * Confirmed reads run in slices: a hundred ranges of a thousand keys at once would block the event loop for a tenth of a second, and with it
  * writes that wait for their sync, and watchers. A read that runs later still sees everything it must.
  */
-import { equalBytes } from "../../../base/bytes.js";
-import { formatDuration } from "../../../base/go-values.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import type { RawNode, ReadState } from "../../../raft/index.js";
 import type { Receiver } from "../contract.js";
 import { RequestError } from "../errors.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { utf8FromText as bytes } from "../../../base/text.js";
+import { utf8FromText as bytes } from "../../../base/binary/text.js";
 import { callText, txnText } from "./request-text.js";
 import { putRequest, txnRequest } from "../testing/fixture.js";
 

@@ -6,9 +6,9 @@
  *
  * Invariant: the text contains no secrets of users.
  */
-import { quoteBytes } from "../../../base/go-quote.js";
-import { leaseText } from "../../../base/lease-text.js";
-import { utf8FromText } from "../../../base/text.js";
+import { quoteBytes } from "../../../base/go/go-quote.js";
+import { leaseText } from "../../../base/display/lease-text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import type { EntryCaller } from "../../../base/proto/fast/entry-header.js";
 import { decodePutEntry } from "../../../base/proto/fast/put.js";
 import { decodeTxnEntry } from "../../../base/proto/fast/txn.js";

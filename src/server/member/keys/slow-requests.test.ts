@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { recordingLog, SimClock, type RecordingLog } from "../../../../sim/index.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import { encodePutEntry } from "../../../base/proto/fast/put.js";
 import { PutRequest, RangeRequest, RangeResponse, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";

@@ -6,7 +6,7 @@
  *
  * Invariant: only the first hundred slow requests per second are logged, then one in a hundred (as in etcd).
  */
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import { LineSampler } from "./line-sampler.js";
 import { rangeMessage, rangeResponseSize, readTxnMessage } from "../../../base/proto/fast/large-responses.js";
 import {

@@ -1,7 +1,7 @@
 /** What `walnut/testing` does to the leases of a member. No client can call it, and it checks no permissions. */
 import { CodedError } from "../../../base/errors.js";
 import { REVOCATIONS_IN_FLIGHT_MAX } from "../../../base/limits.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import type { SkippedTime } from "../../lease/skipped-time.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { LeaseExpirer } from "./lease-expirer.js";

@@ -11,7 +11,7 @@
  * - at most `REVOCATIONS_IN_FLIGHT_MAX` revocations are in flight, so that a million leases expiring at once do not block other requests.
  */
 import { describeError } from "../../../base/errors.js";
-import { leaseText } from "../../../base/lease-text.js";
+import { leaseText } from "../../../base/display/lease-text.js";
 import { LEASE_CHECKPOINTS_PER_ENTRY, REVOCATIONS_IN_FLIGHT_MAX, SLICE_MS_MAX } from "../../../base/limits.js";
 import { LeaseError, type Leases } from "../../lease/leases.js";
 import type { Clock, Log, Timer } from "../../../base/platform/index.js";

@@ -2,7 +2,7 @@
  * The grants and revocations that are committed, but not applied here. With a slow disk a leader is always behind its commit index, and other
  * members may have acknowledged such entries. What it knows of any other lease is current.
  */
-import { WireError, WireReader } from "../../../base/bytes.js";
+import { WireError, WireReader } from "../../../base/binary/bytes.js";
 import { LeaseGrantRequest, LeaseRevokeRequest } from "../../../base/proto/generated/etcdserverpb/lease.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { RawNode } from "../../../raft/index.js";

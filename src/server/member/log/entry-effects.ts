@@ -1,5 +1,5 @@
 /** What an applied entry causes outside the tables: in raft, in the connections to other members, and in the background tasks. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import { ConfChangeType, type ConfChange, type ConfState } from "../../../base/proto/raft.js";
 import { NONE, type RawNode } from "../../../raft/index.js";

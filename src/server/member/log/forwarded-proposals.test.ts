@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { encodeChangeContext, encodeMember, type Member } from "../../../storage/membership/member.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { ConfChangeType, encodeConfChange, EntryType, MessageType, type ConfChange } from "../../../base/proto/raft.js";

@@ -2,7 +2,7 @@
  * Checks the proposals that other members forward to this leader. Every member must apply a committed entry, and an entry that cannot be decoded
  * would stop all of them, at every restart again. So it is rejected before it is appended to the log.
  */
-import { WireError } from "../../../base/bytes.js";
+import { WireError } from "../../../base/binary/bytes.js";
 import { decodeChangeContext, decodeMember, MembershipFormatError } from "../../../storage/membership/member.js";
 import {
   ConfChangeType,

@@ -3,7 +3,7 @@
  */
 import { LOGGED_REQUEST_BYTES_MAX } from "../../../base/limits.js";
 import { type Caller, ANONYMOUS } from "../../auth/index.js";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";

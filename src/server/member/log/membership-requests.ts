@@ -5,7 +5,7 @@
  * own, on which 3.4 panics. If the cluster may have members of version 3.4, the entry contains both: members up to 3.6 apply the v2 request,
  * and 3.7 ignores it.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { attributesJson, memberIdText, type MemberAttributes } from "../../../storage/membership/member.js";
 import { clusterBehaviour } from "../../../base/versions/index.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";

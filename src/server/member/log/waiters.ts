@@ -4,7 +4,7 @@
  */
 import type { RequestId } from "../../../base/proto/request-id.js";
 import type { Receiver } from "../contract.js";
-import { NumberTable } from "../../../base/number-table.js";
+import { NumberTable } from "../../../base/collections/number-table.js";
 import type { RequestError } from "../errors.js";
 import type { RequestTimeouts } from "./request-timeouts.js";
 

@@ -4,7 +4,7 @@
  *
  * To raft this is a slow network, which may also lose messages. Only committed entries count, since they are applied without any further message.
  */
-import { Fifo } from "../../../base/fifo.js";
+import { Fifo } from "../../../base/collections/fifo.js";
 import { APPLY_BACKLOG_MAX } from "../../../base/limits.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { SMALL_REQUEST_BYTES } from "../../../base/platform/work-memory.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimClock } from "../../../../sim/index.js";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { CATCH_UP_THROTTLED_BYTES_MIN, CATCH_UP_DELAY_MS_MAX, MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import { EntryType, MessageType, type Message } from "../../../base/proto/raft.js";
 import { CatchUpThrottle } from "./catch-up-throttle.js";

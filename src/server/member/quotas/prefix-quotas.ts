@@ -4,11 +4,11 @@
  * Invariant: nothing here changes what an entry does, so members with other quotas, and etcd, keep the same data.
  */
 import { CodedError, describeError } from "../../../base/errors.js";
-import { quoteBytes } from "../../../base/go-quote.js";
-import { quotaBytesText } from "../../../base/human-bytes.js";
+import { quoteBytes } from "../../../base/go/go-quote.js";
+import { quotaBytesText } from "../../../base/display/human-bytes.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
-import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/quota-page.js";
-import { bytesFromLatin1, textFromUtf8 } from "../../../base/text.js";
+import { type PrefixQuota, type QuotaPage, quotaShare } from "../../../base/reports/quota-page.js";
+import { bytesFromLatin1, textFromUtf8 } from "../../../base/binary/text.js";
 import type { Store } from "../../../storage/mvcc/index.js";
 import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";

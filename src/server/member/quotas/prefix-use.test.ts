@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { LiveSizes } from "../../../storage/mvcc/live-sizes.js";
 import { ALL, storeFixture, type StoreFixture } from "../../../storage/mvcc/testing/fixture.js";
 import { bytesOf, deleteRequest, putRequest, txnRequest } from "../testing/fixture.js";

@@ -4,7 +4,7 @@
  * A line with `*` may have millions of children. It keeps the sums of the largest; that of any other is added up from the key index when it is needed.
  */
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { bytesOfPair, type LiveSizes, type Store } from "../../../storage/mvcc/index.js";
 import { hasPrefix, rangeOfPrefix } from "./prefixes.js";
 import type { QuotaRule } from "./quota-file.js";

@@ -5,7 +5,7 @@
  * the result is too high, never too low.
  */
 import type { RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { bytesOfPair, type KeySpan, type LiveSizes, spanOf } from "../../../storage/mvcc/index.js";
 import { hasPrefix, type KeyRange, rangeOfPrefix, within } from "./prefixes.js";
 

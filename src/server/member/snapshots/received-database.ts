@@ -3,7 +3,7 @@
  * for it.
  */
 import { SNAPSHOT_PAUSES_MS_MAX } from "../../../base/limits.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import { checkBolt, openBolt } from "../../../storage/bolt/index.js";
 import { PausingClock, type Platform } from "../../../base/platform/index.js";
 import { loadProgress } from "../../../storage/data-directory/index.js";

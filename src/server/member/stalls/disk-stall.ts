@@ -6,7 +6,7 @@
  * stall must therefore be noticed and acted on (docs/recover/stalled-disk.md).
  */
 import { Callbacks } from "../waits/callbacks.js";
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import { Interruptions } from "../waits/interruptions.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import { endStreams } from "../cluster/leader-loss.js";

@@ -1,5 +1,5 @@
 /** A leader whose disk is stalled transfers leadership to a member that keeps up. The transfer itself needs no write on the leader. */
-import { formatDuration } from "../../../base/go-values.js";
+import { formatDuration } from "../../../base/go/go-values.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Log } from "../../../base/platform/index.js";
 import type { Message } from "../../../base/proto/raft.js";

@@ -4,7 +4,7 @@ import { DiskError } from "../../../base/platform/index.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { settle, SimDisk } from "../../../../sim/index.js";
 import { boltEngine, Backend } from "../../../storage/mvcc/index.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import type { MemberOptions } from "../options.js";
 import {
   contentOf,

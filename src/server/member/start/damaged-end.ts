@@ -17,8 +17,8 @@
  * after an ordinary crash, as etcd always does: after a power loss of all members every log may have a torn end, and a cluster without voters would
  * never recover.
  */
-import { fieldsOf, maybeJson } from "../../../base/json.js";
-import { textFromUtf8, utf8FromText } from "../../../base/text.js";
+import { fieldsOf, maybeJson } from "../../../base/input/json.js";
+import { textFromUtf8, utf8FromText } from "../../../base/binary/text.js";
 import { describeError } from "../../../base/errors.js";
 import { DAMAGED_END_VOTE_ANY_TIMEOUTS, DAMAGED_END_VOTE_SOME_TIMEOUTS } from "../../../base/limits.js";
 import { DiskError, joinPath, parentPath, publishFile, type Disk, type Log } from "../../../base/platform/index.js";

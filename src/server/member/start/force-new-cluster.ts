@@ -6,7 +6,7 @@
  *
  * This file only decides. A crash while the entries are written leaves them uncommitted, and the next forced start decides again.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { configurationAfter, encodeForcedContext, removesLastVoter } from "../../../storage/membership/forced-voter.js";
 import { compareIds, encodeChangeContext, type Member } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";

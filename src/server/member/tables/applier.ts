@@ -10,8 +10,8 @@
  * - the consistent index is written in the same `db` transaction as the effects of its entry (the backend calls `saveProgress` before each
  *   commit, and never commits in the middle of an entry).
  */
-import type { BucketTable } from "../../../base/bucket-table.js";
-import { writeUint64BE } from "../../../base/bytes.js";
+import type { BucketTable } from "../../../base/collections/bucket-table.js";
+import { writeUint64BE } from "../../../base/binary/bytes.js";
 import { CodedError, invariant } from "../../../base/errors.js";
 import type { Steps } from "../../../base/steps.js";
 import { ANONYMOUS, type Caller } from "../../auth/index.js";

@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { SimClock, recordingLog, settle, type RecordingLog, type SimDisk } from "../../../../sim/index.js";
 import type { Credentials } from "../../auth/index.js";
-import type { BucketTable } from "../../../base/bucket-table.js";
+import type { BucketTable } from "../../../base/collections/bucket-table.js";
 import { Backend, boltEngine } from "../../../storage/mvcc/index.js";
 import type { Network, Platform } from "../../../base/platform/index.js";
 import type { GetRequest } from "../../../base/proto/fast/get.js";

@@ -1,7 +1,7 @@
 /** Data directories of a chosen version, for the tests of starts and of doctor. */
 import assert from "node:assert/strict";
 import { SimDisk } from "../../../../sim/index.js";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import { readClusterVersion, readStorageVersion } from "../../../storage/membership/storage-version.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import type { EtcdVersion } from "../../../base/versions/index.js";

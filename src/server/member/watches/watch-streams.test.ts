@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { settle, SimClock, SimDisk } from "../../../../sim/index.js";
 import { CodedError } from "../../../base/errors.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import type { KeySpan, Watcher, WatchEvent } from "../../../storage/mvcc/index.js";
 import { storeFixture, type StoreFixture } from "../../../storage/mvcc/testing/fixture.js";
 import { Event } from "../../../base/proto/generated/mvccpb/kv.js";

@@ -1,6 +1,6 @@
 /** Raw connections, for invalid requests. */
 import * as net from "node:net";
-import { concatBytes } from "../../../base/bytes.js";
+import { concatBytes } from "../../../base/binary/bytes.js";
 import { CLUSTER_ID } from "./fixture.js";
 
 /** The identity headers of a member of the test cluster. */

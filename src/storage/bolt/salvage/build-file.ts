@@ -1,7 +1,7 @@
 /** Writes a new bolt file from keys that come in ascending order. Memory use does not grow with the file. */
-import { compareBytes } from "../../../base/bytes.js";
+import { compareBytes } from "../../../base/binary/bytes.js";
 import { invariant } from "../../../base/errors.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import type { DiskFile } from "../../../base/platform/disk.js";
 import { finishFile } from "../compact.js";

@@ -4,7 +4,7 @@
  * A page is found by a walk from a root, or by a scan: every page has its own id in its header. A scan also finds pages that were freed and not
  * yet used again, and nothing in such a page says that it is outdated.
  */
-import { isAllZero, readUint32LE } from "../../../base/bytes.js";
+import { isAllZero, readUint32LE } from "../../../base/binary/bytes.js";
 import { DiskError, type DiskFile } from "../../../base/platform/disk.js";
 import { checkRange, freeListOf } from "../check.js";
 import { BoltError } from "../errors.js";

@@ -23,7 +23,7 @@ import {
   readUint16LE,
   SEAL_BYTES,
 } from "../format.js";
-import { readUint32LE } from "../../../base/bytes.js";
+import { readUint32LE } from "../../../base/binary/bytes.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { bytesOf } from "./model-bucket.js";
 import { sumCheckingDisk } from "./walked-sum.js";

@@ -3,7 +3,7 @@
  * simulated disk can run it in the middle of a write, and it shares no code with the walk in `check.ts`.
  */
 import { SimDisk, type DiskOperation, type SimDiskOptions } from "../../../../sim/index.js";
-import { readUint32LE } from "../../../base/bytes.js";
+import { readUint32LE } from "../../../base/binary/bytes.js";
 import {
   BUCKET_FLAG,
   decodeMeta,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { settle, SimClock, type SimDisk } from "../../../../sim/index.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { silentLog } from "../../../base/platform/index.js";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import { Backend, type BackendOptions } from "../backend.js";

@@ -10,8 +10,8 @@ import type {
   PairVisitor,
   PruneAction,
 } from "../bolt-interface.js";
-import { compareBytes, concatBytes } from "../../../base/bytes.js";
-import { latin1FromBytes, bytesFromLatin1 } from "../../../base/text.js";
+import { compareBytes, concatBytes } from "../../../base/binary/bytes.js";
+import { latin1FromBytes, bytesFromLatin1 } from "../../../base/binary/text.js";
 
 interface Pair {
   readonly key: Uint8Array;

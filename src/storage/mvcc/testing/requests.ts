@@ -1,6 +1,6 @@
 /** Creates complete requests from the fields that a test needs. Keys and values are latin1 text. */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
+import { bytesFromLatin1 } from "../../../base/binary/text.js";
 import type {
   Compare,
   DeleteRangeRequest,

@@ -7,7 +7,7 @@
  *
  * Invariant: `firm <= offset`. The server had synced everything before `firm`, because it began another save after it.
  */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { mebibytes } from "../../../base/units.js";
 import type { DiskFile } from "../../../base/platform/disk.js";
 import { decodeHardState, type HardState } from "../../../base/proto/raft.js";

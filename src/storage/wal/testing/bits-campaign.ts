@@ -4,8 +4,8 @@
  * exactly the same. Undetected corruption is a failure.
  */
 import assert from "node:assert/strict";
-import { concatBytes, equalBytes, WireReader } from "../../../base/bytes.js";
-import { crc32cPortable } from "../../../base/crc32c.js";
+import { concatBytes, equalBytes, WireReader } from "../../../base/binary/bytes.js";
+import { crc32cPortable } from "../../../base/binary/crc32c.js";
 import { SECTOR_BYTES } from "../../../base/limits.js";
 import { silentLog } from "../../../base/platform/index.js";
 import { SimClock, SimDisk } from "../../../../sim/index.js";

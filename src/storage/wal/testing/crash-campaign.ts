@@ -4,7 +4,7 @@
  * Each time the log must open with everything that was acknowledged and nothing that was not written.
  */
 import assert from "node:assert/strict";
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { CRASH_MODES, type CrashMode, type SimDisk } from "../../../../sim/index.js";
 import type { Entry, HardState } from "../../../base/proto/raft.js";

@@ -2,8 +2,8 @@
  * Builds logs of arbitrary records, including invalid ones, and has a naive implementation of the encoder: protobuf written field
  * by field with 64-bit integers, without any of the optimizations of `RecordEncoder`.
  */
-import { concatBytes, WireWriter } from "../../../base/bytes.js";
-import { crc32cPortable } from "../../../base/crc32c.js";
+import { concatBytes, WireWriter } from "../../../base/binary/bytes.js";
+import { crc32cPortable } from "../../../base/binary/crc32c.js";
 import { encodeEntry, encodeHardState, type ConfState, type Entry, type HardState } from "../../../base/proto/raft.js";
 import { encodeWalSnapshot } from "../../../base/proto/wal.js";
 import type { SimDisk } from "../../../../sim/index.js";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import type { SimDisk } from "../../../../sim/index.js";
 import type { Entry, HardState } from "../../../base/proto/raft.js";
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { WalContents } from "../index.js";
 import { entries, entry, ORIGIN, state, WalFixture } from "./fixture.js";
 

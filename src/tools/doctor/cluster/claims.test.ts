@@ -1,7 +1,7 @@
 /** A check is good, bad or not checked, and the third is never shown as one of the others. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { PartSpace, RejectedPeer } from "../../../base/host-page.js";
+import type { PartSpace, RejectedPeer } from "../../../base/reports/host-page.js";
 import type { BackupPage, ClusterFacts } from "./facts.js";
 import { type JudgedCluster, judgeCluster, uncheckedIn } from "./judge-cluster.js";
 import { histogram, type MemberChange, sampleFacts } from "./testing/sample-facts.js";

@@ -1,6 +1,6 @@
 /** The facts of a cluster as all checks need them: who answers, who leads, and the steps that several findings share. */
 import { majorityOf } from "../../../base/majority.js";
-import { MEMBER_CERTIFICATE_MS } from "../../../base/security-page.js";
+import { MEMBER_CERTIFICATE_MS } from "../../../base/reports/security-page.js";
 import { commandLine, type CommandOptions, type Connection } from "./command-lines.js";
 import {
   type Alarm,

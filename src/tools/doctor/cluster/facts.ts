@@ -3,10 +3,10 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
-import type { HostPage } from "../../../base/host-page.js";
+import type { HostPage } from "../../../base/reports/host-page.js";
 import type { EventRecord } from "../../../base/incidents/events.js";
-import type { QuotaPage } from "../../../base/quota-page.js";
-import type { FolderFile, SecurityPage } from "../../../base/security-page.js";
+import type { QuotaPage } from "../../../base/reports/quota-page.js";
+import type { FolderFile, SecurityPage } from "../../../base/reports/security-page.js";
 import type { WaitBrief } from "../../../base/wait-brief.js";
 
 /** Takes the place of a fact that could not be read. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { HELD_BY_LEFT_OVER, noOwnWrites } from "../../../base/backup-rejection.js";
-import type { SecurityPage } from "../../../base/security-page.js";
+import { HELD_BY_LEFT_OVER, noOwnWrites } from "../../../base/reports/backup-rejection.js";
+import type { SecurityPage } from "../../../base/reports/security-page.js";
 import type { BackupPage, ClusterFacts, PilotFacts, Unknown } from "./facts.js";
 import { isAlternative } from "./finding.js";
 import { foldFindings } from "./fold.js";

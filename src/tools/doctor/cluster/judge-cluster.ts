@@ -3,7 +3,7 @@
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
-import { isCopyId } from "../../../base/copy-id.js";
+import { isCopyId } from "../../../base/reports/copy-id.js";
 import type { Incident } from "../../../base/incidents/incidents.js";
 import { causesFirst } from "./causes.js";
 import { checkAuthorities, issuesCertificates } from "./checks/authorities.js";

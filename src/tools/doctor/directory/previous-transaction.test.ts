@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { CodedError } from "../../../base/errors.js";
 import {
   contentOf,
@@ -19,7 +19,7 @@ import { isEtcdStuck, judge } from "../../../recovery/verdict/judge.js";
 import { withSalvageFacts } from "../../../recovery/verdict/salvage/read-salvage.js";
 import { findUnchecked, mayHideLoss } from "../../../recovery/verdict/unchecked.js";
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import { openBolt } from "../../../storage/bolt/index.js";
 import { revisionBytes } from "../../../storage/mvcc/index.js";
 import { sealPage } from "../../../storage/bolt/format.js";

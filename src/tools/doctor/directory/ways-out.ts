@@ -4,7 +4,7 @@
  * The commands work exactly as printed, for root and for the user of the server: names, URLs and IDs come from the directory, paths are quoted,
  * and new files get the right owner. What needs values from the user is a `template`.
  */
-import { shellPath } from "../../../base/shell-word.js";
+import { shellPath } from "../../../base/display/shell-word.js";
 import type { Member } from "../../../storage/membership/member.js";
 import { conditionOf } from "../../../recovery/verdict/conditions.js";
 import { adviceFor } from "../../../recovery/verdict/other-location.js";

@@ -2,7 +2,7 @@
  * The live views of a running cluster. Each is answered at once from memory, and kept current in the background while a page asks for it: so
  * the work for the cluster does not grow with the number of pages, and no view waits for a member.
  */
-import { compareBytes } from "../../../base/bytes.js";
+import { compareBytes } from "../../../base/binary/bytes.js";
 import type { ClientOptions } from "../../../client/index.js";
 import type { Connection } from "../../doctor/cluster/index.js";
 import type { ExplorerLocation, Wording } from "../dependencies.js";

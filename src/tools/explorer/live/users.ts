@@ -3,8 +3,8 @@
  *
  * Invariant: an application is asked only what etcd tells every user: its own roles, and their permissions.
  */
-import { compareBytes, equalBytes } from "../../../base/bytes.js";
-import { escapeLine } from "../../../base/control-characters.js";
+import { compareBytes, equalBytes } from "../../../base/binary/bytes.js";
+import { escapeLine } from "../../../base/display/control-characters.js";
 import { wallNow } from "../../../base/platform/node/real-time.js";
 import { AuthDefinition, type authpb } from "../../../base/proto/index.js";
 import { certificatesIn } from "../../../client/http-page.js";

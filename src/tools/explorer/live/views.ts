@@ -1,6 +1,6 @@
 /** What the page shows of a running cluster: the JSON of each live view. Times are milliseconds since 1970. */
 import type { Incident } from "../../../base/incidents/incidents.js";
-import type { PrefixQuota } from "../../../base/quota-page.js";
+import type { PrefixQuota } from "../../../base/reports/quota-page.js";
 import type { CommandsView, Name, PreviewView, VersionsView } from "../views.js";
 
 /** A member, whether it answers or not. */

@@ -1,5 +1,5 @@
 /** Numbers for people. */
-import { zoneText } from "../../../base/utc-time.js";
+import { zoneText } from "../../../base/display/utc-time.js";
 import { now } from "./real-time.js";
 
 const UNITS = ["B", "kB", "MB", "GB", "TB"];

@@ -1,7 +1,7 @@
 /** The server of the page, for tests of its views. */
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
-import { quoteBytes } from "../../../base/go-quote.js";
+import { quoteBytes } from "../../../base/go/go-quote.js";
 import { nodePlatform } from "../../../base/platform/node/index.js";
 import { HANG_MS } from "../../../base/testing/until.js";
 import { type ExplorerLocation, type ExplorerServer, Explorer, type LiveCluster, serveExplorer } from "../index.js";

@@ -7,7 +7,7 @@ import {
   TxnRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import type { Client } from "../../../client/index.js";
 import { MemberServer } from "../../../host/index.js";
 

@@ -1,5 +1,5 @@
 /** The chart of a timeline: how many keys were created, updated and deleted when, and where many vanished at once. */
-import { zoneText } from "../../../base/utc-time.js";
+import { zoneText } from "../../../base/display/utc-time.js";
 import { zonedBounds } from "../zoned-time.js";
 import type { Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";

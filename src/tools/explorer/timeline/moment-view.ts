@@ -1,5 +1,5 @@
 /** A moment on the timeline: the requests around it, and the command that recovers the database as it was then. */
-import { shellPath } from "../../../base/shell-word.js";
+import { shellPath } from "../../../base/display/shell-word.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../../history/index.js";
 import { isRejected, type Marks } from "../../history/outcomes/marks.js";

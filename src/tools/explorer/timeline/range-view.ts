@@ -1,6 +1,6 @@
 /** A range of a timeline: what its requests did, and the commands that undo them. */
-import { textFromUtf8, utf8FromText } from "../../../base/text.js";
-import { escapeLine } from "../../../base/control-characters.js";
+import { textFromUtf8, utf8FromText } from "../../../base/binary/text.js";
+import { escapeLine } from "../../../base/display/control-characters.js";
 import { hasPrefix } from "../../database-view/index.js";
 import { isOpen } from "../../history/outcomes/marks.js";
 import { zonedBounds, zonedTime } from "../zoned-time.js";

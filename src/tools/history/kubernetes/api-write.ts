@@ -1,5 +1,5 @@
 /** Recognizes the transaction with which an API server writes: one change of one key, on the condition that it is as it was read. */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 
 export type ApiWrite =

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { PassingClock } from "../../../base/platform/testing/passing-clock.js";
 import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { EntryType } from "../../../base/proto/raft.js";
-import { utf8FromText } from "../../../base/text.js";
+import { utf8FromText } from "../../../base/binary/text.js";
 import { FOLDER, WalFixture } from "../../../storage/wal/testing/fixture.js";
 import { storedCbor, storedObject, type Fields } from "../../kubernetes/testing/stored-object.js";
 import { indexAtTime, type LogDependencies } from "../index.js";

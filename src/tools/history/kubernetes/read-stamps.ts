@@ -1,5 +1,5 @@
 /** Reads the stamps of a segment ahead of its entries, because the upper bound of an entry comes from later ones. */
-import { WireError, WireReader, WireType } from "../../../base/bytes.js";
+import { WireError, WireReader, WireType } from "../../../base/binary/bytes.js";
 import type { Clock, Disk } from "../../../base/platform/index.js";
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.js";
 import { EntryType } from "../../../base/proto/raft.js";

@@ -1,5 +1,5 @@
 /** The small tables that decide whether a request is accepted: users and roles, alarms, leases and members. */
-import { MemoryTable } from "../../../base/memory-table.js";
+import { MemoryTable } from "../../../base/collections/memory-table.js";
 import { silentLog } from "../../../base/platform/index.js";
 import { NO_TOKENS } from "../../../recovery/replay/state-machine.js";
 import { ALARM_BUCKET, Alarms } from "../../../server/alarm/alarms.js";

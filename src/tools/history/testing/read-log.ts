@@ -1,5 +1,5 @@
 /** Reads logs into strings, for tests. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { spanOfKey, writeLog, type LogDependencies, type LogOptions, type TimeText } from "../index.js";
 
 /** Universal time. */

@@ -1,5 +1,5 @@
 /** Encodes objects in the form in which Kubernetes stores them, for tests without its samples. */
-import { WireWriter } from "../../../base/bytes.js";
+import { WireWriter } from "../../../base/binary/bytes.js";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -1,8 +1,8 @@
 /** What databases add to a log without its beginning: the keys from before it, and the revisions of some of its entries. */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
-import { latin1FromBytes, utf8FromText } from "../../../base/text.js";
+import { latin1FromBytes, utf8FromText } from "../../../base/binary/text.js";
 import { tableOf, withDatabaseFile, type FileDependencies } from "../../../storage/data-directory/index.js";
 import { BUCKETS, isTombstoneKey, mainOf } from "../../../storage/mvcc/index.js";
 import type { BaseFile } from "../../../recovery/replay/reach.js";

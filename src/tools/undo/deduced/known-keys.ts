@@ -5,12 +5,12 @@
  *
  * Record: 1 byte of flags; revision, `revisionAbove`, version and create revision as doubles; the lease, 8 bytes; the value.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import type { FileMemory } from "../../../base/platform/file-memory.js";
 import { silentLog } from "../../../base/platform/index.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { Backend, Store, type KeySpan } from "../../../storage/mvcc/index.js";
 import type { ReplayDependencies } from "../../../recovery/replay/index.js";

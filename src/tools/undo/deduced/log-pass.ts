@@ -2,7 +2,7 @@
  * One pass through a log without its beginning: works out what each request did to the keys, from what is known about them so far and from the
  * revisions that the pass before has found.
  */
-import { equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/binary/bytes.js";
 import type { Compare, PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import {
   AlarmRequest_AlarmAction as AlarmAction,
@@ -10,7 +10,7 @@ import {
   type AlarmRequest,
 } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { spanOf, type KeySpan } from "../../../storage/mvcc/index.js";
 import { isGeneratedLease, isPut, MISSING_KEY, requiredBy, type Bounds } from "../../../recovery/inference/index.js";
 import { likelyPath, writingBranches, type Action, type LikelyFacts, type LikelyPath } from "./conditions.js";

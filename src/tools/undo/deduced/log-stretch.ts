@@ -1,5 +1,5 @@
 /** Finds and reads a stretch of a log: consecutive entries without damage or a gap. */
-import { WireError } from "../../../base/bytes.js";
+import { WireError } from "../../../base/binary/bytes.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";

@@ -1,5 +1,5 @@
 /** What undoing needs to know about the keys and objects of Kubernetes. */
-import { latin1FromBytes } from "../../../base/text.js";
+import { latin1FromBytes } from "../../../base/binary/text.js";
 import { formatJson, isJsonObject, type Json } from "../../kubernetes/json.js";
 import { readValue } from "../../kubernetes/read-value.js";
 import type { KeyState } from "../timeline.js";

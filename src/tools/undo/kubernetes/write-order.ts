@@ -8,7 +8,7 @@
  *   its ReplicaSet, it examines the ReplicaSet, takes the Deployment for gone without asking, and deletes both;
  * - a claim before its volume, which would be released, and deleted if that is its policy.
  */
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import type { KeyChange, Steps } from "../timeline.js";
 import { factsOf, objectKeyOf } from "./objects.js";
 

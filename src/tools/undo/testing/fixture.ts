@@ -1,7 +1,7 @@
 /** A running member on a simulated disk, whose directory can be aged, and `undo` on a copy of that directory. */
 import assert from "node:assert/strict";
 import { SimDisk } from "../../../../sim/index.js";
-import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,

@@ -1,6 +1,6 @@
 /** Reads a file of age's private keys. No message repeats a line of it. */
 import { closeSync, openSync, readSync } from "node:fs";
-import { textOfFile } from "../../../../base/text-file.js";
+import { textOfFile } from "../../../../base/input/text-file.js";
 import { describeError } from "../../../../base/errors.js";
 import { kibibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../service/errors.js";

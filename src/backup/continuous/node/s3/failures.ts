@@ -1,5 +1,5 @@
 /** What a failed request to an S3 store means: whether to repeat it, and what to tell the user. */
-import { MASK } from "../../../../base/mask.js";
+import { MASK } from "../../../../base/display/mask.js";
 import { BackupError } from "../../../service/errors.js";
 import { printable } from "../stores.js";
 import type { Sources } from "./sources.js";

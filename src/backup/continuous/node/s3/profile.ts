@@ -1,7 +1,7 @@
 /** The profile in AWS's files, for the settings that AWS's command honours and the SDK does not. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { textOfFile } from "../../../../base/text-file.js";
+import { textOfFile } from "../../../../base/input/text-file.js";
 import { printable } from "../stores.js";
 import { invalid, readBundle } from "./environment.js";
 import { getHomeDir, getProfileName, parseKnownFiles } from "./sdk.js";

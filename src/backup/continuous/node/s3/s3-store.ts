@@ -8,7 +8,7 @@ import {
   type GetObjectCommandOutput,
   type ListObjectsV2CommandOutput,
 } from "./sdk.js";
-import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import { TIMELINES_FOLDER } from "../../format/keys.js";
 import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.js";

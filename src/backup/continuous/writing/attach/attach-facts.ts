@@ -2,7 +2,7 @@
 import { joinPath, publishFile, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { BackupError, isUnreadable, type BackupSource, type SourceStatus } from "../../../service/index.js";
-import { utf8FromText } from "../../../../base/text.js";
+import { utf8FromText } from "../../../../base/binary/text.js";
 import { maybeReadText } from "../../../archive/layout.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { matchOf, proofAfter, type Proof } from "../../format/proof.js";

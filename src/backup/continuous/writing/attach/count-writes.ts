@@ -1,5 +1,5 @@
 /** Counts the clients' writes that a member's log and the backup have had since their fork. It only reads. */
-import { equalBytes } from "../../../../base/bytes.js";
+import { equalBytes } from "../../../../base/binary/bytes.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
 import { isClientWrite, UNCOUNTED, type BackupSource, type WriteCounts } from "../../../service/index.js";

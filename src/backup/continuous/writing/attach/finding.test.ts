@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withoutAdvice } from "../../../../base/backup-rejection.js";
+import { withoutAdvice } from "../../../../base/reports/backup-rejection.js";
 import type { TimelineRecord } from "../../format/records.js";
 import type { Head } from "../../reading/timeline.js";
 import { AT_START, step } from "../../../service/index.js";

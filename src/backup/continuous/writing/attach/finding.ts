@@ -1,6 +1,6 @@
 /** Says what the newest timeline means for a member. `step` then decides whether the member may write. */
-import { atOtherAddresses, HELD_BY_LEFT_OVER, noOwnWrites } from "../../../../base/backup-rejection.js";
-import { shellWord } from "../../../../base/shell-word.js";
+import { atOtherAddresses, HELD_BY_LEFT_OVER, noOwnWrites } from "../../../../base/reports/backup-rejection.js";
+import { shellWord } from "../../../../base/display/shell-word.js";
 import { isConflict, relate, restoreCommand } from "../../../service/index.js";
 import type {
   BackupEnd,

@@ -7,8 +7,8 @@
  *
  * After a crash between two steps, the previous timeline is still the newest one, and whole.
  */
-import { EMPTY_BYTES } from "../../../../base/bytes.js";
-import { hexOfBytes } from "../../../../base/text.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
+import { hexOfBytes } from "../../../../base/binary/text.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { encodeFrame } from "../../format/frame.js";
 import { logKey, timelineKey } from "../../format/keys.js";

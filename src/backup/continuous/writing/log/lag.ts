@@ -6,7 +6,7 @@
  */
 import { CodedError, describeError } from "../../../../base/errors.js";
 import { publishFile } from "../../../../base/platform/index.js";
-import { utf8FromText } from "../../../../base/text.js";
+import { utf8FromText } from "../../../../base/binary/text.js";
 import type { BackupState, SourceStatus } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import type { Position } from "../../format/records.js";

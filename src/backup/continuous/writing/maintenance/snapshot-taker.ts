@@ -3,7 +3,7 @@
  *
  * No name is written twice: an upload that has failed may still arrive, and encrypting the same file again gives other bytes.
  */
-import { formatDuration } from "../../../../base/go-values.js";
+import { formatDuration } from "../../../../base/go/go-values.js";
 import type { BackupSource } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import type { SnapshotName } from "../../format/keys.js";

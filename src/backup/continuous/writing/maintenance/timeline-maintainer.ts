@@ -1,5 +1,5 @@
 /** What only the leader does for the timeline that it writes: snapshots, audits, upkeep and rehearsals. */
-import { formatDuration } from "../../../../base/go-values.js";
+import { formatDuration } from "../../../../base/go/go-values.js";
 import {
   BackupError,
   isUnreadable,

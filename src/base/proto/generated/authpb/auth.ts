@@ -2,7 +2,7 @@
 // source: authpb/auth.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../bytes.js";
+import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 

@@ -2,7 +2,7 @@
 // source: etcdserverpb/cluster.proto
 
 /* eslint-disable */
-import { exactBigint } from "../../../exact-integers.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "./header.js";
 

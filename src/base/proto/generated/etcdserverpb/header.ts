@@ -2,7 +2,7 @@
 // source: etcdserverpb/header.proto
 
 /* eslint-disable */
-import { exactBigint } from "../../../exact-integers.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 
 /** The first field of every response: the member that responded, and the cluster's revision and term at that time. */

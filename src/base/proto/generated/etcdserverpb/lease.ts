@@ -2,7 +2,7 @@
 // source: etcdserverpb/lease.proto
 
 /* eslint-disable */
-import { exactBigint } from "../../../exact-integers.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "./header.js";

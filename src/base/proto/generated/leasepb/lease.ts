@@ -2,7 +2,7 @@
 // source: leasepb/lease.proto
 
 /* eslint-disable */
-import { exactBigint } from "../../../exact-integers.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../etcdserverpb/lease.js";
 

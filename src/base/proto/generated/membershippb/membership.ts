@@ -2,7 +2,7 @@
 // source: membershippb/membership.proto
 
 /* eslint-disable */
-import { exactBigint } from "../../../exact-integers.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 
 export interface RaftAttributes {

@@ -2,8 +2,8 @@
 // source: mvccpb/kv.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../bytes.js";
-import { exactBigint } from "../../../exact-integers.js";
+import { EMPTY_BYTES } from "../../../binary/bytes.js";
+import { exactBigint } from "../../../input/exact-integers.js";
 import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 

@@ -1,5 +1,5 @@
 /** What the entries around an index of the log can change, as far as that follows from their requests alone. */
-import { crc32c } from "../../../../base/crc32c.js";
+import { crc32c } from "../../../../base/binary/crc32c.js";
 import type { Platform } from "../../../../base/platform/index.js";
 import {
   Compare_CompareResult as CompareResult,
@@ -13,7 +13,7 @@ import { AlarmRequest_AlarmAction as AlarmAction } from "../../../../base/proto/
 import type { InternalRaftRequest } from "../../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { EntryType, type Entry } from "../../../../base/proto/raft.js";
 import { decodeRaftRequest } from "../../../../base/proto/raft-request.js";
-import { latin1FromBytes } from "../../../../base/text.js";
+import { latin1FromBytes } from "../../../../base/binary/text.js";
 import { ReplacedEntries } from "../../../../storage/wal/replaced-entries.js";
 import { scanWal } from "../../../../storage/wal/index.js";
 

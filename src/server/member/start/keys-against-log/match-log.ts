@@ -6,7 +6,7 @@
  * and entries would be skipped. The log does not have revisions, so the newest revisions are paired with the last applied entries, backwards,
  * until one is found that no later entry can have made.
  */
-import { compareBytes, equalBytes } from "../../../../base/bytes.js";
+import { compareBytes, equalBytes } from "../../../../base/binary/bytes.js";
 import type { EntryEffects, LogEffects } from "./entry-effects.js";
 import type { StoredChange, StoredChanges } from "./stored-changes.js";
 

@@ -1,11 +1,11 @@
 /** Reads what `matchesLog` needs of a state of `db`, and checks every row on the way. */
-import { crc32c, crc32cSpan } from "../../../../base/crc32c.js";
+import { crc32c, crc32cSpan } from "../../../../base/binary/crc32c.js";
 import type { Clock } from "../../../../base/platform/index.js";
 import { runInSlices } from "../../../../base/platform/slices.js";
 import { StoredPair } from "../../../../base/proto/fast/stored-pair.js";
 import { Lease } from "../../../../base/proto/generated/leasepb/lease.js";
 import { decodeKeyValue } from "../../../../base/proto/index.js";
-import { bytesFromLatin1, latin1FromBytes, utf8FromText } from "../../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes, utf8FromText } from "../../../../base/binary/text.js";
 import type { ReadTransaction } from "../../../../storage/bolt/index.js";
 import { Page } from "../../../../storage/bolt/page.js";
 import { databasePoint, tableOf } from "../../../../storage/data-directory/index.js";

@@ -1,6 +1,6 @@
 /** Reads what `decideFallback` needs to know of the previous transaction of `db`. Changes nothing. */
 import { silentLog, type Platform } from "../../../../base/platform/index.js";
-import { utf8FromText } from "../../../../base/text.js";
+import { utf8FromText } from "../../../../base/binary/text.js";
 import { mebibytes } from "../../../../base/units.js";
 import { openBolt, type ReadTransaction } from "../../../../storage/bolt/index.js";
 import { previousTxid } from "../../../../storage/bolt/open.js";

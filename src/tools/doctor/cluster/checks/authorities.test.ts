@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { UsedCertificate } from "../../../../base/security-page.js";
+import type { UsedCertificate } from "../../../../base/reports/security-page.js";
 import { ClusterView } from "../cluster-view.js";
 import { sampleFacts } from "../testing/sample-facts.js";
 import { whyStepIsUnsafe } from "./authorities.js";

@@ -1,5 +1,5 @@
 /** For members that issue their own certificates: whether they have the same authorities, and when the next step of a replacement is safe. */
-import { COMMAND_ORGANIZATION, type UsedCertificate } from "../../../../base/security-page.js";
+import { COMMAND_ORGANIZATION, type UsedCertificate } from "../../../../base/reports/security-page.js";
 import { type ClusterView, namesOf } from "../cluster-view.js";
 import { type ClusterFacts, type MemberFacts, securityOf } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";

@@ -1,5 +1,5 @@
 /** What autopilot cannot settle without a person. */
-import { withoutAdvice } from "../../../../base/backup-rejection.js";
+import { withoutAdvice } from "../../../../base/reports/backup-rejection.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { type ClusterView, counted, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";

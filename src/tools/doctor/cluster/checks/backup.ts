@@ -4,11 +4,11 @@ import {
   HELD_BY_LEFT_OVER,
   noOwnWrites,
   withoutAdvice,
-} from "../../../../base/backup-rejection.js";
-import { formatDuration } from "../../../../base/go-values.js";
+} from "../../../../base/reports/backup-rejection.js";
+import { formatDuration } from "../../../../base/go/go-values.js";
 import { groupsOf } from "../../../../base/majority.js";
-import { shellWord } from "../../../../base/shell-word.js";
-import { utcText } from "../../../../base/utc-time.js";
+import { shellWord } from "../../../../base/display/shell-word.js";
+import { utcText } from "../../../../base/display/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.js";

@@ -1,6 +1,6 @@
 /** Whether the file systems of the members have room for the log and for `db`. A member whose write fails for lack of space stops. */
-import type { PartSpace } from "../../../../base/host-page.js";
-import { humanBytes } from "../../../../base/human-bytes.js";
+import type { PartSpace } from "../../../../base/reports/host-page.js";
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.js";
 import { hostOf } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";

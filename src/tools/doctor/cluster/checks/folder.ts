@@ -1,7 +1,7 @@
 /** Whether the members' cluster directories are the same as the user's, and whether the members run with what is in them. */
 import { groupsOf } from "../../../../base/majority.js";
-import type { FolderFile } from "../../../../base/security-page.js";
-import { shellWord } from "../../../../base/shell-word.js";
+import type { FolderFile } from "../../../../base/reports/security-page.js";
+import { shellWord } from "../../../../base/display/shell-word.js";
 import { type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { type MemberFacts, securityOf } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";

@@ -1,5 +1,5 @@
 /** Ports that other machines can use without a certificate or a password. They are notes, because a firewall may protect them. */
-import { isOnNetwork } from "../../../../base/security-page.js";
+import { isOnNetwork } from "../../../../base/reports/security-page.js";
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.js";
 import { isKnown, type MemberFacts, securityOf } from "../facts.js";
 import { type Problem, step } from "../finding.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QuotaPage } from "../../../../base/quota-page.js";
-import { parseSize } from "../../../../base/typed-values.js";
+import type { QuotaPage } from "../../../../base/reports/quota-page.js";
+import { parseSize } from "../../../../base/input/typed-values.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
 import { sampleFacts } from "../testing/sample-facts.js";
 

@@ -2,7 +2,7 @@
  * Whether members of another cluster take a member of this one for their peer. A member that was restored alone is such a cluster of its own, and
  * every other check finds it healthy.
  */
-import type { RejectedPeer } from "../../../../base/host-page.js";
+import type { RejectedPeer } from "../../../../base/reports/host-page.js";
 import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.js";
 import { hostOf, isKnown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";

@@ -1,5 +1,5 @@
 /** The size of `db` against its quota, and the free pages in it. */
-import { humanBytes } from "../../../../base/human-bytes.js";
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type MemberState } from "../facts.js";

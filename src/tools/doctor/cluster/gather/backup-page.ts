@@ -1,5 +1,5 @@
 /** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
-import { count, fieldsOf, fits, maybeJson, object, textOf } from "../../../../base/json.js";
+import { count, fieldsOf, fits, maybeJson, object, textOf } from "../../../../base/input/json.js";
 import type { BackupPage } from "../facts.js";
 
 const restore = object({ at: count, stateAt: count, index: count });

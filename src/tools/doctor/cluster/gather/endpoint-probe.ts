@@ -4,11 +4,11 @@
  * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
  */
 import { describeError } from "../../../../base/errors.js";
-import { HOST_PATH, parseHostPage } from "../../../../base/host-page.js";
+import { HOST_PATH, parseHostPage } from "../../../../base/reports/host-page.js";
 import { byClock, EVENTS_PATH, parseEventRecord } from "../../../../base/incidents/events.js";
 import { wallNow } from "../../../../base/platform/node/real-time.js";
-import { parseQuotaPage, QUOTAS_PATH } from "../../../../base/quota-page.js";
-import { SECURITY_PATH } from "../../../../base/security-page.js";
+import { parseQuotaPage, QUOTAS_PATH } from "../../../../base/reports/quota-page.js";
+import { SECURITY_PATH } from "../../../../base/reports/security-page.js";
 import { fetchPage, GrpcOnlyError, usesTls } from "../../../../client/http-page.js";
 import { Client, type ClientOptions, type Member, RangeRequest, RpcError } from "../../../../client/index.js";
 import { tlsAdviceOf, unreachableIn } from "../../../../client/unreachable.js";

@@ -6,7 +6,7 @@
  * - It works in a fixed number of rounds, each of which asks all members at once. So it ends within 11 times the longer of the two
  *   timeouts, whatever the members do and however many there are.
  */
-import { isCopyId } from "../../../../base/copy-id.js";
+import { isCopyId } from "../../../../base/reports/copy-id.js";
 import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { usesTls } from "../../../../client/http-page.js";
 import type { ClientOptions } from "../../../../client/index.js";

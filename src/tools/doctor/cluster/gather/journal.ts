@@ -1,5 +1,5 @@
 /** Reads the page `/walnut/autopilot` (docs/operate/autopilot.md). No I/O. */
-import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
+import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.js";
 import { maybeBrief } from "../../../../base/wait-brief.js";
 import type { Journal, JournalRow, PilotChoice } from "../facts.js";
 

@@ -1,5 +1,5 @@
 /** Reads the quotas of one member, for `walnut sizes`. */
-import type { QuotaPage } from "../../../../base/quota-page.js";
+import type { QuotaPage } from "../../../../base/reports/quota-page.js";
 import type { ClientOptions } from "../../../../client/index.js";
 import { EndpointProbe } from "./endpoint-probe.js";
 import { logIn } from "./log-in.js";

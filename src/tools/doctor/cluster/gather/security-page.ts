@@ -1,7 +1,12 @@
 /** Reads the page `/walnut/security`. No I/O. */
-import type { DeniedCall } from "../../../../base/denied-call.js";
-import { fieldsOf, maybeJson, textOf } from "../../../../base/json.js";
-import type { CertificateSummary, FolderFile, PortSecurity, SecurityPage } from "../../../../base/security-page.js";
+import type { DeniedCall } from "../../../../base/reports/denied-call.js";
+import { fieldsOf, maybeJson, textOf } from "../../../../base/input/json.js";
+import type {
+  CertificateSummary,
+  FolderFile,
+  PortSecurity,
+  SecurityPage,
+} from "../../../../base/reports/security-page.js";
 
 const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
 const text = (value: unknown): string => textOf(value) ?? "";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../../sim/index.js";
-import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import { InternalRaftRequest } from "../../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../../base/proto/index.js";
 import { ConfChangeType, encodeConfChange, EntryType, type Entry } from "../../../../base/proto/raft.js";

@@ -1,5 +1,5 @@
 /** The ways out that salvage a damaged `db`. Pure. */
-import { shellPath } from "../../../../base/shell-word.js";
+import { shellPath } from "../../../../base/display/shell-word.js";
 import { joinPath } from "../../../../base/platform/index.js";
 import { lossSummary, type SalvageLoss } from "../../../../recovery/salvage/index.js";
 import { identityOf, lossAfter, ownerOf, type Verdict } from "../../../../recovery/verdict/judge.js";

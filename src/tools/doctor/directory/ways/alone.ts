@@ -1,6 +1,6 @@
 /** The ways out for a cluster of one that make a new directory: from `db`, the log or a backup. Pure. */
 import { joinPath } from "../../../../base/platform/index.js";
-import { shellPath, shellWord } from "../../../../base/shell-word.js";
+import { shellPath, shellWord } from "../../../../base/display/shell-word.js";
 import {
   historyOf,
   identityOf,

@@ -1,6 +1,6 @@
 /** The ways out of a full disk, a wrong owner and an alarm. Pure. */
 import { joinPath } from "../../../../base/platform/index.js";
-import { shellPath } from "../../../../base/shell-word.js";
+import { shellPath } from "../../../../base/display/shell-word.js";
 import { gibibytes } from "../../../../base/units.js";
 import { doctorCommand } from "../../../../server/member/start/refusal.js";
 import { memberIdText } from "../../../../storage/membership/member.js";

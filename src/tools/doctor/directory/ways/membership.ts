@@ -1,5 +1,5 @@
 /** The ways out that need the other members of a cluster. Pure. */
-import { shellArguments, shellWord } from "../../../../base/shell-word.js";
+import { shellArguments, shellWord } from "../../../../base/display/shell-word.js";
 import { memberIdText, type Member } from "../../../../storage/membership/member.js";
 import { areMembersInDoubt, identityOf, membersOf } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";

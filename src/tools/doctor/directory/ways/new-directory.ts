@@ -3,7 +3,7 @@
  *
  * They work inside the data directory, and replace only `member`: the directory may be a mount point, and its user may not write its parent.
  */
-import { shellPath, shellWord } from "../../../../base/shell-word.js";
+import { shellPath, shellWord } from "../../../../base/display/shell-word.js";
 import { joinPath } from "../../../../base/platform/index.js";
 import { layoutOf } from "../../../../storage/data-directory/index.js";
 import type { Member } from "../../../../storage/membership/member.js";

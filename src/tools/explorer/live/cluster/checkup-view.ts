@@ -1,5 +1,5 @@
 /** What the page shows of the doctor's facts: findings, the backup and autopilot. Texts of servers have no control characters. No I/O. */
-import { escapeLine } from "../../../../base/control-characters.js";
+import { escapeLine } from "../../../../base/display/control-characters.js";
 import {
   actionSentence,
   backupOf,

@@ -1,5 +1,5 @@
 /** Asks the members every second who loads them. */
-import { escapeLine } from "../../../../base/control-characters.js";
+import { escapeLine } from "../../../../base/display/control-characters.js";
 import { pause } from "../../../../client/timers.js";
 import { readReport, type ReportAnswer } from "../../../top/member-report.js";
 import { loadOfReport, type RateRow, sumOfLoads } from "../../../top/rates.js";

@@ -1,6 +1,6 @@
 /** Makes the rows of the members from what their URLs have answered. A URL belongs to the member whose ID it answers with. No I/O. */
 import { versionText } from "../../../doctor/cluster/facts.js";
-import { escapeLine } from "../../../../base/control-characters.js";
+import { escapeLine } from "../../../../base/display/control-characters.js";
 import type { Member } from "../../../../client/index.js";
 import { ownUrls } from "../../../doctor/cluster/gather/own-urls.js";
 import type { Sample } from "../../../doctor/cluster/gather/sample.js";

@@ -1,7 +1,7 @@
 /** Recognises the connections of this process in a member's report, so that the page does not list itself as a client. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
-import { remoteText } from "../../../../base/addresses.js";
+import { remoteText } from "../../../../base/addresses/addresses.js";
 import { monotonicNow } from "../../../../base/platform/node/real-time.js";
 
 /** Node announces each outgoing socket here, whichever client or probe has opened it. */

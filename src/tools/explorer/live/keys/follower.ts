@@ -2,7 +2,7 @@
  * Keeps a view of some keys current: reads them, and watches from that revision on. Whatever ends the watch (a compaction, a rejected token, a
  * restore), the keys are read again. A watch has the values, so it is given up when it would cost the member too much.
  */
-import { escapeLine } from "../../../../base/control-characters.js";
+import { escapeLine } from "../../../../base/display/control-characters.js";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.js";
 import { mebibytes } from "../../../../base/units.js";
 import { type Client, type Event, RangeRequest, RpcError, WatchCreateRequest } from "../../../../client/index.js";

@@ -4,7 +4,7 @@
  * A server counts all keys of a range whatever the limit is, so pages that each reach to the end of a million keys would cost a million
  * steps each. Only the first page does that. The range of each further one has the keys that begin like the last ones that were seen.
  */
-import { compareBytes, concatBytes, equalBytes } from "../../../../base/bytes.js";
+import { compareBytes, concatBytes, equalBytes } from "../../../../base/binary/bytes.js";
 import { monotonicNow } from "../../../../base/platform/node/real-time.js";
 import {
   type Client,

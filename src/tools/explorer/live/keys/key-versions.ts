@@ -2,7 +2,7 @@
  * The newest versions of one key of a running server. Each older one is a read at the revision before the next, which ends at the creation of
  * the key: the API cannot find an earlier deletion without reading all history.
  */
-import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import { mebibytes } from "../../../../base/units.js";
 import {
   type Client,

@@ -1,5 +1,5 @@
 /** The leases of a running server and their time left. Each lease takes a call, so only those on a page are asked for, at a bounded rate. */
-import { signedLeaseText } from "../../../../base/lease-text.js";
+import { signedLeaseText } from "../../../../base/display/lease-text.js";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.js";
 import type { Name } from "../../views.js";
 import { pause } from "../../../../client/timers.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesFromLatin1, latin1FromBytes } from "../../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../../base/binary/text.js";
 import {
   type Event,
   Event_EventType,

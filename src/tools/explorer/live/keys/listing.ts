@@ -3,7 +3,7 @@
  *
  * Invariant: `#rows` has exactly the rows from `#from` up to `#until`, and these are at most `ROWS_MAX`.
  */
-import { bytesFromLatin1, latin1FromBytes } from "../../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../../base/binary/text.js";
 import { type Client, type Event, Event_EventType, type KeyValue, prefixRange } from "../../../../client/index.js";
 import type { Wording } from "../../dependencies.js";
 import { nameOf, namesAbove, nextSlash } from "../../name.js";

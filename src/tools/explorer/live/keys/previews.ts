@@ -3,7 +3,7 @@
  * a few at a time and at a bounded rate, while the list is already on the page. Only the previews are kept.
  */
 import { monotonicNow } from "../../../../base/platform/node/real-time.js";
-import { bytesFromLatin1 } from "../../../../base/text.js";
+import { bytesFromLatin1 } from "../../../../base/binary/text.js";
 import { mebibytes } from "../../../../base/units.js";
 import { type Client, RangeRequest } from "../../../../client/index.js";
 import { pause } from "../../../../client/timers.js";

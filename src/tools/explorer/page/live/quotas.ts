@@ -1,5 +1,5 @@
 /** The card of the prefixes that have a quota. */
-import { quotaBytesText } from "../../../../base/human-bytes.js";
+import { quotaBytesText } from "../../../../base/display/human-bytes.js";
 import type { CheckupView } from "../../live/views.js";
 import { element } from "../dom.js";
 import { card, meter, rowsTable, type Tone } from "./parts.js";

@@ -1,5 +1,5 @@
 /** A moment of the log, and the commands that recover the database as it was then. */
-import { zoneText } from "../../../../base/utc-time.js";
+import { zoneText } from "../../../../base/display/utc-time.js";
 import type { ActivityView, MomentView } from "../../timeline/views.js";
 import { linkTo } from "../address.js";
 import { commandsOf } from "../commands.js";

@@ -1,5 +1,5 @@
 /** The chosen range: what happened in it, and the commands that undo that. */
-import { shellWord } from "../../../../base/shell-word.js";
+import { shellWord } from "../../../../base/display/shell-word.js";
 import type { ActivityView, Range, RangeView, UndoView } from "../../timeline/views.js";
 import { commandsOf } from "../commands.js";
 import { type Child, element, on } from "../dom.js";

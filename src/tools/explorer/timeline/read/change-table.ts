@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import { invariant } from "../../../../base/errors.js";
 import { Change, type Counts, KINDS, TEXT_BYTES_MAX } from "./change.js";
 

@@ -1,5 +1,5 @@
 /** What the Timeline knows of one request, or of one revision where there is no log. */
-import { EMPTY_BYTES, equalBytes } from "../../../../base/bytes.js";
+import { EMPTY_BYTES, equalBytes } from "../../../../base/binary/bytes.js";
 import { spanOfPrefix } from "../../../history/index.js";
 
 /** Longer keys and names are cut, so that a change has a bounded size. */

@@ -2,7 +2,7 @@
  * Estimates what a request did from the requests before it. A log has no results, so a request is presumed to be accepted, and a condition to be
  * met unless it is ruled out by whether its key exists, where its outcome is not known.
  */
-import { compareBytes, EMPTY_BYTES } from "../../../../base/bytes.js";
+import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import type { Compare, TxnRequest } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import {
   evaluate,

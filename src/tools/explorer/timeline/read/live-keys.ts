@@ -1,7 +1,7 @@
 /** The keys that the requests of a log have written and not deleted, with their leases. Keys beyond a limit of memory are not remembered. */
-import { RowOrder } from "../../../../base/row-order.js";
-import { hashOf, NO_ROW, RowTable } from "../../../../base/row-table.js";
-import { sortRows } from "../../../../base/sort-rows.js";
+import { RowOrder } from "../../../../base/collections/row-order.js";
+import { hashOf, NO_ROW, RowTable } from "../../../../base/collections/row-table.js";
+import { sortRows } from "../../../../base/collections/sort-rows.js";
 import { runToCompletion } from "../../../../base/steps.js";
 import { mebibytes } from "../../../../base/units.js";
 import { KeyRows } from "../../../../storage/mvcc/key-rows.js";

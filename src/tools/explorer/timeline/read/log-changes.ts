@@ -1,5 +1,5 @@
 /** Reads the requests of a log into a table of changes, with their times and estimated results. */
-import { EMPTY_BYTES, WireError } from "../../../../base/bytes.js";
+import { EMPTY_BYTES, WireError } from "../../../../base/binary/bytes.js";
 import { fileTimes } from "../../../../base/platform/node/file-times.js";
 import { EntryParts, RequestField } from "../../../../base/proto/entry-parts.js";
 import { decodePut } from "../../../../base/proto/fast/put.js";

@@ -2,7 +2,7 @@
  * Finds the places where many keys vanished: by one request, or by a burst of requests in one namespace of Kubernetes or below one prefix. Keys
  * that come and go, as locks do, make no burst: each created key counts against it.
  */
-import { latin1FromBytes } from "../../../../base/text.js";
+import { latin1FromBytes } from "../../../../base/binary/text.js";
 import { objectKeyOf } from "../../../undo/kubernetes/objects.js";
 import { nextSlash } from "../../name.js";
 import { type Change, commonPrefix, wholeParts } from "./change.js";

@@ -2,7 +2,7 @@
  * Replaces estimates with the results in `db`. Its last entry and its last revision belong together, so both are walked backwards: a request made
  * the current revision if it can have, and otherwise changed nothing.
  */
-import { compareBytes, equalBytes } from "../../../../base/bytes.js";
+import { compareBytes, equalBytes } from "../../../../base/binary/bytes.js";
 import { hasPrefix } from "../../../database-view/index.js";
 import { isRejected, outcomeOf, type Marks } from "../../../history/outcomes/marks.js";
 import type { ChangeTable } from "./change-table.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unicodeEscape } from "./control-characters.js";
+import { unicodeEscape } from "../display/control-characters.js";
 import { goJsonString } from "./go-quote.js";
 
 test("a JSON string has the escapes that Go adds for HTML and JavaScript", () => {

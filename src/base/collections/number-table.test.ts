@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { InvariantError } from "./errors.js";
+import { InvariantError } from "../errors.js";
 import { NumberTable } from "./number-table.js";
 
 interface Named {

@@ -5,8 +5,8 @@
  * IDs use the whole 64 bits and are `bigint`.
  */
 import { NATIVE_BYTES_MIN, nativeBytes } from "./native-bytes.js";
-import { CodedError, invariant } from "./errors.js";
-import { exactBigint } from "./exact-integers.js";
+import { CodedError, invariant } from "../errors.js";
+import { exactBigint } from "../input/exact-integers.js";
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { crc32cPortable } from "./crc32c.js";
+import { crc32cPortable } from "../binary/crc32c.js";
 import { goSort, goSortInSteps } from "./go-sort.js";
 
 interface Item {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { compareBytes } from "./bytes.js";
+import { compareBytes } from "../binary/bytes.js";
 import { RowOrder } from "./row-order.js";
-import { bytesFromLatin1 } from "./text.js";
+import { bytesFromLatin1 } from "../binary/text.js";
 
 /** A row order with the keys and marks of its rows in lists; row numbers are not reused. */
 class Items {

@@ -1,6 +1,6 @@
 /** Quotes words for a command line that users paste into a shell. The result is one line without control characters. */
 import { hasControls } from "./control-characters.js";
-import { utf8FromText } from "./text.js";
+import { utf8FromText } from "../binary/text.js";
 
 /** zsh expands a word that begins with `=`. */
 const PLAIN = /^(?!=)[\w@%+=:,./-]+$/;

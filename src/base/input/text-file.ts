@@ -1,5 +1,5 @@
 /** Decodes the text files that people write, as their editors and shells save them. PowerShell's `>` writes UTF-16, for example. */
-import { hexText, textFromUtf8, utf8FromText } from "./text.js";
+import { hexText, textFromUtf8, utf8FromText } from "../binary/text.js";
 
 /** The content of a text file. */
 export interface TextFile {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { hashOf, NO_ROW, RowTable } from "./row-table.js";
-import { bytesFromLatin1, latin1FromBytes } from "./text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../binary/text.js";
 
 /** A table of rows whose keys are strings in a list. */
 class Texts {

@@ -13,10 +13,10 @@
  * Invariants: an address is valid until its span is removed or its owner is notified of a new one; `live` of a block is the total size of its
  * spans in words; a full shared block is at least half in use.
  */
-import { equalBytes } from "./bytes.js";
-import { NATIVE_BYTES_MIN } from "./native-bytes.js";
+import { equalBytes } from "../binary/bytes.js";
+import { NATIVE_BYTES_MIN } from "../binary/native-bytes.js";
 import { allocateInMemory, type Allocate } from "./allocate.js";
-import { invariant } from "./errors.js";
+import { invariant } from "../errors.js";
 import { keyWord } from "./sort-rows.js";
 
 const BLOCK_WORDS = 65_536;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ByteHeap } from "./byte-heap.js";
-import { bytesFromLatin1, latin1FromBytes } from "./text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../binary/text.js";
 
 /** Owners with the address of their bytes and the expected content. */
 class Owners {

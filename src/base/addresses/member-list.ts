@@ -6,7 +6,7 @@
 import { listeningHost } from "./addresses.js";
 import { parseInitialCluster } from "./initial-cluster.js";
 import { parsePeerUrls } from "./peer-urls.js";
-import { hostOfUrl, isLoopback } from "./security-page.js";
+import { hostOfUrl, isLoopback } from "../reports/security-page.js";
 
 export const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;

@@ -4,8 +4,8 @@
  * Printable characters are unchanged; quotes, backslashes and the common control characters have short escapes, others
  * are `\x01`, `\u00ad` or `\U000e0001`; a byte that is not part of valid UTF-8 is `\xff`.
  */
-import { unicodeEscape } from "./control-characters.js";
-import { hexText } from "./text.js";
+import { unicodeEscape } from "../display/control-characters.js";
+import { hexText } from "../binary/text.js";
 
 /** Characters with a one-letter escape, and that escape. */
 export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([

@@ -14,7 +14,7 @@
  * the table twice.
  */
 import { allocateInMemory, type Allocate } from "./allocate.js";
-import { invariant } from "./errors.js";
+import { invariant } from "../errors.js";
 
 /** The result of a lookup without a match. */
 export const NO_ROW = -1;

@@ -19,7 +19,7 @@
  * next key: rows may be added and removed between the calls.
  */
 import { allocateInMemory, type Allocate } from "./allocate.js";
-import { invariant } from "./errors.js";
+import { invariant } from "../errors.js";
 
 const CHUNK_BITS = 8;
 const CHUNK_MAX = 1 << CHUNK_BITS;

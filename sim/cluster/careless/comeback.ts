@@ -120,7 +120,8 @@ async function followChoices(operator: Operator, back: Site, { choice, isStoreDo
     const before = lastActionOf(host);
     await advice.give(host, order);
     await operator.wait(KEEP_MS, () => lastActionOf(host) !== before || offerOf(host) === undefined);
-    if (name !== "no-quorum") stage.store.outages.clear();
+    // The outage lasts until the member has asked about it, or has taken an order that needs the store.
+    if (name !== "no-quorum" && lastActionOf(host)?.name !== "drop-order") stage.store.outages.clear();
     await operator.wait(KEEP_MS, hasOutcome);
     // A member refuses to go on beside the backup's running cluster, however often it is told to.
     if (site.leader !== undefined && ["drop-order", "skip-force"].includes(lastActionOf(host)?.name ?? "")) break;

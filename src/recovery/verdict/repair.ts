@@ -258,7 +258,11 @@ export async function copyDatabaseAside(disk: Disk, dbPath: string): Promise<str
   try {
     await copyBase(disk, dbPath, temporary);
     const file = await disk.open(temporary, "write");
-    await file.sync().finally(() => file.close());
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
     await disk.rename(temporary, aside);
   } catch (error) {
     await disk.removeFile(temporary).catch(() => undefined); // the first failure is the one to report

@@ -51,6 +51,8 @@ type Pair<Value> = readonly [Value, Value];
 
 const NO_TOKEN = Symbol("no token");
 
+const currentSecond = (): number => Math.floor(Date.now() / 1_000);
+
 /** A call to make on both servers, and how its answers are described for comparison. */
 interface Call {
   readonly text: string;
@@ -80,6 +82,8 @@ class ComparisonRun {
   #lockValues = 0;
   /** The IDs of added learners on both servers. */
   #learners: Pair<number | bigint>[] = [];
+  /** The second in which both servers had answered the last successful add. */
+  #addedInSecond = 0;
   withAuth = 0;
   inJson = 0;
 
@@ -313,6 +317,9 @@ class ComparisonRun {
       [1, ["MemberPromote", "MemberPromoteRequest", withIds((ID) => ({ ID }))]],
       [2, ["MemberList", "MemberListRequest", [{ linearizable: true }, { linearizable: true }]]],
     ]);
+    // A member's ID is computed from its URLs and the current second, and the two servers read the clock at different moments. So one
+    // could repeat the last ID while the other does not. `maintenance.test.ts` checks the answer to a repeated ID.
+    if (call === "MemberAdd") while (currentSecond() === this.#addedInSecond) await pause(20);
     const answers = await this.#call({
       text: `${call} ${describeMessage(message[0])}`,
       path: `/etcdserverpb.Cluster/${call}`,
@@ -330,6 +337,7 @@ class ComparisonRun {
           ? ((decode("MemberAddResponse", answer.bytes)["member"] as Message)["ID"] as number | bigint)
           : 0;
       this.#learners.push([idOf(answers[0]), idOf(answers[1])]);
+      this.#addedInSecond = currentSecond();
     }
   }
 

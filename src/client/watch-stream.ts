@@ -8,7 +8,8 @@
  * - A stream asks for progress at intervals. So a proxy does not take it for dead, and a quiet watch does not have to
  *   resume at an old revision, which may be compacted. `watch-progress.ts` decides which answers to believe.
  * - A stream whose server is silent sends one ping, and then asks at doubling intervals. Only a request finds a dead
- *   connection, but each one restarts the timeout with which a proxy ends the streams of a member that hangs.
+ *   connection, but each one restarts the timeout with which a proxy ends the streams of a member that hangs. The
+ *   request for a new watch is never held back.
  */
 import type { StreamCall } from "../net/channel/index.js";
 import { GrpcStatus } from "../net/grpc/status.js";
@@ -181,7 +182,7 @@ export class WatchStream {
 
   #sendUnsent(): void {
     for (const route of this.#unsent) {
-      if (this.#state.kind !== "open" || this.#contact === "pinged") return;
+      if (this.#state.kind !== "open") return;
       if (this.#server !== "member" && this.#unconfirmed.length > 0) return;
       this.#unsent.delete(route);
       try {
@@ -270,13 +271,11 @@ export class WatchStream {
     if (this.#unconfirmed.length > 0) this.#keepSilent(2);
   }
 
-  /** After a ping, sends the requests that were held back. */
+  /** After a ping, sends the request for progress that was held back or dropped. */
   #onContact(): void {
     const wasPinged = this.#contact === "pinged";
     this.#contact = "heard";
-    if (!wasPinged) return;
-    this.#sendProgressRequest();
-    this.#sendUnsent();
+    if (wasPinged) this.#sendProgressRequest();
   }
 
   #onAnswer(answer: WatchResponse, bytes: number): void {

@@ -235,7 +235,7 @@ function silentServer(readRevision?: () => Promise<number>) {
   return { source, streams, asked, send, confirm };
 }
 
-test("a stream whose server is silent sends one ping, then asks ever more rarely, and holds other requests back", async () => {
+test("a stream whose server is silent sends one ping, then asks ever more rarely, but requests a new watch at once", async () => {
   const { source, asked, send, confirm } = silentServer();
   /** For each interval, how many requests were sent before it. The stream reads `intervalMs` when one begins. */
   const askedBefore: number[] = [];
@@ -253,16 +253,19 @@ test("a stream whose server is silent sends one ping, then asks ever more rarely
   const ping = asked.lastIndexOf("createRequest");
 
   first!.requestProgress();
-  void second!.read();
   await until(() => asked.length > ping + 3);
   assert.deepEqual(new Set(asked.slice(ping + 1)), new Set(["progressRequest"]));
   const pauses = [1, 2, 3].map((nth) => askedBefore.filter((count) => count === ping + nth).length);
   // The first pause has two intervals, but one of them began just before the ping.
   assert.deepEqual(pauses, [1, 4, 8]);
 
+  // This request finds a connection that has died meanwhile.
+  void second!.read();
+  await until(() => asked.lastIndexOf("createRequest") > ping, "the request for the second watch");
+
   await send(4, { created: true, watchId: 2 ** 30 + 1 });
   const afterAnswer = asked.slice(asked.indexOf("cancelRequest"));
-  assert.deepEqual(afterAnswer.slice(0, 3), ["cancelRequest", "progressRequest", "createRequest"]);
+  assert.deepEqual(afterAnswer.slice(0, 2), ["cancelRequest", "progressRequest"]);
   for (const watch of [first!, second!]) watch.close();
 });
 

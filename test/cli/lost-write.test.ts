@@ -198,6 +198,29 @@ test("each command reports a gap in a file without a sum, which stops neither a 
   assert.deepEqual([verdict, signs[0]!.revision], ["doubtful", 13], "an adopted sum does not hide the sign");
 });
 
+test("an old list of the buckets in place of the newest keys is damage, also in a file without a sum", async (t) => {
+  const { dir, db, expect, setSum, saveSnapshot, path, servedKeys } = await stoppedMember(t);
+  const good = saveSnapshot(path("good.db"));
+  setSum("none");
+  const bytes = readFileSync(db);
+  const pages = Array.from({ length: bytes.length / 4096 }, (_, id) => bytes.subarray(id * 4096, (id + 1) * 4096));
+  const root = pages[Number(pages[0]!.readBigUInt64LE(32))]!;
+  for (const [id, page] of pages.entries()) {
+    if (!page.includes(`key-${PUTS - 1}`)) continue;
+    root.copy(page);
+    page.writeBigUInt64LE(BigInt(id));
+    sealPage(page, id);
+  }
+  writeFileSync(db, bytes);
+
+  await expect(3, /^Does not start: MVCC_CORRUPT[^]*old list of the buckets/m, "doctor", dir);
+  await assert.rejects(servedKeys(), /old list of the buckets/);
+  await expect(0, /^Includes all log entries/m, "recover", dir, "--to", "end", "-o", "replayed.db");
+  await expect(0, /No key differs/, "diff", "replayed.db", good);
+  await expect(2, /Nothing is lost/, "doctor", dir, "--fix");
+  assert.equal(await servedKeys(), PUTS);
+});
+
 test("a salvage uses a backup with a wrong sum, and counts that as a possible loss", async (t) => {
   const { db, path, expect, setSum, saveSnapshot } = await stoppedMember(t);
   const good = saveSnapshot(path("good.db"));

@@ -7,8 +7,11 @@
  *
  * The file is written under a temporary name and renamed when it is complete and synced.
  */
+import { describeError } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
-import { Backend } from "../../storage/mvcc/index.js";
+import { rejectOldRoot, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { BoltError } from "../../storage/bolt/index.js";
+import { Backend, MvccError } from "../../storage/mvcc/index.js";
 import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
 import { WalError } from "../../storage/wal/index.js";
 import { readHistory } from "../../storage/wal/history.js";
@@ -27,6 +30,7 @@ import {
   notReached,
   replayTo,
   type BaseFile,
+  type Databases,
   type Sources,
 } from "./reach.js";
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
@@ -93,7 +97,9 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
 
 async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
   const { to, walFolder } = options;
-  const databases = await findDatabases(d, options, liveCopyOf(database));
+  const all = await findDatabases(d, options, liveCopyOf(database));
+  const hasOwnLog = options.isOfMember === true && walFolder !== undefined;
+  const databases = hasOwnLog && options.base === undefined ? await withoutOldRoots(d, all) : all;
   const warningsOf = async (base: BaseFile | undefined): Promise<Pick<Recovered, "warnings">> => {
     const warnings = base === undefined ? [] : describeFindings(base.name, await findingsOf(d, base, walFolder));
     return warnings.length === 0 ? {} : { warnings };
@@ -145,6 +151,23 @@ async function maybeDamagedEnd(d: RecoverDependencies, walFolder: string): Promi
     if (error instanceof WalError) return undefined; // the replay reports the damage if it needs that part
     throw error;
   }
+}
+
+/** A `db` that a start would not continue is no base either. */
+async function withoutOldRoots(d: RecoverDependencies, databases: Databases): Promise<Databases> {
+  const found: BaseFile[] = [];
+  const unusable = [...databases.unusable];
+  for (const base of databases.found) {
+    try {
+      await withDatabaseFile(d, base.path, (read) => rejectOldRoot(base.name, read));
+      found.push(base);
+    } catch (error) {
+      if (error instanceof MvccError) unusable.push(`${base.name} cannot be used: ${describeError(error)}`);
+      else if (error instanceof BoltError) found.push(base); // a replay that needs this page reports it
+      else throw error;
+    }
+  }
+  return { found, unusable };
 }
 
 async function cutOut(

@@ -7,6 +7,7 @@ import { openBolt, type BoltError, type ReadTransaction } from "../../storage/bo
 import {
   databaseFacts,
   loadProgress,
+  rejectOldRoot,
   tableOf,
   type DatabaseFacts,
   type ReadableTable,
@@ -105,6 +106,7 @@ export async function readDatabase(
     try {
       const table = tableOf(read);
       content = describe(table, read);
+      rejectOldRoot(path, read);
       const checked = await checkTables(platform, path, table, read, onProgress);
       const whole = { ...content, ...checked };
       if (wrongSum === undefined) return { state: "ok", bytes, content: whole };

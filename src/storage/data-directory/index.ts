@@ -2,7 +2,7 @@
  * The owner of a data directory: the server and every command ask here where its files are and what its `db` says about itself.
  *
  * - `layout.ts`: the paths of the parts. `locate.ts`: the directory around a path that a user names. `nearby.ts`: misplaced parts.
- * - `database-file.ts`, `database-facts.ts`, `progress.ts`: reading a `db`.
+ * - `database-file.ts`, `database-facts.ts`, `progress.ts`, `old-root.ts`: reading a `db`.
  * - `copy.ts`: copying a `db`, also while its server runs. `copy-origin.ts`: the source of a cluster from `snapshot restore --copy`.
  *
  * The keys of `meta` are named in `storage/mvcc/meta-keys.ts`, because the store below this module writes some of them.
@@ -15,4 +15,5 @@ export * from "./database-file.js";
 export * from "./layout.js";
 export * from "./locate.js";
 export * from "./nearby.js";
+export * from "./old-root.js";
 export * from "./progress.js";

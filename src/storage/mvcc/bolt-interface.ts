@@ -116,6 +116,8 @@ export interface BoltBucket {
     to: Uint8Array | undefined,
     judge: (key: Uint8Array, value: Uint8Array) => PruneAction,
   ): Uint8Array | undefined;
+  /** A nested bucket, which only a damaged `db` has. */
+  bucket?(name: Uint8Array): BoltBucket | undefined;
   /** The greatest key; undefined in an empty bucket. */
   lastKey(): Uint8Array | undefined;
   /** Calls `visit` for each key in `[from, to)`, in order, until it returns false. */

@@ -1,18 +1,17 @@
 /** Reads what `decideFallback` needs to know of the previous transaction of `db`. Changes nothing. */
 import { silentLog, type Platform } from "../../../../base/platform/index.js";
-import { utf8FromText } from "../../../../base/binary/text.js";
 import { mebibytes } from "../../../../base/units.js";
 import { openBolt, type ReadTransaction } from "../../../../storage/bolt/index.js";
 import { previousTxid } from "../../../../storage/bolt/open.js";
 import {
   databaseFacts,
   databasePoint,
+  hasOldRoot,
   loadProgress,
   tableOf,
   type DatabaseFacts,
   type Layout,
 } from "../../../../storage/data-directory/index.js";
-import { BUCKETS } from "../../../../storage/mvcc/index.js";
 import type { LogHistory } from "../../../../storage/wal/history.js";
 import { readEffects } from "../keys-against-log/entry-effects.js";
 import { matchesLog } from "../keys-against-log/match-log.js";
@@ -55,7 +54,7 @@ async function examine(platform: ReadPlatform, paths: Paths, log: LogOutline, tx
   const database = await openBolt({ ...platform, log: silentLog }, paths.dbPath, options);
   const read = database.beginRead();
   try {
-    if ((await database.check()).length > 0 || hasNestedBucket(read)) return DAMAGED;
+    if ((await database.check()).length > 0 || hasOldRoot(read)) return DAMAGED;
     const facts = databaseFacts(tableOf(read));
     const transaction = { txid, facts, revision: databasePoint(read).revision };
     const pages = read.state.meta.treeSum === undefined ? "no-sum" : "intact";
@@ -66,18 +65,6 @@ async function examine(platform: ReadPlatform, paths: Paths, log: LogOutline, tx
     read.end();
     await database.close();
   }
-}
-
-/**
- * etcd nests no buckets, and a scan of rows passes over them. So a page that has an old root would read as one without rows. The names of the
- * buckets sort after all revisions, so it fits only into the last place of a tree.
- */
-function hasNestedBucket(read: ReadTransaction): boolean {
-  return Object.values(BUCKETS).some((name) => {
-    const bucket = read.bucket(utf8FromText(name));
-    const last = bucket?.lastKey();
-    return last !== undefined && bucket!.bucket(last) !== undefined;
-  });
 }
 
 function positionOf(read: ReadTransaction, { consistentIndex, term }: DatabaseFacts, log: LogOutline): LogPosition {

@@ -2,7 +2,7 @@
 import { joinPath } from "../../../../base/platform/index.js";
 import { EMPTY_HARD_STATE, equalHardStates } from "../../../../base/proto/raft.js";
 import { decodeWalMetadata, type WalSnapshot } from "../../../../base/proto/wal.js";
-import { loadProgress, type Layout, type Progress } from "../../../../storage/data-directory/index.js";
+import { loadProgress, rejectOldRoot, type Layout, type Progress } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
 import { resolvePeerUrls } from "../../../../storage/membership/peer-addresses.js";
 import type { Backend } from "../../../../storage/mvcc/index.js";
@@ -83,6 +83,7 @@ export async function openLog(
         await checkInitialCluster(options, (urls) => resolvePeerUrls(platform, urls));
         checkMadeFor(options, layout, found);
       } else inspect?.(found);
+      await backend.withStoredFile((_, read) => Promise.resolve(rejectOldRoot(layout.dbPath, read)));
       await hooks.openTables(backend);
       if (plan.damagedEnd !== undefined) damagedEnd = await writeDamagedEnd(disk, layout, plan.damagedEnd);
       await backend.makeDurable(); // `db` is unchanged up to here, so a rejected start changes nothing

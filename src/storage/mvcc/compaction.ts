@@ -86,7 +86,7 @@ const CHECKS_MAX = 600;
  * That is within the 5 s after which `etcdctl compact --physical` and `etcdctl defrag` give up.
  */
 const SHORT_CHECKS_MAX = 20;
-/** With more compactions in the queue, none waits for watchers, and only the first for responses: an overloaded server must still free space. */
+/** With more compactions in the queue, none waits for watchers: an overloaded server must still free space. */
 const WAITING_MAX = 3;
 
 /** Whether a compaction up to this revision would take events from a watcher that was synced. */
@@ -145,8 +145,6 @@ export class Compactor {
   #unfinished = 0;
   /** One for each caller that waits in `finish`. */
   readonly #urgencies = new Set<() => boolean>();
-  /** Compactions up to this revision no longer wait for responses. */
-  #forcedUpTo = -1;
   /** The last one of the queued index scans. A compacting scan must not overtake one that reads at a lower revision. */
   #scans: Promise<void> = Promise.resolve();
   readonly #holds = new Set<{ readonly at: number; readonly released: Promise<void> }>();
@@ -214,10 +212,7 @@ export class Compactor {
   /** See `Store.forceCompactions`. */
   async force(): Promise<void> {
     const revision = this.#revision;
-    const stopWaiting = (): void => {
-      this.#forcedUpTo = Math.max(this.#forcedUpTo, revision);
-    };
-    const timer = this.#d.clock.after(SHORT_CHECKS_MAX * CHECK_MS, stopWaiting, "process");
+    const timer = this.#d.clock.after(SHORT_CHECKS_MAX * CHECK_MS, () => this.loans.endBefore(revision), "process");
     await this.finish(() => true);
     timer.cancel();
   }
@@ -345,15 +340,13 @@ export class Compactor {
 
   /**
    * Only `force` shortens this wait, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails
-   * only if it comes to a pair that is deleted by then. The next compaction waits for it again.
+   * only if it comes to a pair that is deleted by then. Later compactions do not wait for it again: their history could fill the database.
    */
   async #waitForResponses(revision: number): Promise<void> {
-    for (let left = CHECKS_MAX; left > 0 && !this.#closed; left--) {
-      if (revision <= this.#forcedUpTo || !this.loans.needsBefore(revision)) return;
+    for (let checks = 0; !this.#closed && this.loans.needsBefore(revision); checks++) {
+      if (checks === CHECKS_MAX) return this.loans.endBefore(revision);
       await this.#pause(CHECK_MS);
     }
-    // Compactions that come more often than once a minute would otherwise queue up, until the database is full.
-    if (this.#unfinished > WAITING_MAX) this.#forcedUpTo = this.#revision;
   }
 
   /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */

@@ -23,6 +23,8 @@ export class HistoryLoans {
   readonly #compactor: CompactionState;
   /** In the order of their last use. */
   readonly #loans = new Map<HistoryLoan, { readonly at: number; readonly usedAt: number }>();
+  /** Loans below this revision have ended, even if their responses read on. */
+  #endedBefore = 0;
 
   constructor(clock: Pick<Clock, "now">, compactor: CompactionState) {
     this.#clock = clock;
@@ -55,7 +57,14 @@ export class HistoryLoans {
     return [...this.#loans.values()].some(({ at }) => at < revision);
   }
 
+  /** A compaction up to this revision has stopped waiting. Later ones do not wait for the same responses again. */
+  endBefore(revision: number): void {
+    this.#endedBefore = Math.max(this.#endedBefore, revision);
+    for (const [loan, { at }] of this.#loans) if (at < revision) this.#loans.delete(loan);
+  }
+
   #use(loan: HistoryLoan, at: number): void {
+    if (at < this.#endedBefore) return;
     this.#loans.delete(loan);
     this.#loans.set(loan, { at, usedAt: this.#clock.now() });
   }

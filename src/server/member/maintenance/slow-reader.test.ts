@@ -140,17 +140,16 @@ test("an automatic defragmentation waits for a slow list, and then frees its his
 for (const isForced of [false, true]) {
   const first = isForced ? "a defragmentation" : "its minute";
 
-  test(`after the first compaction has stopped waiting because of ${first}, a second one waits again`, async () => {
-    const { member, running, put, compact, whileReading, readFor, readRest } = await besideSlowReader({
+  test(`after the first compaction has stopped waiting because of ${first}, a second one does not wait again`, async () => {
+    const { member, running, put, compact, whileReading, readFor, compactionMs, readRest } = await besideSlowReader({
       replaced: "other",
     });
     await whileReading(compact(!isForced));
     if (isForced) await whileReading(member.maintenance.defragment());
-    await put(`k${10 + KEYS - 1}`, 1);
-    const compacted = compact(true);
-    await readFor(10_000);
+    await put("other", 1);
+    await readFor(50);
+    assert.ok((await compactionMs()) < 2_000, "the history would grow for as long as the client reads");
     readRest();
-    await timePassesUntil(running, compacted);
     await stopMember(running);
   });
 }

@@ -131,6 +131,31 @@ test("a snapshot with a wrong sum is restored with a warning, also as the base o
   await expect(0, PROOF, "recover", path("archive"), "--to", "end", "-o", "archived.db");
 });
 
+test("undo and log read a backup with a wrong sum, and a member's own db only if it is named", async (t) => {
+  const { dir, db, run, path, expect, setSum, saveSnapshot, start } = await stoppedMember(t);
+  const before = saveSnapshot(path("before.db"));
+  const { consistentIndex, revision } = await readDatabasePoint(nodePlatform(), before);
+  const server = await start();
+  await run("del", "key-", "--prefix", `--endpoints=http://${server.address}`);
+  await server.stop();
+  cpSync(join(dir, "member", "wal"), path("archive/wal"), { recursive: true });
+  const archived = path(`archive/snapshots/${snapshotName(consistentIndex, revision).name}`);
+  cpSync(before, archived);
+  const content = changeSum(readFileSync(before).subarray(0, -32), "wrong");
+  writeFileSync(archived, Buffer.concat([content, createHash("sha256").update(content).digest()]));
+  setSum("wrong");
+  const deletion = ["--revision", String(PUTS + 2)];
+  const deleted = new RegExp(`${PUTS} keys deleted`);
+
+  for (const source of [path("archive"), saveSnapshot(path("wrong.db"))])
+    assert.match(await expect(0, deleted, "undo", source, ...deletion), PROOF);
+  await expect(0, /key-/, "log", path("archive"), "--revisions");
+
+  cpSync(join(dir, "member", "snap"), path("no-log/member/snap"), { recursive: true });
+  await expect(1, /name it with --base/, "undo", path("no-log"), ...deletion);
+  assert.match(await expect(0, deleted, "undo", path("no-log"), "--base", db, ...deletion), PROOF);
+});
+
 test("the printed command keeps a db that is refused only for its sum, and comes after the ways that lose less", async (t) => {
   const { dir, db, run, path, expect, report, setSum, servedKeys } = await stoppedMember(t);
   setSum("wrong");

@@ -163,7 +163,6 @@ async function recoverNewest(
       const replayed = await replay(d, {
         walFolder: joinPath(archive, WAL_FOLDER),
         database,
-        pageSum: "replace",
         ...(base === undefined ? {} : { base: joinPath(archive, SNAPSHOTS_FOLDER, base.name) }),
         ...(to === undefined ? {} : { to: { index: to } }),
         onProgress: ({ bytesDone, bytesTotal }) => onProgress?.("recovery", bytesDone, bytesTotal),
@@ -192,7 +191,7 @@ async function readNewest(
 }
 
 async function hashOf(d: VerifyDependencies, database: string, revision: number): Promise<number> {
-  const machine = await StateMachine.open(d, database, { pageSum: "replace" });
+  const machine = await StateMachine.open(d, database);
   try {
     return (await machine.tables.store.hashKv(revision)).hash;
   } finally {

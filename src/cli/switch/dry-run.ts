@@ -169,6 +169,7 @@ async function compare(
     replay(d, {
       walFolder: copy.walDir,
       database: replayedPath(copy),
+      pageSum: "check", // as in a start
       ...(base === undefined ? {} : { base }),
       committedTo: isKnown(target) ? target.index : 0,
       onProgress: ({ bytesDone, bytesTotal }) => show(bytesDone, bytesTotal),

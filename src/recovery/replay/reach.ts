@@ -25,7 +25,7 @@ export interface Sources {
   /** A database to start from, instead of those in `snapFolder`. */
   readonly base?: string;
   readonly onProgress?: (progress: ReplayProgress) => void;
-  /** Called for each of a member's own databases. One with a wrong sum is not used. */
+  /** Called for each of a member's own databases, of which one with a wrong sum is not used. An undo also calls it for a backup that it uses. */
   readonly onFindings?: (path: string, findings: Findings) => void;
 }
 
@@ -62,8 +62,12 @@ export async function findDatabases(
       }
       const findings = await findingsOf(d, file, walFolder);
       onFindings?.(path, findings);
-      if (findings.wrongSum !== undefined) throw findings.wrongSum; // not even its consistent index can be trusted
-      found.push({ ...file, findings });
+      // With a wrong sum not even its consistent index can be trusted, so the log or another file is a better source.
+      if (findings.wrongSum === undefined) found.push({ ...file, findings });
+      else
+        unusable.push(
+          `${path} cannot be used: ${describeError(findings.wrongSum)}. To use it anyway, name it with --base`,
+        );
     } catch (error) {
       unusable.push(`${path} cannot be used: ${describeError(error)}`);
     }
@@ -129,7 +133,7 @@ export async function replayTo(
   d: ReplayDependencies,
   { walFolder, base: given, onProgress }: Sources,
   { found }: Databases,
-  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues" | "pageSum"> & {
+  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues"> & {
     readonly to: ReplayTarget | undefined;
     /** Whether the replay may start at the point itself, so that no entry is applied. */
     readonly mayStartThere: boolean;

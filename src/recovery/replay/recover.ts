@@ -105,8 +105,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     return warnings.length === 0 ? {} : { warnings };
   };
   const given = options.base === undefined || walFolder === undefined ? undefined : databases.found[0]!;
-  // Only a backup can have a wrong sum by now, and it may be the last one.
-  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true, pageSum: "replace" });
+  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
   if (reached.replayed !== undefined) {
     const { index, term: recorded, revision, compactRevision, end } = reached.replayed;
     if (to === undefined && index === 0) throw notReached(to, ["the log has no committed entry"], databases);
@@ -180,13 +179,13 @@ async function cutOut(
   await copyBase(d.disk, path, database, (bytesDone, bytesTotal) =>
     onProgress?.({ phase: "base", bytesDone, bytesTotal }),
   );
-  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: scratchEngine("replace") });
+  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: scratchEngine() });
   try {
     await cutHistory(backend, revision);
   } finally {
     await backend.close();
   }
-  const machine = await StateMachine.open(d, database, { pageSum: "replace" });
+  const machine = await StateMachine.open(d, database);
   await machine.close();
   return {
     revision,

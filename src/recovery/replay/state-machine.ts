@@ -45,12 +45,12 @@ const UNSORTED_KEYS_MAX = 500_000;
 export interface StateMachineOptions {
   /** The log that continues the file; it decides if the file contradicts itself about the members. */
   readonly walFolder?: string;
-  /** By default a wrong sum is rejected. A restore replaces it, and warns of it. */
+  /** By default a wrong sum is replaced, because the file may be the last copy of the data. `readFindings` reports it. */
   readonly pageSum?: PageSumRule | undefined;
 }
 
 /** A storage engine for files that are synced only when they are closed. */
-export function scratchEngine(pageSum: PageSumRule = "check"): BoltEngine {
+export function scratchEngine(pageSum: PageSumRule = "replace"): BoltEngine {
   return makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES, pageSum });
 }
 

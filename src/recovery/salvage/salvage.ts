@@ -205,7 +205,6 @@ class PlannedSalvage implements Salvage {
       base,
       database,
       to: { index },
-      pageSum: "replace", // the report counts a wrong sum of a source as a possible loss
       committedTo: Infinity, // the history of the log has vouched for these entries
       onProgress: ({ bytesDone, bytesTotal }) => this.#pace.report("replay", bytesDone, bytesTotal),
     });

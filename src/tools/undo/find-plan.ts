@@ -11,7 +11,7 @@ import { scanWal, WalError } from "../../storage/wal/index.js";
 import { checkBaseKeys } from "../../recovery/replay/check-base.js";
 import { withHeldLog } from "../../recovery/replay/held-log.js";
 import { ReplayError, type ReplayDependencies, type Sources } from "../../recovery/replay/index.js";
-import { appliedBy, findDatabases, liveCopyOf, type BaseFile } from "../../recovery/replay/reach.js";
+import { appliedBy, findDatabases, findingsOf, liveCopyOf, type BaseFile } from "../../recovery/replay/reach.js";
 import { withDeducedTimeline } from "./deduced/deduced-timeline.js";
 import { findDeletion } from "./kubernetes/namespace.js";
 import { Plan, type Gap } from "./plan.js";
@@ -97,9 +97,10 @@ class Search {
   }
 
   async run(): Promise<void> {
-    const { walFolder, points } = this.#options;
+    const { walFolder, points, onFindings } = this.#options;
     const [newest] = this.#databases;
     for (const base of this.#databases.filter((each) => precedes(each, points))) {
+      if (base.findings === undefined) onFindings?.(base.name, await findingsOf(this.#d, base, walFolder));
       const canContinue = walFolder !== undefined && base.consistentIndex > 0;
       const isContinued = canContinue && (await this.#replay(base, walFolder));
       // An older database alone would not show what happened since.

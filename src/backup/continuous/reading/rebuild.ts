@@ -67,7 +67,7 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
   await dropDigest(d, options.database);
   const name = `the snapshot of entry ${base.snapshot.index}`;
   const findings = describeFindings(name, await readFindings(d, { path: options.database }));
-  const machine = await StateMachine.open(d, options.database, { pageSum: "replace" });
+  const machine = await StateMachine.open(d, options.database);
   const reached = { at: base.snapshot.at };
   try {
     await applyFrames(timeline, base, machine, options, reached);

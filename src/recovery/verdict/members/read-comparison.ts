@@ -108,7 +108,7 @@ async function applyLog(
   database: string,
 ): Promise<void> {
   const options = { walFolder, database, to: { index }, committedTo: index, ...(base === undefined ? {} : { base }) };
-  const { reached, index: last } = await replay(d, options);
+  const { reached, index: last } = await replay(d, { ...options, pageSum: "check" });
   if (!reached) throw new ReplayError("REPLAY_NOT_REACHED", `${walFolder} cannot be read after entry ${last}`);
 }
 

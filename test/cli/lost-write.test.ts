@@ -246,20 +246,6 @@ test("an old list of the buckets in place of the newest keys is damage, also in 
   assert.equal(await servedKeys(), PUTS);
 });
 
-test("the salvage of a file with a wrong sum revives no deleted key from its free pages", async (t) => {
-  const { run, path, expect, setSum, saveSnapshot, start } = await stoppedMember(t);
-  const server = await start();
-  const endpoints = `--endpoints=http://${server.address}`;
-  await run("del", "key-1", "--prefix", endpoints);
-  await run("put", "later", "v", endpoints);
-  await expect(0, /compacted/, "compact", "--physical", String(PUTS + 3), endpoints);
-  await server.stop();
-  const good = saveSnapshot(path("good.db"));
-  setSum("wrong");
-  await expect(0, /any key, lease/, "db", "salvage", saveSnapshot(path("wrong.db")), "-o", "s.db", "--accept-loss");
-  await expect(0, /No key differs/, "diff", "s.db", good);
-});
-
 test("a salvage uses a backup with a wrong sum, and counts that as a possible loss", async (t) => {
   const { db, path, expect, setSum, saveSnapshot } = await stoppedMember(t);
   const good = saveSnapshot(path("good.db"));

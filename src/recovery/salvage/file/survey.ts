@@ -116,7 +116,7 @@ export async function survey(
   const mayBeReused = async (): Promise<boolean> =>
     root !== roots[0] &&
     (lacksFirstRows(state, scanned.orphans) || (last !== undefined && (await log.mayBeLater(last, state.index))));
-  if (root !== undefined && (isOfAnyAge || (await mayBeReused()))) {
+  if (root !== undefined && (wrongSum !== undefined || isOfAnyAge || (await mayBeReused()))) {
     // The previous state may have the same wrong page, and would then deny rows that the scan finds.
     [state, previous, age] = [{ ...emptyState(file), tables: root.tables }, undefined, "outdated"];
     scanned = await scan(state, undefined, true, pace);

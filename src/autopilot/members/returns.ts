@@ -7,7 +7,7 @@ import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide, sideText } from "../history/sides.js";
-import { countInLog } from "../history/write-counts.js";
+import { countBeforeStart, countInLog } from "../history/write-counts.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
@@ -29,11 +29,12 @@ export class Returns {
   /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
     const { platform, options, journal, lists, orders, backup: service } = run.context;
-    const countWrites = countInLog(platform.clock, member.log);
-    const unappliedWrites = await countWrites(member.observe().consistentIndex);
-    const known = { ...factsOfFiles(run, member, notes), caughtUpTo: this.#caughtUpTo, unappliedWrites };
-    const { own, members, isOnlyVoter } = known;
+    const files = factsOfFiles(run, member, notes);
+    const { own, members, isOnlyVoter } = files;
     const final = isOnlyVoter ? member.log.last : member.log.committed;
+    const countWrites = countBeforeStart(platform.clock, member.log, final.index);
+    const unappliedWrites = await countInLog(platform.clock, member.log, final.index)(member.observe().consistentIndex);
+    const known = { ...files, caughtUpTo: this.#caughtUpTo, unappliedWrites };
     const check = service && new BackupCheck(run, service, member, notes);
     const began = platform.clock.now();
     let seen: BackupFacts | undefined;

@@ -100,6 +100,9 @@ async function followChoices(operator: Operator, back: Site, { choice, isStoreDo
     return !promises.areOpen;
   };
   const hasOutcome = (): boolean => areKept() || isOffered();
+  // A member refuses to go on beside the backup's running cluster, however often it is told to.
+  const hasRefused = (host: Host): boolean =>
+    site.leader !== undefined && ["drop-order", "skip-force"].includes(lastActionOf(host)?.name ?? "");
   await operator.wait(ASK_MS, () => isOffered() || back.isWhole);
   if (isStoreDown) for (const host of back.hosts) stage.store.outages.set(host, "refuses");
   let kind: string | undefined;
@@ -110,6 +113,7 @@ async function followChoices(operator: Operator, back: Site, { choice, isStoreDo
       await operator.wait(KEEP_MS, hasOutcome);
       continue;
     }
+    if (hasRefused(host)) break; // the owner's answer can come while the person reads
     const { name, choices, reason } = offerOf(host)!;
     if (orders >= ORDERS_PER_MEMBER_MAX * back.hosts.length)
       stage.world.violated("promise", `${host.name} still asks after ${orders} orders: ${reason}`);
@@ -123,8 +127,7 @@ async function followChoices(operator: Operator, back: Site, { choice, isStoreDo
     // The outage lasts until the member has asked about it, or has taken an order that needs the store.
     if (name !== "no-quorum" && lastActionOf(host)?.name !== "drop-order") stage.store.outages.clear();
     await operator.wait(KEEP_MS, hasOutcome);
-    // A member refuses to go on beside the backup's running cluster, however often it is told to.
-    if (site.leader !== undefined && ["drop-order", "skip-force"].includes(lastActionOf(host)?.name ?? "")) break;
+    if (hasRefused(host)) break;
   }
   await operator.wait(KEEP_MS, areKept);
   promises.end();

@@ -11,6 +11,10 @@ export interface Printed {
   readonly yieldsToOwner: boolean;
   readonly needsSameBackup: boolean;
   readonly needsMajority: boolean;
+  /** Whether it says that the leader may ask for a hand-over. */
+  readonly mayNeedHandOver: boolean;
+  /** Whether it says that the opposite choice on another member can defeat it. */
+  readonly yieldsToOpposite: boolean;
   /** Undefined if the choice names no number. */
   readonly lostWrites: number | undefined;
   /** The members of the other side; none if the other side is the backup. */
@@ -32,6 +36,8 @@ export function readChoice(effect: string): Printed {
     yieldsToOwner: /the backup's cluster still runs/.test(effect),
     needsSameBackup: /must be whole, and from the same addresses/.test(effect),
     needsMajority: /once a majority/.test(effect),
+    mayNeedHandOver: /run the hand-over that it prints/.test(effect),
+    yieldsToOpposite: /the opposite is chosen/.test(effect),
     lostWrites: count === undefined ? undefined : count === "no" ? 0 : Number(count),
     rivals: effect.match(/\bm\d\b/g) ?? [],
   };

@@ -36,6 +36,8 @@ export class Promises {
   readonly #oracle: Oracle;
   readonly #backup: BackupChecks;
   readonly #open = new Map<Host, Given>();
+  /** The members whose side a `set-aside` has chosen since the last `end`. */
+  readonly #chosen = new Set<string>();
   /** The peer port of the member that has last written the backup. */
   #backupPort: string | undefined;
 
@@ -67,6 +69,7 @@ export class Promises {
     const rivals = site.hosts.filter(({ name }) => printed.rivals.includes(name));
     const other = rivals.length > 0 ? rivals.flatMap((each) => [...writesOn(each)]) : writesInBackup(store);
     const sides = { own: this.#acknowledged(writesOn(host)), other: this.#acknowledged(other) };
+    if (order.kind === "set-aside") for (const { name } of rivals) this.#chosen.add(name);
     const earlier = this.#open.get(host);
     if (earlier?.takenBy === host.journal && earlier?.kind === "continue") this.#onAskedAgain(host, earlier, cause);
     this.#open.set(host, { ...printed, ...sides, site, kind: order.kind, words, label, isElsewhere });
@@ -97,8 +100,9 @@ export class Promises {
       if (!host.isServing || host.member!.leadership.leader === 0n) continue;
       if (given.kind === "set-aside" && host.member!.steering.members().some(({ isLearner }) => isLearner)) continue;
       if (given.continuesBackup && !this.#isBackedUp(given)) continue;
-      this.#checkWrites(host, given);
-      this.#close(host, given);
+      const isOpposed = given.yieldsToOpposite && given.rivals.some((name) => this.#chosen.has(name));
+      if (!isOpposed) this.#checkWrites(host, given);
+      this.#close(host, given, isOpposed ? STOPPED : undefined);
     }
   }
 
@@ -109,8 +113,9 @@ export class Promises {
     for (const [host, given] of this.#open) {
       if (given.takenBy === undefined || !given.site.hosts.includes(asking)) continue;
       const isBroken = cause === "backup-rejected" ? given.continuesBackup : given.outcome === "restores";
+      const isForetold = given.mayNeedHandOver && reason.includes("was handed over to a cluster with the same ID");
       if (given.outcome === "stays down") this.#close(host, given);
-      else if (isBroken && this.#isExcepted(given)) this.#close(host, given, STOPPED);
+      else if (isBroken && (isForetold || this.#isExcepted(given))) this.#close(host, given, STOPPED);
       else if (isBroken) this.#broken(host, given, `${asking.name} says: ${reason}`);
     }
   }
@@ -127,6 +132,7 @@ export class Promises {
       else this.#broken(host, given, "that has not happened");
     }
     this.#open.clear();
+    this.#chosen.clear();
   }
 
   /** A member that learns something new, such as what the backup has, asks again. That it has no majority is nothing new. */

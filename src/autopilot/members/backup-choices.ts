@@ -81,6 +81,11 @@ const RESTORED_AGAIN = {
     "Patroni reject a lower term, restore all members again with a new --initial-cluster-token instead",
 } as const;
 
+const BEFORE_CONTINUE =
+  "First stop any members that have the backup's data. The revision may go back, so restart the clients";
+const HAND_OVER_AGAIN =
+  "If the leader then reports that the cluster is not backed up, run the hand-over that it prints";
+
 /** @param finding how the backup differs, as a clause */
 export function offerBesideBackup(
   facts: BackupChoiceFacts,
@@ -111,6 +116,8 @@ export function offerBesideBackup(
           : lossWithoutOwnWrites(cause, counts.backup)
         : undefined,
   });
+  // A log that is too short to find the fork may have none. The order then hands the backup to another history, which a longer log is not.
+  const mayNeedHandOver = cause === "forked" && facts.members.length > 1 && counts?.backup === undefined;
   const keep = continueChoice({
     condition: question.continue,
     backup: "continued",
@@ -121,7 +128,7 @@ export function offerBesideBackup(
       counts?.backup === 0
         ? "any writes that the backup's cluster has not uploaded"
         : lossText(counts?.backup, "the backup has"),
-    more: "First stop any members that have the backup's data. The revision may go back, so restart the clients",
+    more: mayNeedHandOver ? `${BEFORE_CONTINUE}. ${HAND_OVER_AGAIN}` : BEFORE_CONTINUE,
   });
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
   // A log that seems to be behind may end with a write of its own. Unapplied writes are only an estimate, so they count only after a known fork.

@@ -316,6 +316,15 @@ test("`continue` promises to serve at once only to a member that needs no other"
     assert.deepEqual([namesMajority(found), namesMajority({ ...alone, mayServeAlone: true, ...found })], [true, false]);
 });
 
+test("`continue` warns of a second hand-over if the fork was not found, and another member may lead", () => {
+  const warns = (facts: Partial<ReturnFacts>): boolean =>
+    (decide(gone, facts) as Wait).choices!.some(({ effect }) => effect.includes("the hand-over that it prints"));
+  const counts = { own: 1, backup: 2, holder: undefined };
+  assert.equal(warns(backup("forked")), true);
+  assert.equal(warns(backup("forked", { counts })), false);
+  assert.equal(warns({ ...alone, mayServeAlone: true, ...backup("forked") }), false);
+});
+
 const HERE = { ...END, voters: [["http://m3:2380"]] };
 
 test("the person is asked who made the backup's later writes, and no choice is called free of loss", () => {

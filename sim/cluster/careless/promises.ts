@@ -101,8 +101,9 @@ export class Promises {
       if (given.kind === "set-aside" && host.member!.steering.members().some(({ isLearner }) => isLearner)) continue;
       if (given.continuesBackup && !this.#isBackedUp(given)) continue;
       const isOpposed = given.yieldsToOpposite && given.rivals.some((name) => this.#chosen.has(name));
-      if (!isOpposed) this.#checkWrites(host, given);
-      this.#close(host, given, isOpposed ? STOPPED : undefined);
+      const isDefeated = isOpposed && given.own.some((key) => !writesOn(host).has(key));
+      if (!isDefeated) this.#checkWrites(host, given);
+      this.#close(host, given, isDefeated ? STOPPED : undefined);
     }
   }
 

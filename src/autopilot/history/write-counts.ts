@@ -5,19 +5,17 @@ import { isClientWrite } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import { ignoreFailure } from "../errors.js";
 
-/** The writes after an entry; undefined if the log does not reach back to it, or does not tell which are committed. */
+/** The writes after an entry; undefined if the log does not reach back to it. */
 export type CountWrites = (afterIndex: number) => Promise<number | undefined>;
 
 const ENTRIES_BETWEEN_YIELDS = 500;
-
-type Log = Pick<Member["log"], "committed" | "last" | "maybeEntry">;
 
 /**
  * Counts in the log of a booted member. It continues from its last count, so the count survives a purge of the log.
  *
  * @param lastIndex the last entry to count; by default the last one that is known to be committed
  */
-export function countInLog(clock: Clock, log: Log, lastIndex?: number): CountWrites {
+export function countInLog(clock: Clock, log: Member["log"], lastIndex?: number): CountWrites {
   const counts = new Map<number, { index: number; count: number }>();
   return async (afterIndex) => {
     // Limit the cache, because any process can ask. A cluster has only a few forks.
@@ -32,19 +30,6 @@ export function countInLog(clock: Clock, log: Log, lastIndex?: number): CountWri
     }
     return counted.count;
   };
-}
-
-/**
- * Counts in the log of a member that does not serve yet. A crash can lose the newest commit index, so a write after `finalIndex` may or may not
- * have been acknowledged. If there is one, the count is unknown.
- *
- * @param finalIndex the last entry of the log that cannot be replaced
- */
-export function countBeforeStart(clock: Clock, log: Log, finalIndex: number): CountWrites {
-  const countFinal = countInLog(clock, log, finalIndex);
-  const countAll = countInLog(clock, log, log.last.index);
-  return async (afterIndex) =>
-    (await countAll(Math.max(afterIndex, finalIndex))) === 0 ? countFinal(afterIndex) : undefined;
 }
 
 /** Counts in the files of a stopped member. Entries that are not known to be committed count too: they may have been acknowledged. */

@@ -49,6 +49,11 @@ test("without counts, the writes that a waiting member has not applied add to it
   assert.equal(outcomeOf(wait), AGREED[0]);
 });
 
+test("the wait says what its counts can lack", () => {
+  const { brief } = conflictWait({ dataDir: "/d", own: A }, answerOf(B), { ownWrites: 0, other: {}, toldMs: 1 });
+  assert.match(brief!.advice!, /counts can lack writes/);
+});
+
 test("an earlier release obeys no decision, so the advice is to stop it", () => {
   const wait = conflictWait({ dataDir: "/d", own: A }, answerOf(B), { ownWrites: 1, other: undefined, toldMs: 1 });
   assert.equal(outcomeOf(wait), "wait forked! set-aside");

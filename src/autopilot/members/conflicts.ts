@@ -29,6 +29,9 @@ export interface SideCounts {
   readonly toldMs: number;
 }
 
+/** A crash can lose the newest commit index, and a forced start keeps uncommitted entries, so the logs can differ before the noted fork. */
+const COUNTS_LIMIT = "The counts can lack writes from around a crash or the forced start";
+
 /** Returns the wait for a conflict. Both sides list the same choice first. @param peer must include its history */
 export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, other, toldMs }: SideCounts): Wait {
   const { own, members, dataDir } = facts;
@@ -43,7 +46,7 @@ export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, ot
     finding: `this member and ${name} have different histories of one cluster, because at least one of them was forced to go on alone or was restored. ${state}`,
     sides: [ownSide(own, members), peerSide(peer)],
     question: "Which of the two histories do your clients need?",
-    advice: other === undefined ? byHand : "One command on one member settles this for all members that run",
+    advice: `${COUNTS_LIMIT}. ${other === undefined ? byHand : "One command on one member settles this for all members that run"}`,
   };
   const join = setAsideChoice({
     condition: `If they need that of ${name}`,

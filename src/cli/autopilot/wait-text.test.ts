@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import type { BackupFacts } from "../../autopilot/history/backup-check.js";
 import type { Wait } from "../../autopilot/journal.js";
+import { conflictWait } from "../../autopilot/members/conflicts.js";
 import { decideReturn } from "../../autopilot/members/decide-return.js";
 import { timingOf } from "../../autopilot/settings.js";
-import { addressOf, historyOf, listOf, memberOf } from "../../autopilot/testing/answers.js";
+import { addressOf, historyOf, listOf, memberOf, running } from "../../autopilot/testing/answers.js";
 import { parseJournal } from "../../tools/doctor/cluster/gather/journal.js";
 import { judgeCluster, maybeDecision, type PilotFacts } from "../../tools/doctor/cluster/index.js";
 import { sampleFacts, samplePilot } from "../../tools/doctor/cluster/testing/sample-facts.js";
@@ -68,6 +69,23 @@ for (const [title, wait] of WAITS) {
     for (const { when, loses, command } of wait.choices!)
       assert.ok(text.includes(`${when}:\n  Loses ${loses}.\n  ${command}`), text);
     assert.equal(lines.at(-1), `  ${wait.choices!.at(-1)!.command}`);
+  });
+}
+
+for (const [title, other] of [
+  ["obeys a decision", { count: 20 }],
+  ["runs an earlier release", undefined],
+] as const) {
+  test(`the report on another history whose member ${title} names the limit of its counts, and fits 40 lines`, () => {
+    const history = (n: number, historyName: string) =>
+      historyOf(n, 10_000, { historyName, forks: [{ index: 8, term: 2, removed: [] }] });
+    const own = { dataDir: "/var/lib/walnut", own: history(1, "a"), members: THREE.map((n) => memberOf(n)) };
+    const peer = running(2, {}, { history: history(2, "b") });
+    const { facts, report } = reportOn([conflictWait(own, peer, { ownWrites: 4, other, toldMs: 1 })]);
+    const lines = decisionText(maybeDecision(report.findings)!, facts, report, 100);
+    const text = lines.join("\n");
+    assert.ok(lines.length <= 40 && lines.every((line) => line.length <= 100), text);
+    assert.match(text, /counts can lack writes[^]*Loses 4 client writes/);
   });
 }
 

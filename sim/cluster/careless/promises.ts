@@ -100,6 +100,7 @@ export class Promises {
       if (!host.isServing || host.member!.leadership.leader === 0n) continue;
       if (given.kind === "set-aside" && host.member!.steering.members().some(({ isLearner }) => isLearner)) continue;
       if (given.continuesBackup && !this.#isBackedUp(given)) continue;
+      // The choice has said that the opposite one on another member can defeat it. That excuses it only if this side was really given up.
       const isOpposed = given.yieldsToOpposite && given.rivals.some((name) => this.#chosen.has(name));
       const isDefeated = isOpposed && given.own.some((key) => !writesOn(host).has(key));
       if (!isDefeated) this.#checkWrites(host, given);
@@ -114,6 +115,7 @@ export class Promises {
     for (const [host, given] of this.#open) {
       if (given.takenBy === undefined || !given.site.hosts.includes(asking)) continue;
       const isBroken = cause === "backup-rejected" ? given.continuesBackup : given.outcome === "restores";
+      // The choice has announced this rejection and its cure. No other rejection is excused by those words.
       const isForetold = given.mayNeedHandOver && reason.includes("was handed over to a cluster with the same ID");
       if (given.outcome === "stays down") this.#close(host, given);
       else if (isBroken && (isForetold || this.#isExcepted(given))) this.#close(host, given, STOPPED);

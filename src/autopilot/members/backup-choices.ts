@@ -116,7 +116,8 @@ export function offerBesideBackup(
           : lossWithoutOwnWrites(cause, counts.backup)
         : undefined,
   });
-  // A log that is too short to find the fork may have none. The order then hands the backup to another history, which a longer log is not.
+  // If this log is too short to find the fork, the two may be one history after all. `continue` still reserves the backup for a different
+  // history. A leader whose longer log matches the backup is then rejected, and needs a second hand-over.
   const mayNeedHandOver = cause === "forked" && facts.members.length > 1 && counts?.backup === undefined;
   const keep = continueChoice({
     condition: question.continue,

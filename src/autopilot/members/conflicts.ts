@@ -29,7 +29,10 @@ export interface SideCounts {
   readonly toldMs: number;
 }
 
-/** A crash can lose the newest commit index, and a forced start keeps uncommitted entries, so the logs can differ before the noted fork. */
+/**
+ * A count covers the entries from the noted fork to the commit index, and both ends can be wrong. A crash can lose the newest commit index.
+ * A forced start keeps uncommitted entries, so the logs can already differ before the fork.
+ */
 const COUNTS_LIMIT = "The counts can lack writes from around a crash or the forced start";
 
 /** Returns the wait for a conflict. Both sides list the same choice first. @param peer must include its history */

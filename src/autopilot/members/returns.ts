@@ -31,6 +31,7 @@ export class Returns {
     const { platform, options, journal, lists, orders, backup: service } = run.context;
     const files = factsOfFiles(run, member, notes);
     const { own, members, isOnlyVoter } = files;
+    // A crash can lose the newest commit index. But nobody can replace the entries of the only voter, so all of them count.
     const final = isOnlyVoter ? member.log.last : member.log.committed;
     const countWrites = countInLog(platform.clock, member.log, final.index);
     const unappliedWrites = await countWrites(member.observe().consistentIndex);

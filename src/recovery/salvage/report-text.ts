@@ -21,9 +21,11 @@ const OPEN_ACCESS =
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
+/** Names the newest ranges. A compaction leaves gaps among the older revisions, which can hide a real loss by their number. */
 function revisionsText(revisions: readonly LostRevisions[]): string {
-  const shown = revisions.slice(0, 3).map(({ low, high }) => (low === high ? `${low}` : `${low} to ${high}`));
-  const more = revisions.length > shown.length ? ` and ${counted(revisions.length - shown.length, "more range")}` : "";
+  const shown = revisions.slice(-3).map(({ low, high }) => (low === high ? `${low}` : `${low} to ${high}`));
+  const hidden = revisions.length - shown.length;
+  const more = hidden > 0 ? ` and ${counted(hidden, "older range")}` : "";
   const isOne = revisions.length === 1 && revisions[0]!.low === revisions[0]!.high;
   return `revision${isOne ? "" : "s"} ${shown.join(", ")}${more}`;
 }
@@ -34,7 +36,7 @@ export function lossSummary({ revisions, counts, tables, opensAccess, compactedA
   const doubtful = counts.stale + counts.revived + counts.unverified;
   const parts = [
     opensAccess ? "the users and roles, which turns authentication OFF" : "",
-    unnamed.length > 0 ? `the keys last written in ${revisionsText(unnamed)}` : "",
+    unnamed.length > 0 ? `possibly the keys last written in ${revisionsText(unnamed)}` : "",
     counts.lost > 0 ? `up to ${counted(counts.lost, "key")} known by name` : "",
     doubtful > 0 ? `possibly the newest state of ${counted(doubtful, "key")}` : "",
     counts.renumbered > 0 ? `the version numbers of ${counted(counts.renumbered, "key")}` : "",
@@ -77,7 +79,7 @@ export function lossLines({ revisions, counts, keys, tables, opensAccess, compac
   if (unnamed.length > 0)
     lines.push(`Keys that were last written in ${revisionsText(unnamed)} may be lost, and their names with them.`);
   if (named.length > 0)
-    lines.push(`Changes in ${revisionsText(named)} are lost; the log shows which keys that can affect.`);
+    lines.push(`Changes in ${revisionsText(named)} may be lost; the log shows which keys that can affect.`);
   for (const fate of FATES.filter((each) => counts[each] > 0)) {
     const shown = keys.filter((each) => each.fate === fate).slice(0, SHOWN_MAX);
     lines.push(`${counted(counts[fate], "key")} ${FATE_TEXTS[fate]}${shown.length === 0 ? "." : ":"}`);

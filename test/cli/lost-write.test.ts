@@ -87,7 +87,7 @@ test("an intact directory has no sign, and one line on what cannot be seen", asy
   setSum("none");
   assert.equal((await unchecked()).length, 1);
   await expect(0, /consistent$/m, "db", "check", dir);
-  await expect(0, /^Includes all log entries/m, "recover", dir, "--to", "end", "-o", "all.db");
+  await expect(0, /^Made from \S+\/snap\/db and the log entries up to/m, "recover", dir, "--to", "end", "-o", "r.db");
   await expect(0, /--keep-db is only for/, "doctor", dir, "--fix", "--accept-loss", "--keep-db");
   assert.equal(await servedKeys(), PUTS);
   assert.match((await unchecked()).join("\n"), /^[^\n]*lost a write to db before that got a sum[^\n]*$/);
@@ -244,6 +244,26 @@ test("an old list of the buckets in place of the newest keys is damage, also in 
   await expect(0, /No key differs/, "diff", "replayed.db", good);
   await expect(2, /Nothing is lost/, "doctor", dir, "--fix");
   assert.equal(await servedKeys(), PUTS);
+});
+
+test("recover names the damaged file behind its temporary copy, and the ways out", async (t) => {
+  const { dir, db, path, expect, saveSnapshot } = await stoppedMember(t);
+  const good = saveSnapshot(path("good.db"));
+  writeFileSync(db, withZeroedLeaf(readFileSync(db)));
+  const advice = /BOLT_PAGE_.* in a copy of \S+\/snap\/db\. .*--base.*walnut doctor DIR/;
+  await expect(1, advice, "recover", dir, "--to", "end", "-o", "r.db");
+  await expect(1, advice, "recover", db, "--to", "rev:9", "-o", "r.db");
+  await expect(0, /^Made from \S*good\.db/m, "recover", dir, "--to", "end", "--base", good, "-o", "r.db");
+  await expect(2, /Nothing is lost/, "doctor", dir, "--fix");
+});
+
+test("doctor does not call a source unread that it has rejected", async (t) => {
+  const { dir, db, path, expect } = await stoppedMember(t);
+  writeFileSync(db, withZeroedLeaf(readFileSync(db)));
+  writeFileSync(path("other.db"), "no database".repeat(1000));
+  cpSync(join(dir, "member", "snap"), path("no-log/member/snap"), { recursive: true });
+  const text = await expect(1, /other\.db/, "doctor", path("no-log"), "--no-search", "--from", path("other.db"));
+  assert.doesNotMatch(text, /--from was not read/);
 });
 
 test("a salvage uses a backup with a wrong sum, and counts that as a possible loss", async (t) => {

@@ -152,7 +152,9 @@ const TABLE: Readonly<Record<string, Row>> = {
   },
   recover: readsLogOrFile(
     "SOURCE --to rev:3 -o NEW",
-    prints(/at revision 3\n(Includes all log entries|The keys are from the history in \S+\/data\/member\/snap\/db)/),
+    prints(
+      /at revision 3\n(Includes all log entries|Made from \S+ and the log entries|The keys are from the history in \S+\/data\/member\/snap\/db)/,
+    ),
     prints(/at revision 3\nThe keys are from the history/),
   ),
   undo: readsLogOrFile("SOURCE --revision 3", prints(/overwritten +color/), prints(/overwritten +color/)),

@@ -155,11 +155,11 @@ async function doctorOfDirectories(
     // Last, because the commands for one directory depend on the others. Also after a bug, because `--fix` may have moved files.
     await report(platform, judged, done, salvaged, hasFailed, options);
   }
+  if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
   if (sources.length > 0 && salvaged.size === 0 && judged.examined.every(({ facts }) => facts.salvage === undefined))
     note(
       "--from was not read, because it serves only a salvage of db. To see which copy is the newest, name both directories: walnut doctor DIR COPY",
     );
-  if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
   return Math.max(...judged.examined.map(exitCodeOf));
 }
 

@@ -102,7 +102,8 @@ function noteUnused(path: string, { wrongSum }: Findings): void {
 function describeRecovered(output: string, recovered: Recovered): string[] {
   const { revision, index, term, base, keysWithoutLease, logEnd, logFault, damagedEnd, isBaseInDoubt, warnings } =
     recovered;
-  const covered = warnings === undefined ? "Includes all log entries" : `This is ${base} with the later log entries`;
+  // A base from etcd can lack a write without any sign, so only a replay of the whole log is known to have all entries.
+  const covered = base === undefined ? "Includes all log entries" : `Made from ${base} and the log entries`;
   const source =
     index === undefined
       ? [`The keys are from the history in ${base}. Users, roles, alarms and leases are the newest ones in that file.`]

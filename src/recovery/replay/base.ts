@@ -4,6 +4,9 @@
  */
 import { copyDatabaseFile, type OnCopy } from "../../storage/data-directory/index.js";
 import type { Disk } from "../../base/platform/index.js";
+import { WireError } from "../../base/binary/bytes.js";
+import { BoltError } from "../../storage/bolt/index.js";
+import { MvccError } from "../../storage/mvcc/index.js";
 import { ReplayError } from "./errors.js";
 
 /** @throws ReplayError `REPLAY_BASE_IN_USE`; DiskError */
@@ -13,4 +16,13 @@ export async function copyBase(disk: Disk, from: string, to: string, onCopy?: On
     "REPLAY_BASE_IN_USE",
     `a server has ${from} open and changes it faster than it can be copied: use a snapshot that \`etcdctl snapshot save\` makes now`,
   );
+}
+
+/** An error of damage names only the temporary copy, or no file at all. Adds the name of the original, and the ways out. */
+export function withOriginal(error: unknown, name: string): unknown {
+  if (error instanceof BoltError || error instanceof MvccError || error instanceof WireError)
+    error.addAdvice(
+      `This happened in a copy of ${name}. If that file is damaged, name another with --base, or repair its directory with \`walnut doctor DIR\``,
+    );
+  return error;
 }

@@ -5,7 +5,7 @@ import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../../storage
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import { baseName } from "../../base/platform/disk.js";
 import { readFindings, type Findings } from "../restore/findings.js";
-import { copyBase } from "./base.js";
+import { copyBase, withOriginal } from "./base.js";
 import { describeGap } from "./committed-entries.js";
 import { ReplayError } from "./errors.js";
 import {
@@ -160,7 +160,7 @@ export async function replayTo(
       if (replayed.reached) return { replayed, base };
       failures.push(describeEnd(replayed));
     } catch (error) {
-      if (!(error instanceof ReplayError)) throw error;
+      if (!(error instanceof ReplayError)) throw base === undefined ? error : withOriginal(error, base.name);
       failures.push(base === undefined ? error.detail : `from ${base.name}: ${error.detail}`);
     }
   }

@@ -16,7 +16,7 @@ import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.
 import { WalError } from "../../storage/wal/index.js";
 import { readHistory } from "../../storage/wal/history.js";
 import { describeFindings } from "../restore/findings.js";
-import { copyBase } from "./base.js";
+import { copyBase, withOriginal } from "./base.js";
 import { checkBaseKeys, maybeEndBefore } from "./check-base.js";
 import { maybeTermOf } from "./entry-term.js";
 import { ReplayError } from "./errors.js";
@@ -133,11 +133,12 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     const history = databases.found.find(
       ({ revision, compactRevision }) => to.revision <= revision && to.revision >= compactRevision,
     );
-    if (history !== undefined)
-      return {
-        ...(await cutOut(d, history, to.revision, database, options.onProgress)),
-        ...(await warningsOf(history)),
-      };
+    if (history !== undefined) {
+      const cut = await cutOut(d, history, to.revision, database, options.onProgress).catch((error: unknown) => {
+        throw withOriginal(error, history.name);
+      });
+      return { ...cut, ...(await warningsOf(history)) };
+    }
   }
   throw notReached(to, reached.failures, databases);
 }

@@ -825,9 +825,9 @@ ${CHECK_EXIT_CODES}`,
             "walnut snapshot restore backup.db --data-dir=restored.etcd",
             "walnut snapshot restore s3://bucket/prod --to=14:02 --data-dir=restored.etcd",
           ],
-          usage: "<filename or backup URL> --data-dir {output dir} [options]",
+          usage: "<filename or backup URL> [options]",
           flags: {
-            "--data-dir <dir>": "path of the data directory to create",
+            "--data-dir <dir>": "path of the data directory to create; without it, NAME.etcd",
             "--wal-dir <dir>": "path of a separate directory for the write-ahead log",
             "--name <name>": { help: "name of the member", default: "default" },
             "--initial-cluster <cluster>": {

@@ -103,6 +103,9 @@ for (const [what, steps] of Object.entries(LAST_STEPS))
         (await recover("old.db")).stdout,
         /Warning: this cluster was restored.*old.db has none of the writes/,
       );
-      assert.match((await recover("new.db")).stdout, new RegExp(`revision ${revision}\\nIncludes .*\\n\\n`));
+      assert.match(
+        (await recover("new.db")).stdout,
+        new RegExp(`revision ${revision}\\nMade from \\S+/new\\.db and the log .*\\n\\n`),
+      );
     },
   );

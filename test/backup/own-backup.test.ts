@@ -77,7 +77,7 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     assert.match(activity.warnings[0]!, /lacks the cluster's later entries/);
     const { stdout, stderr } = await site.shell(range.undo!.writing!);
     assert.match(stderr, /lacks the cluster's later entries, up to \d+\. The members write their backup to /);
-    assert.match(stdout, /skipped +\/shop\/size +changed again later; --force overwrites it\n1 key restored/);
+    assert.match(stdout, /skipped +\/shop\/size +changed again later, so it needs --force\n1 key restored/);
     assert.equal(await site.must("walnut get --prefix /shop/ --cluster-dir prod"), "/shop/color\ngreen\n");
     assert.deepEqual(fingerprint(site.path("earlier")), before);
   });

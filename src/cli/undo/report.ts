@@ -54,7 +54,7 @@ const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
 };
 
 const SKIP_TEXTS: Partial<Record<PutBackOutcome, string>> = {
-  newer: "changed again later; --force overwrites it",
+  newer: "changed again later, so it needs --force",
   expired: "its lease is gone",
   unknown: "old value unknown",
 };

@@ -88,7 +88,8 @@ test("an intact directory has no sign, and one line on what cannot be seen", asy
   assert.equal((await unchecked()).length, 1);
   await expect(0, /consistent$/m, "db", "check", dir);
   await expect(0, /^Made from \S+\/snap\/db and the log entries up to/m, "recover", dir, "--to", "end", "-o", "r.db");
-  await expect(0, /--keep-db is only for/, "doctor", dir, "--fix", "--accept-loss", "--keep-db");
+  const refusal = /--keep-db is for a member that cannot start, and whose db has no damage except/;
+  await expect(0, refusal, "doctor", dir, "--fix", "--accept-loss", "--keep-db");
   assert.equal(await servedKeys(), PUTS);
   assert.match((await unchecked()).join("\n"), /^[^\n]*lost a write to db before that got a sum[^\n]*$/);
 });
@@ -250,7 +251,7 @@ test("recover names the damaged file behind its temporary copy, and the ways out
   const { dir, db, path, expect, saveSnapshot } = await stoppedMember(t);
   const good = saveSnapshot(path("good.db"));
   writeFileSync(db, withZeroedLeaf(readFileSync(db)));
-  const advice = /BOLT_PAGE_.* in a copy of \S+\/snap\/db\. .*--base.*walnut doctor DIR/;
+  const advice = /BOLT_PAGE_.* began with a copy of \S+\/snap\/db\. .*--base.*walnut doctor DIR/;
   await expect(1, advice, "recover", dir, "--to", "end", "-o", "r.db");
   await expect(1, advice, "recover", db, "--to", "rev:9", "-o", "r.db");
   await expect(0, /^Made from \S*good\.db/m, "recover", dir, "--to", "end", "--base", good, "-o", "r.db");

@@ -51,7 +51,7 @@ export const ignoresSources = ({ verdict: { lost, recovery } }: Examined): boole
   lost !== null && recovery !== undefined && recovery.from !== "salvage";
 
 export const NOT_KEPT =
-  "--fix changed nothing: --keep-db is only for a db whose only damage is a wrong sum of its pages.";
+  "--fix changed nothing: --keep-db is for a member that cannot start, and whose db has no damage except a wrong sum of its pages.";
 
 export const SOURCES_IGNORED =
   "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";

@@ -18,11 +18,14 @@ export async function copyBase(disk: Disk, from: string, to: string, onCopy?: On
   );
 }
 
-/** An error of damage names only the temporary copy, or no file at all. Adds the name of the original, and the ways out. */
+/**
+ * Adds the name of the base and the ways out to an error of damage, which names only the temporary copy, or no file at all.
+ * The error does not prove that the base is at fault, because a log entry can be malformed too.
+ */
 export function withOriginal(error: unknown, name: string): unknown {
   if (error instanceof BoltError || error instanceof MvccError || error instanceof WireError)
     error.addAdvice(
-      `This happened in a copy of ${name}. If that file is damaged, name another with --base, or repair its directory with \`walnut doctor DIR\``,
+      `This recovery began with a copy of ${name}. If that file is damaged, name another with --base, or repair its directory with \`walnut doctor DIR\``,
     );
   return error;
 }

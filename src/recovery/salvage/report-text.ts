@@ -21,7 +21,7 @@ const OPEN_ACCESS =
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
-/** Names the newest ranges. A compaction leaves gaps among the older revisions, which can hide a real loss by their number. */
+/** Names the three newest ranges. The oldest are often only the gaps that a compaction has left, and would push a real loss out of the text. */
 function revisionsText(revisions: readonly LostRevisions[]): string {
   const shown = revisions.slice(-3).map(({ low, high }) => (low === high ? `${low}` : `${low} to ${high}`));
   const hidden = revisions.length - shown.length;

@@ -52,10 +52,11 @@ const QUESTIONS: Readonly<Record<BackupCause | "elsewhere" | "restored-again" | 
     "set-aside": "If they need the backup's history",
     continue: "If they need this member's, as when a clone or a test wrote the backup",
   },
+  // Either side may be the restored one, because `continue` on an old disk replaces a restored cluster in turn.
   replaced: {
-    text: "Is the restored cluster the one to keep, or was the restore a test or a mistake?",
-    "set-aside": "If the restored cluster is the one to keep",
-    continue: "If the restore was a test or a mistake",
+    text: "Is the backup's cluster the one to keep, or did it take over by a test or a mistake?",
+    "set-aside": "If the backup's cluster is the one to keep",
+    continue: "If it took over by a test or a mistake",
   },
   elsewhere: {
     text: "Was the writer at those other addresses a clone or a test, or has it replaced this cluster?",
@@ -170,7 +171,7 @@ function laterWrites({ counts, end }: BackupFacts): string {
 
 /** The backup has all of this member's writes. But it may also have a stranger's, which the cluster would then serve. */
 function lossWithoutOwnWrites(cause: BackupCause, backupWrites: number | undefined): string {
-  if (cause === "replaced") return "this member's state, which matters only if the restore was a test or a mistake";
+  if (cause === "replaced") return "this member's state, which matters only if the takeover was a test or a mistake";
   if (backupWrites === 0) return "whatever the backup's cluster goes on to change, if that is a clone or a test";
   return "whatever those writes have changed or deleted, if a clone or a test made them";
 }
@@ -201,7 +202,7 @@ function maybeRepair({ failure, lacksKey, counts }: BackupFacts): string | undef
 
 function firstCheck(isElsewhere: boolean, isRestorable: boolean): string {
   if (isElsewhere)
-    return "The backup was last written from other addresses. If that cluster has replaced this one, it is enough to stop this member. Otherwise stop that cluster first";
+    return "The backup was last written from other addresses. If that cluster is the one to keep, it is enough to stop this member. Otherwise stop that cluster first";
   const check =
     "First check --backup-url and the mounts. If a volume or a member with the backup's data still exists, start that one";
   return isRestorable

@@ -62,7 +62,7 @@ export const BACKUP_UNREAD = "backup-unread";
 const BEFORE_FORCE = waitFor("before-force", "this member soon becomes the only voter, unless its cluster answers");
 const AWAITS_NEWER = waitFor("behind-backup", "this member is behind the backup, and waits for a member that is not");
 const FORKED = "has another history than this member";
-const REPLACED = "belongs to a new cluster that has replaced this one, as after a restore";
+const REPLACED = "belongs to another cluster that has replaced this one, as after a restore or a `continue` there";
 
 /** Returns the removal if a member of this cluster has answered that this member was removed. */
 export function removalAmong(

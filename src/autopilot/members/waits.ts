@@ -90,7 +90,7 @@ export function otherSideWait(
   const finding =
     cause === "forked"
       ? `this member has entries that ${name} lacks, because one of them was forced to go on alone`
-      : `${name} runs a new cluster that has replaced this one, as after a restore`;
+      : `${name} runs another cluster that has replaced this one, as after a restore or a \`continue\` there`;
   const brief = {
     finding: `${finding}. This member does not serve, and keeps its files`,
     sides: [ownSide(facts.own, facts.members), peerSide(other)],

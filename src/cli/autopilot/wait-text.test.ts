@@ -129,6 +129,12 @@ test("the report on a wait tells why the latest command of the last hour was dro
   assert.doesNotMatch(textAfter(["drop-order", 61]), /dropped/);
 });
 
+test("a replaced member does not assume which side is the restored one", () => {
+  const { choices } = WAITS[4]![1];
+  assert.match(choices!.find(({ kind }) => kind === "set-aside")!.when!, /^If the backup's cluster is the one to keep/);
+  for (const { when, loses } of choices!) assert.doesNotMatch(`${when} ${loses}`, /the restore/);
+});
+
 test("where it is enough to stop the member, no command is demanded", () => {
   const { facts, report } = reportOn([WAITS[4]![1]]);
   const text = decisionText(maybeDecision(report.findings)!, facts, report, Infinity).join("\n");

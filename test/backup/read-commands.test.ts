@@ -227,3 +227,11 @@ test("a restore after a hand-over says that it gets another cluster ID, and veri
   assert.match(second.stderr, new RegExp(`handed over to cluster ${id}, but .* another cluster ID: (?!${id})`));
   assert.match((await read("archive verify", "early", KEY)).stdout, /The newest entry that can be recovered is .* old/);
 });
+
+test("a hand-over back to the backup's writer does not say that this cluster had the backup", async () => {
+  cpSync(pathOf("backup"), pathOf("returned"), { recursive: true });
+  const away = await read("archive hand-over", "returned", "--cluster-id=deadbeef");
+  const [, id] = /from cluster (\w+)/.exec(away.stdout)!;
+  const back = await read("archive hand-over", "returned", `--cluster-id=${id}`);
+  assert.match(back.stdout, /^That is also the ID of the cluster that wrote the ended timeline\./m);
+});

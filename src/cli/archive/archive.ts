@@ -52,7 +52,7 @@ export async function archiveHandOver(
       `Cluster ${clusterId} begins the next timeline within a minute, if it runs with this URL. If you use \`walnut archive run\`, restart it.`,
       ...(ended.clusterId === clusterId
         ? [
-            "That ID already had the backup. If you meant another cluster, repeat this with the ID that `walnut doctor` shows.",
+            "That is also the ID of the cluster that wrote the ended timeline. If you meant another cluster, repeat this with the ID that `walnut doctor` shows.",
             "A cluster that has moved keeps its ID, but so does a clone. If both run with this URL, either may get the backup: stop the clone, and repeat this.",
           ]
         : []),

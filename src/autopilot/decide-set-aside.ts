@@ -94,7 +94,7 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
   });
   return offer(facts, "no-quorum", { finding: reason, sides: [ownSide(own)], advice }, [
     ...(backupUrl === undefined ? [] : [restore]),
-    forceChoice(own, backupUrl && "any newer entries from the backup"),
+    forceChoice(own, backupUrl && "any newer entries of this member's history from the backup"),
   ]);
 }
 

@@ -42,3 +42,16 @@ for (const [title, voters, answers, outcome] of CASES) {
     assert.equal(outcomeOf(decideLeaderless(facts, undefined)), outcome);
   });
 }
+
+test("going on alone promises no entries of another history, which the backup may still have", () => {
+  const facts = {
+    self: { ...addressOf(3), process: 103n },
+    list: THREE,
+    dataDir: "/data",
+    own: historyOf(3),
+    members: [1, 2, 3].map((n) => memberOf(n)),
+    answers: [silent(1), silent(2)],
+  };
+  const { choices } = decideLeaderless(facts, { url: "s3://b/p", relation: "replaced", end: undefined, replaced: [] });
+  assert.match(choices![0]!.effect, /newer entries of this member's history from the backup/);
+});

@@ -113,6 +113,9 @@ export function decideLeaderless(facts: QuorumFacts, backup: BackupFacts | undef
   if (objection?.cause === "no-election") return listsWait(list, answers) ?? objection;
   if (objection !== undefined) return objection;
   const sides = [ownSide(own, members), ...(backup?.end === undefined ? [] : [backupSide(backup.end)])];
-  const alone = forceChoice(own, backup && `any newer entries from the backup at ${backup.url}`);
+  const alone = forceChoice(
+    own,
+    backup && `any newer entries of this member's history from the backup at ${backup.url}`,
+  );
   return offer(facts, NO_QUORUM, { finding: lossOf(facts), sides }, [alone]);
 }

@@ -69,7 +69,7 @@ export async function planOrder(
           member: "may-restore",
           others: "the others",
         })
-      : forceChoice(own, "any newer entries from the backup, if the member has --backup-url");
+      : forceChoice(own, "any newer entries of this member's history from the backup, if the member has --backup-url");
   const order = offer({ dataDir, own }, NO_QUORUM, brief, [proposal]).choices![0]!;
   const shown = { brief, choices: [], effect: `This command ${order.effect}` };
   if (kind === "set-aside") return { ...shown, carryOut: () => moveAside(d, layout, own) };

@@ -9,6 +9,6 @@ export function restoreCommand(url: string, point = "", cluster: "all" | "alone"
   const list = cluster === "all" ? "--initial-cluster" : "only itself in --initial-cluster";
   return (
     `\`walnut snapshot restore ${shellWord(url)}${point && ` ${point}`}\`, with the member's --name, --data-dir, ` +
-    `--initial-advertise-peer-urls, any --backup-identity-file or --wal-dir, and ${list}`
+    `--initial-advertise-peer-urls, any --cluster-dir, --backup-identity-file or --wal-dir, and ${list}`
   );
 }

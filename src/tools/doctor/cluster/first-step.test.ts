@@ -198,6 +198,7 @@ test("folding keeps the sizes during NOSPACE, and what autopilot knows about a l
 test("an old disk without writes of its own takes the backup's data, after the checks that keep this from losing any", () => {
   const [take, other] = judgeCluster(withOldDisk(400), { flags: {}, variables: [] }).findings[0]!.steps;
   assert.match(take!.title, /^To take the backup's data, stop the clients, .*archive verify/);
+  assert.match(take!.title, /from other addresses, they stay empty, .*restore by hand$/);
   assert.match(take!.loses!, /after revision 400/);
   assert.match(`${other!.title} loses ${other!.loses}`, /^Or, .*of its own.* loses the writes/);
 });

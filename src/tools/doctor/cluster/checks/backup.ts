@@ -249,7 +249,11 @@ function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, re
   const how = cluster.managesMembers ? "" : `, run \`walnut snapshot restore ${shellWord(url)}\` for each`;
   const check = `stop the clients, check again, and see that \`walnut archive verify ${shellWord(url)}\` passes`;
   const replace = `stop all members, move their data directories away${how}, and start them`;
-  const take = step(`To take the backup's data, ${check}. Then ${replace}`);
+  // Only the empty members can tell whether autopilot restores this backup at their addresses.
+  const byHand = cluster.managesMembers
+    ? ". If the backup is from other addresses, they stay empty, and `walnut doctor` prints the restore by hand"
+    : "";
+  const take = step(`To take the backup's data, ${check}. Then ${replace}${byHand}`);
   const command = `walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`;
   const give = step("Or, if this cluster replaces the other one, give it the backup", command);
   const handOver = { ...give, loses: "the other cluster's backup, once retention removes it" };

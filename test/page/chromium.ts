@@ -85,12 +85,12 @@ export class Page {
   }
 
   /** Waits until the expression is true, and repeats `meanwhile` until then. */
-  async until(expression: string, meanwhile?: () => Promise<unknown>): Promise<void> {
-    const end = performance.now() + WAIT_MS_MAX;
+  async until(expression: string, meanwhile?: () => Promise<unknown>, waitMs = WAIT_MS_MAX): Promise<void> {
+    const end = performance.now() + waitMs;
     while (!(await this.evaluate<boolean>(`Boolean(${expression})`))) {
       if (performance.now() > end) {
         const text = await this.evaluate<string>("document.body.innerText");
-        throw new Error(`not true after ${WAIT_MS_MAX} ms: ${expression}\nThe page has:\n${text.slice(0, 2000)}`);
+        throw new Error(`not true after ${waitMs} ms: ${expression}\nThe page has:\n${text.slice(0, 2000)}`);
       }
       await Promise.all([meanwhile?.(), sleep(POLL_MS)]);
     }

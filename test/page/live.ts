@@ -127,7 +127,9 @@ test("the mark of the backup is green only while the doctor's check passes", asy
   const page = await browser.open(`${open.url}#/cluster`);
   await page.until(has(".figure .badge.good", "current"));
   renameSync(store, `${store}.away`);
-  await page.until(`${has(".finding", "The backup fails")} || ${has(".finding", "The store no longer has")}`);
+  // An idle member looks at its store every 30 s, and the page runs its checks every 10 s, so the usual wait is too short.
+  const hasFinding = `${has(".finding", "The backup fails")} || ${has(".finding", "The store no longer has")}`;
+  await page.until(hasFinding, undefined, 90_000);
   assert.equal(await page.evaluate("document.querySelector('.figure .badge.good')"), null);
   await page.until(`${has(".figure .badge", "see the findings")} && ${has("summary", "not run: hashes")}`);
   await checkWidths(page, "cluster with a lost backup");

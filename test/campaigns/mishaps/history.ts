@@ -28,6 +28,8 @@ export interface RecordedRevision {
   readonly index: number;
   /** In the order of the request; null for a delete. */
   readonly changes: readonly (readonly [key: string, version: Version | null])[];
+  /** Whether a transaction with a condition has made it. */
+  readonly isConditional?: true;
 }
 
 /** Everything that was acknowledged. */
@@ -207,6 +209,7 @@ export class Recorder {
     });
     if (isConflict) return;
     await (isDelete ? this.#recordDeletes(client, [put.key]) : this.#recordPuts(client, [put]));
+    this.#revisions.push({ ...this.#revisions.pop()!, isConditional: true });
   }
 
   /** Grants a lease, attaches a key to one, or revokes one. A revoke makes a revision only if the lease has keys. */

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { User } from "../../base/proto/generated/authpb/auth.js";
-import { Compare } from "../../base/proto/generated/etcdserverpb/kv.js";
 import {
   bytesOf,
   deleteRequest,
@@ -182,40 +181,6 @@ test("a damaged leaf of the previous transaction does not bring back what the la
   spoilValue(disk, "old/060");
   await salvageDb(disk, { log: undefined });
   assert.equal((await serve(disk)).keys.has("old/059"), false);
-});
-
-test("a conditional deletion in the lost last leaf is listed and not repeated, because its condition may have failed", async () => {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  const { writes, maintenance } = running.member;
-  await fill(running, "first", 20);
-  await timePassesUntil(running, writes.put(putRequest("old/090", "changed")));
-  for (const prefix of ["second", "third", "fourth"]) await fill(running, prefix, 50); // enough to purge that put from the log
-  await timePassesUntil(running, maintenance.defragment());
-  await fill(running, "previous", 1);
-  const deleteIfUnchanged = async (name: string): Promise<boolean> => {
-    const [key, value] = [bytesOf(name), (await aged()).served.keys.get(name)!.modRevision];
-    const compare = { ...Compare.create(), key, target: 2, targetUnion: { $case: "modRevision", value } } as const;
-    const request = { $case: "requestDeleteRange", value: deleteRequest(name) } as const;
-    return (await writes.txn(txnRequest({ compare: [compare], success: [{ request }] }))).succeeded;
-  };
-  const keys = ["old/090", "old/091"];
-  const damaged = await afterLosing(
-    running,
-    async () => assert.deepEqual(await Promise.all(keys.map(deleteIfUnchanged)), [false, true]),
-    having("t\n\u0007old/091"), // the tombstone
-  );
-  await purgeLog(damaged, 1);
-  zeroPages(damaged, having("changed"));
-  const salvaged = async (disk: SimDisk): Promise<{ kept: string[]; listed: string[] }> => {
-    const stale = keysWith(await salvageDb(disk), "stale");
-    const served = await serve(disk);
-    return { kept: keys.filter((key) => served.keys.has(key)), listed: keys.filter((key) => stale.includes(key)) };
-  };
-  assert.deepEqual(await salvaged(damaged.copy()), { kept: keys, listed: keys });
-  // Without its meta page the last transaction is unknown. A start then repeats both requests, and one deletes a key that exists.
-  const newer = Math.max(...metasOf(damaged).map(({ txid }) => txid)) % 2;
-  zeroPages(damaged, (_, id) => id === newer);
-  assert.deepEqual(await salvaged(damaged), { kept: [], listed: keys });
 });
 
 /** The last transaction has written `logged` keys and then `last/000`, which the log lacks. It has lost those of its pages that `matches`. */

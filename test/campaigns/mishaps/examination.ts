@@ -9,9 +9,9 @@ import { diagnose, type Diagnosis, type DoctorReport, type WayOut } from "./diag
 import { evidenceIn, type Evidence } from "./evidence.js";
 import { copyTree, listing } from "./files.js";
 import { errorsAboutOthers, errorsOfHeadline, errorsOfLoss, errorsOfVerdict, faultsOf, revisionsAt } from "./judge.js";
-import { describeLoss, isLess, lossOf, withoutKeys, withoutRevived, type Loss } from "./loss.js";
-import { otherWays, type OtherWay } from "./other-ways.js";
-import { errorsOfSalvage, undecidedKeys } from "./salvage.js";
+import { describeLoss, isLess, lossOf, withoutRevived, type Loss } from "./loss.js";
+import { otherWays } from "./other-ways.js";
+import { errorsOfSalvage } from "./salvage.js";
 import type { CommandShell } from "./shell.js";
 import { asOwner, start, type Companions, type Outcome, type StartOptions } from "./start.js";
 
@@ -242,13 +242,10 @@ export class Examination {
     // No file says which page has kept older bytes, so the salvage trusts no tree, and lists the keys that old leaves may have brought back.
     const isTreeInDoubt = subject.happened.some(({ kind }) => kind.startsWith("older bytes"));
     const listed = report.salvage?.loss?.keys.map(({ key }) => key) ?? [];
-    const undecided = report.salvage?.loss ? undecidedKeys(subject.origin.history, report.salvage.loss) : [];
-    const compare = ({ name, mayReviveFewer = false, mayRepeatWrites = false }: OtherWay, outcome: Outcome): void => {
+    const compare = (name: string, outcome: Outcome, mayReviveFewer = false): void => {
       if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
       const loss = this.#lossOf(outcome);
       if (loss === undefined || !isLess(loss, first)) return;
-      // Repeating such a request is a guess, which can also delete a key that exists (see salvage.test.ts). A lucky one is no better advice.
-      if (mayRepeatWrites && !isLess(withoutKeys(loss, undecided), first && withoutKeys(first, undecided))) return;
       if (
         (mayReviveFewer || isBackupNeeded || isTreeInDoubt) &&
         !isLess(withoutRevived(loss, listed), first && withoutRevived(first, listed))
@@ -260,14 +257,14 @@ export class Examination {
       const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
       this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
     };
-    compare({ name: "a start", commands: [] }, plainStart);
-    for (const way of otherWays(subject, report)) {
+    compare("a start", plainStart);
+    for (const { name, commands, mayReviveFewer } of otherWays(subject, report)) {
       this.#restore();
       this.ways.push("not printed");
-      const { error } = await this.#shell.run(way.commands, subject.folder);
+      const { error } = await this.#shell.run(commands, subject.folder);
       if (error !== undefined) continue;
       if (subject.isOwned) chownTree(subject.folder);
-      compare(way, await this.#start());
+      compare(name, await this.#start(), mayReviveFewer);
     }
   }
 }

@@ -28,8 +28,6 @@ export interface RecordedRevision {
   readonly index: number;
   /** In the order of the request; null for a delete. */
   readonly changes: readonly (readonly [key: string, version: Version | null])[];
-  /** Whether a transaction with a condition has made it. */
-  readonly isConditional?: true;
 }
 
 /** Everything that was acknowledged. */
@@ -209,7 +207,6 @@ export class Recorder {
     });
     if (isConflict) return;
     await (isDelete ? this.#recordDeletes(client, [put.key]) : this.#recordPuts(client, [put]));
-    this.#revisions.push({ ...this.#revisions.pop()!, isConditional: true });
   }
 
   /** Grants a lease, attaches a key to one, or revokes one. A revoke makes a revision only if the lease has keys. */

@@ -59,11 +59,6 @@ export function withoutRevived(loss: Loss, listed: readonly string[]): Loss {
   return { ...loss, wrong: loss.wrong.filter(({ how, key }) => how !== "back from deletion" || !listed.includes(key)) };
 }
 
-/** The same loss without these keys. */
-export function withoutKeys(loss: Loss, keys: readonly string[]): Loss {
-  return { ...loss, wrong: loss.wrong.filter(({ key }) => !keys.includes(key)) };
-}
-
 /** For example `3 keys: key/1 missing (revision 7), …`. */
 export function describeKeys(wrong: readonly WrongKey[]): string {
   const first = wrong.slice(0, 3).map(({ key, how, revision }) => `${key} ${how} (revision ${revision})`);

@@ -14,8 +14,6 @@ export interface OtherWay {
   readonly commands: readonly string[];
   /** Whether it may bring back fewer deleted keys than the first way, which must list them in any case. */
   readonly mayReviveFewer?: boolean;
-  /** Whether it may hide the last transaction of `db`, so that a start runs those requests again on the keys that are left. */
-  readonly mayRepeatWrites?: boolean;
 }
 
 const line = (...words: readonly string[]): string => words.map(shellWord).join(" ");
@@ -61,12 +59,7 @@ export function otherWays(subject: Case, report: DoctorReport): OtherWay[] {
   const mayReviveFewer = report.salvage?.damage.some(({ page }) => page === root) ?? false;
   for (const page of [0, 1]) {
     const erase = line("dd", "if=/dev/zero", `of=${db}`, `bs=${PAGE_BYTES}`, `seek=${page}`, "count=1", "conv=notrunc");
-    ways.push({
-      name: `--fix without meta page ${page}`,
-      commands: [erase, fix],
-      mayReviveFewer,
-      mayRepeatWrites: true,
-    });
+    ways.push({ name: `--fix without meta page ${page}`, commands: [erase, fix], mayReviveFewer });
   }
   return ways;
 }

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Case } from "./case.js";
 import type { SalvageLoss } from "./diagnosis.js";
-import { keysAt, type History, type Seen } from "./history.js";
+import { keysAt, type Seen } from "./history.js";
 import { describeKeys, lossOf, type WrongKey } from "./loss.js";
 
 /** The fates that warn of a key's value. */
@@ -16,21 +16,6 @@ function isListed({ keys, revisions }: SalvageLoss, { key, how, revision }: Wron
   return (
     fate === "lost" || revisions.some((each) => !each.areKeysNamed && each.low <= revision && revision <= each.high)
   );
-}
-
-/**
- * The listed keys whose last write had a condition, and was lost with the end of `db` after an earlier loss. The earlier one may hide a change of
- * the key, so no file says whether the condition held.
- */
-export function undecidedKeys({ revisions }: History, listed: SalvageLoss): string[] {
-  const end = listed.revisions.at(-1);
-  if (end === undefined || end.high < revisions.at(-1)!.revision || listed.revisions.length < 2) return [];
-  return listed.keys
-    .map(({ key }) => key)
-    .filter((key) => {
-      const last = revisions.findLast(({ changes }) => changes.some(([name]) => name === key));
-      return last?.isConditional === true && last.revision >= end.low;
-    });
 }
 
 function errorsAt({ origin, isUnchecked }: Case, listed: SalvageLoss, seen: Seen, revision: number): string[] {

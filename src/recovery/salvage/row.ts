@@ -62,10 +62,6 @@ export function contains({ from, to }: Stretch, revision: Revision): boolean {
   return !isBefore(revision, from) && isBefore(revision, to);
 }
 
-export function overlaps(a: Stretch, b: Stretch): boolean {
-  return isBefore(a.from, b.to) && isBefore(b.from, a.to);
-}
-
 /** The last main revision of a stretch. */
 export function lastMainOf({ to }: Stretch): number {
   return to.sub > 0 ? to.main : to.main - 1;

@@ -16,7 +16,7 @@ import {
   txnRequest,
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
-import { decodeMeta, PageKind, type Meta } from "../../storage/bolt/format.js";
+import { decodeMeta, PageKind } from "../../storage/bolt/format.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { revisionBytes } from "../../storage/mvcc/index.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
@@ -64,14 +64,6 @@ function zeroPages(disk: SimDisk, matches: (page: Buffer, id: number) => boolean
     if (matches(page, id)) page.fill(0);
   }
   disk.writeAll(DB, new Uint8Array(bytes));
-}
-
-function metasOf(disk: SimDisk): Meta[] {
-  return [0, 1].map((id) => {
-    const decoded = decodeMeta(disk.readAll(DB).subarray(id * PAGE));
-    assert.ok(decoded.kind === "meta");
-    return decoded.meta;
-  });
 }
 
 const having =
@@ -129,60 +121,6 @@ test("a transaction that has lost two leaves is better than the previous one wit
   assert.deepEqual([loss!.revisions.length, loss!.keys], [2, []]);
 });
 
-/** The files after `change`, without the pages that it has written and that `matches`. The previous transaction is from before it. */
-async function afterLosing(
-  running: RunningMember,
-  change: () => Promise<unknown>,
-  matches: (page: Buffer) => boolean,
-): Promise<SimDisk> {
-  await running.clock.run(200);
-  const before = Buffer.from(running.disk.readAll(DB));
-  await timePassesUntil(running, change());
-  await running.clock.run(200);
-  const disk = running.disk.copy();
-  await stopMember(running);
-  zeroPages(disk, (page, id) => matches(page) && !page.equals(before.subarray(id * PAGE, (id + 1) * PAGE)));
-  return disk;
-}
-
-const isBranch = (page: Buffer): boolean => page[8] === PageKind.branch;
-
-/** Changes a byte in the value of a key, so that its page fails the checksum. */
-function spoilValue(disk: SimDisk, key: string): void {
-  const bytes = Buffer.from(disk.readAll(DB));
-  bytes.write("y", bytes.indexOf(key) + 100);
-  disk.writeAll(DB, new Uint8Array(bytes));
-}
-
-test("what is left of a damaged leaf is saved if only the previous transaction still leads to it", async () => {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  await fill(running, "previous", 1);
-  const disk = await afterLosing(running, () => fill(running, "last", 12), isBranch);
-  spoilValue(disk, "old/060");
-  const report = await salvageDb(disk, { log: undefined });
-  const { keys } = await serve(disk);
-  assert.equal(keys.size, (await aged()).served.keys.size + 13);
-  assert.ok(keysWith(report, "unverified").includes("old/060"));
-});
-
-test("a damaged leaf of the previous transaction does not bring back what the last one has compacted", async () => {
-  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
-  const { writes } = running.member;
-  await timePassesUntil(running, writes.deleteRange(deleteRequest("old/059")));
-  await fill(running, "first", 30);
-  await timePassesUntil(running, running.member.maintenance.defragment()); // no free page keeps a copy of the deletion
-  const { revision } = (await timePassesUntil(running, writes.put(putRequest("last", "")))).header!;
-  const disk = await afterLosing(
-    running,
-    () => writes.compact({ revision, physical: true }),
-    (page) => isBranch(page) || page.includes("old/060"),
-  );
-  zeroPages(disk, having("t\n\u0007old/059")); // the tombstone
-  spoilValue(disk, "old/060");
-  await salvageDb(disk, { log: undefined });
-  assert.equal((await serve(disk)).keys.has("old/059"), false);
-});
-
 /** The last transaction has written `logged` keys and then `last/000`, which the log lacks. It has lost those of its pages that `matches`. */
 async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): Promise<SimDisk> {
   const running = await startMember(machineOf((await aged()).disk), {
@@ -206,7 +144,7 @@ async function aheadOfLog(logged: number, matches: (page: Buffer) => boolean): P
 
 for (const [lost, matches] of Object.entries({
   leaf: having("last/000"),
-  branch: isBranch,
+  branch: (page: Buffer) => page[8] === PageKind.branch,
   root: having("members_removed"),
 }))
   test(`a last transaction without its ${lost} loses only what the log lacks, and that is reported`, async () => {
@@ -233,7 +171,9 @@ test("a lost leaf from after the compaction puts every older key in doubt, and m
 test("a key from a damaged page is unverified, although a lost revision may have made it stale, too", async () => {
   const { disk } = await aged();
   zeroPages(disk, having("new/080"));
-  spoilValue(disk, "new/020");
+  const bytes = Buffer.from(disk.readAll(DB));
+  bytes.write("y", bytes.indexOf("new/020") + 100);
+  disk.writeAll(DB, new Uint8Array(bytes));
   const report = await salvageDb(disk, { log: undefined });
   assert.match((await serve(disk)).keys.get("new/020")!.value, /xyx/, "a value that was never written");
   assert.ok(keysWith(report, "unverified").includes("new/020"));
@@ -499,7 +439,11 @@ test("without any list of the buckets the keys are found, and the first line say
 
 test("an old root whose pages were used again does not pass for a whole state, with or without the meta pages", async () => {
   const origin = await randomOrigin(14); // its third newest root points to the keys of the second newest
-  const roots = metasOf(origin.disk).map(({ root }) => root);
+  const roots = [0, 1].map((id) => {
+    const decoded = decodeMeta(origin.disk.readAll(DB).subarray(id * PAGE));
+    assert.ok(decoded.kind === "meta");
+    return decoded.meta.root;
+  });
   for (const pages of [roots, [0, 1, ...roots]]) {
     const disk = origin.disk.copy();
     zeroPages(disk, (_, id) => pages.includes(id));

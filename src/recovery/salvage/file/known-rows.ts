@@ -1,17 +1,6 @@
 /** All rows that pages still have, in order, with the holes between them. They can be read several times, and are never all in memory. */
 import { isRow, type Revision } from "../../../storage/mvcc/index.js";
-import {
-  compareRevisions,
-  contains,
-  END,
-  isBefore,
-  laterOf,
-  overlaps,
-  rowOf,
-  rowsOf,
-  type Row,
-  type Stretch,
-} from "../row.js";
+import { compareRevisions, contains, END, isBefore, laterOf, rowOf, rowsOf, type Row, type Stretch } from "../row.js";
 import { leavesUpTo, pageOf, type Gap, type State } from "./state.js";
 import type { Survey } from "./survey.js";
 import { hasAllLeaves, mergeWitnesses, witnessesOf, type Hole, type Witness } from "./witnesses.js";
@@ -68,28 +57,18 @@ export class KnownRows {
   /** Rows in a hole of which something is left in a damaged page. */
   remnantsIn(hole: Stretch): Row[] {
     const { state, blanked } = this.#survey;
+    const damaged = state.gaps.filter((gap) => contains(gap, hole.from)).flatMap(({ pages }) => pages);
     const rows = [
-      ...this.#damagedPagesIn(hole)
-        .flatMap((id) => (id === 0 ? [] : [...state.file.remnants(id)]))
+      ...damaged
+        .flatMap(({ id }) => (id === 0 ? [] : [...state.file.remnants(id)]))
         .filter(({ key, value }) => value.length > 0 && isRow(key, value))
         .map(({ key, value }) => rowOf(key, value.slice(), "remnant")),
       ...blanked
-        .filter((orphan) => overlaps(orphan, hole))
+        .filter(({ from, to }) => isBefore(from, hole.to) && isBefore(hole.from, to))
         .flatMap((orphan) => rowsOf(pageOf(state.file, orphan).copy(), "remnant")),
     ];
     const sorted = rows.filter((row) => contains(hole, row)).sort(compareRevisions);
     return sorted.filter((row, at) => at === 0 || isBefore(sorted[at - 1]!, row));
-  }
-
-  /**
-   * Below a lost branch, only the previous tree still names the damaged leaves. They are the same in both trees, unless a compaction came between.
-   * An unfinished commit may have reused the pages at the end of that tree, so it is of no use for a hole without an end.
-   */
-  #damagedPagesIn(hole: Stretch): number[] {
-    const { state, previous } = this.#survey;
-    const sharesLeaves = previous?.finished === state.scheduled && hole.to !== END;
-    const gaps = [...state.gaps, ...(sharesLeaves ? previous.gaps : [])].filter((gap) => overlaps(gap, hole));
-    return [...new Set(gaps.flatMap(({ pages }) => pages.map(({ id }) => id)))];
   }
 
   *#fill({ gap, witnesses, hasAllLeaves: isWhole }: Filling, from: Revision): Generator<Row | Hole> {

@@ -16,7 +16,6 @@ import {
   FIRST,
   isBefore,
   laterOf,
-  overlaps,
   rowsOf,
   type Row,
   type Stretch,
@@ -57,6 +56,10 @@ export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): 
     .map((witness) => ({ ...witness, from: laterOf(witness.from, gap.from), to: earlierOf(witness.to, gap.to) }))
     .filter(({ from, to }) => isBefore(from, to))
     .sort((a, b) => compareRevisions(a.from, b.from));
+}
+
+function overlaps(a: Stretch, b: Stretch): boolean {
+  return isBefore(a.from, b.to) && isBefore(b.from, a.to);
 }
 
 function donorWitnesses(gap: Gap, state: State, donor: State): Witness[] {

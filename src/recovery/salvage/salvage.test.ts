@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { User } from "../../base/proto/generated/authpb/auth.js";
+import { Compare, type RequestOp } from "../../base/proto/generated/etcdserverpb/kv.js";
 import {
   bytesOf,
   deleteRequest,
   machineOf,
   onDb,
   putRequest,
+  rangeRequest,
   startMember,
   stopMember,
   textOf,
@@ -239,6 +241,60 @@ test("writes that cannot have failed are kept when their revisions cannot be wor
     assert.equal(after.keys.get(key)?.value, served.keys.get(key)?.value, key);
   assert.equal(after.keys.get("old/090")!.createRevision, served.keys.get("old/090")!.createRevision);
   assert.ok(keysWith(report, "unverified").includes("old/090"));
+});
+
+test("a write with a condition is kept if no loss can hide a change of its key, and is only listed otherwise", async () => {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  const { writes, maintenance } = running.member;
+  const revisions = new Map<string, number>();
+  const put = async (key: string, value: string): Promise<void> => {
+    const { header } = await timePassesUntil(running, writes.put(putRequest(key, value)));
+    if (!revisions.has(key)) revisions.set(key, header!.revision);
+  };
+  /** As Kubernetes writes. Without a value, it deletes the key. */
+  const ifUnchanged = async (name: string, value?: string): Promise<boolean> => {
+    const key = bytesOf(name);
+    const targetUnion = { $case: "modRevision", value: revisions.get(name)! } as const;
+    const request: RequestOp["request"] =
+      value === undefined
+        ? { $case: "requestDeleteRange", value: deleteRequest(name) }
+        : { $case: "requestPut", value: putRequest(name, value) };
+    const txn = txnRequest({
+      compare: [{ ...Compare.create(), key, target: 2, targetUnion }],
+      success: [{ request }],
+      failure: [{ request: { $case: "requestRange", value: rangeRequest(name) } }],
+    });
+    return (await timePassesUntil(running, writes.txn(txn))).succeeded;
+  };
+  await put("hidden", "first");
+  await fill(running, "a", 40);
+  await put("hidden", "purged");
+  for (const prefix of ["b", "c", "d"]) await fill(running, prefix, 50); // enough for the log to lose that put
+  await timePassesUntil(running, maintenance.defragment());
+  await purgeLog(running.disk, 1);
+  await fill(running, "logged", 20);
+  await put("a/000", "rebuilt"); // the log gives it back, without its version
+  await fill(running, "e", 20);
+  for (const key of ["deleted", "updated", "overtaken", "outdated"]) await put(key, "first");
+  await put("outdated", "second");
+  await fill(running, "f", 20);
+  await put("large", "x".repeat(PAGE)); // the next writes begin a leaf
+  await put("overtaken", "last");
+  const outcomes = [];
+  for (const key of ["hidden", "overtaken", "outdated", "deleted", "a/000"]) outcomes.push(await ifUnchanged(key));
+  assert.deepEqual([...outcomes, await ifUnchanged("updated", "last")], [false, false, false, true, true, true]);
+  await timePassesUntil(running, maintenance.defragment());
+  await stopMember(running);
+  const { disk } = running;
+  const served = await serve(disk);
+  for (const text of ["purged", "rebuilt", "last"]) zeroPages(disk, having(text));
+  const report = await salvageDb(disk);
+  const after = await serve(disk);
+  checkReport(report, served, after);
+  assert.deepEqual(
+    ["deleted", "a/000", "updated", "hidden", "overtaken", "outdated"].map((key) => after.keys.get(key)?.value),
+    [undefined, undefined, "last", "first", "first", "second"],
+  );
 });
 
 test("a key that was deleted and created again before the compaction is listed if its leaf is lost", async () => {

@@ -125,7 +125,9 @@ export class HoleFiller {
     const lastPuts = new Map<string, { readonly put: PutRequest; readonly entry: number }>();
     // A later entry with a condition would put the guess in doubt, and the key would be lost instead of stale.
     const mayBeSure = span.lastIndex === this.#state.index && !this.#around.mayBeRejected;
-    const sure = new SureWrites(span.entries, this.#around.hasLease);
+    const sure = new SureWrites(span.entries, this.#around.hasLease, (key) =>
+      ledger.provenAfter(span.afterRevision ?? 0, key),
+    );
     for (const logged of span.entries) {
       const { index, puts, deletions, request } = logged;
       for (const put of puts) lastPuts.set(latin1FromBytes(put.key), { put, entry: index });
@@ -168,7 +170,7 @@ export class HoleFiller {
     for (const [key, write] of sure.last) {
       const slot = ledger.index.findText(key);
       if (write !== "deletion" || newest.get(key)?.isDeletion === true) continue;
-      if (!ledger.exists(slot) || ledger.doubts.has(slot)) continue;
+      if (!ledger.hasCertainPut(slot)) continue;
       const stored = encodeKeyValue({ ...KeyValue.create(), key: bytesFromLatin1(key) });
       guesses.push({ main: free.main, sub: free.sub + guesses.length, isDeletion: true, stored, trust: "guessed" });
     }

@@ -181,6 +181,22 @@ export class Ledger {
     return { ...facts, createRevision: index.createdOf(slot), version: index.versionOf(slot) };
   }
 
+  /** Whether a key has a newest put that certainly was in the store at that revision. Its version may be unknown. */
+  hasCertainPut(slot: number): boolean {
+    if (!this.exists(slot)) return false;
+    const doubt = this.doubts.get(slot);
+    return doubt === undefined || (doubt.trust === "unnumbered" && doubt.main > this.#marks.scheduled);
+  }
+
+  /** What is proven of a key after `revision`. That needs a certain put which no lost change can have replaced. */
+  provenAfter(revision: number, key: string): KeyFacts {
+    const slot = this.index.findText(key);
+    if (!this.hasCertainPut(slot)) return UNKNOWN_KEY;
+    const main = this.index.mainOf(slot);
+    const isCurrent = main <= revision && main > Math.max(this.#lastHiding, this.#lastSkipped);
+    return isCurrent ? this.factsOf(slot) : UNKNOWN_KEY;
+  }
+
   /** The keys after `revision`, up to which the rows were added. */
   keysAfter(revision: number): KeysBefore {
     const { index } = this;

@@ -1,7 +1,7 @@
 /** Finds the keys whose last write in a span cannot have failed, whatever the lost keys were. Permissions and alarms are the caller's concern. */
 import { latin1FromBytes } from "../../../base/binary/text.js";
-import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { hasKey } from "../../inference/index.js";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { evaluateAll, hasKey, UNKNOWN_KEY, type KeyFacts } from "../../inference/index.js";
 import type { Logged } from "../log/requests.js";
 
 export class SureWrites {
@@ -9,15 +9,22 @@ export class SureWrites {
   readonly last = new Map<string, "put" | "deletion">();
   /** The keys that any entry may have deleted. */
   readonly deletable = new Set<string>();
+  /** The keys that any entry may have put. */
+  readonly #puttable = new Set<string>();
   /** The index of the last grant of each lease. */
   readonly #grants = new Map<bigint, number>();
   readonly #hasLease: (id: bigint) => boolean;
+  readonly #provenBefore: (key: string) => KeyFacts;
 
-  /** @param hasLease whether a lease exists after the entries */
-  constructor(entries: readonly Logged[], hasLease: (id: bigint) => boolean) {
+  /**
+   * @param hasLease whether a lease exists after the entries
+   * @param provenBefore what is proven of a key before them
+   */
+  constructor(entries: readonly Logged[], hasLease: (id: bigint) => boolean, provenBefore: (key: string) => KeyFacts) {
     for (const { request, index } of entries)
       if (request.leaseGrant !== undefined) this.#grants.set(request.leaseGrant.ID, index);
     this.#hasLease = hasLease;
+    this.#provenBefore = provenBefore;
   }
 
   /** Call it for the entries in order. @param deleted the keys that the entry may delete */
@@ -30,20 +37,30 @@ export class SureWrites {
     }
     // A deletion without an end may share a transaction with a put of its keys, in either order.
     for (const { key } of logged.puts) {
+      this.#puttable.add(latin1FromBytes(key));
       if (isSure && !logged.deletions.some((range) => hasKey(range, key))) this.last.set(latin1FromBytes(key), "put");
       else this.last.delete(latin1FromBytes(key));
     }
   }
 
   #isSure({ request: { txn, leaseRevoke }, puts, index }: Logged): boolean {
-    const onlyWrites =
-      txn === undefined ||
-      (txn.compare.length + txn.failure.length === 0 &&
-        txn.success.every(({ request }) => request?.$case === "requestPut" || request?.$case === "requestDeleteRange"));
     const isValid = ({ ignoreValue, ignoreLease, lease }: PutRequest): boolean =>
       !ignoreValue &&
       !ignoreLease &&
       (lease === 0n || (this.#hasLease(lease) && (this.#grants.get(lease) ?? 0) < index));
-    return leaseRevoke === undefined && onlyWrites && puts.every(isValid);
+    return leaseRevoke === undefined && (txn === undefined || this.#makesAllWrites(txn)) && puts.every(isValid);
+  }
+
+  /** Whether all writes of a transaction are in its first branch, and its condition is proven to have held. */
+  #makesAllWrites({ compare, success, failure }: TxnRequest): boolean {
+    const factsOf = (key: Uint8Array): KeyFacts => {
+      const name = latin1FromBytes(key);
+      return this.#puttable.has(name) || this.deletable.has(name) ? UNKNOWN_KEY : this.#provenBefore(name);
+    };
+    return (
+      success.every(({ request }) => request?.$case === "requestPut" || request?.$case === "requestDeleteRange") &&
+      failure.every(({ request }) => request?.$case === "requestRange") &&
+      evaluateAll(compare, factsOf) === true
+    );
   }
 }

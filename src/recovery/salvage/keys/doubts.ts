@@ -43,11 +43,16 @@ export class Doubts {
   readonly #compacted: number;
   readonly #findings = new Map<number, Finding>();
   readonly #pair = new StoredPair();
+  /** The keys in doubt, in the order of the entries that made their rows. The entry is 0 where it is not known. */
+  readonly #byEntry: readonly { readonly slot: number; readonly entry: number }[];
 
   /** @param compacted the revision of the last compaction */
   constructor(ledger: Ledger, compacted: number) {
     this.#ledger = ledger;
     this.#compacted = compacted;
+    this.#byEntry = [...ledger.doubts]
+      .map(([slot, { entry = 0 }]) => ({ slot, entry }))
+      .sort((a, b) => a.entry - b.entry);
   }
 
   /** Considers a row of another state or a free page, which a compaction may have removed from this one. */
@@ -68,14 +73,23 @@ export class Doubts {
     const slots = new Set(logged.puts.map(({ key }) => index.find(key)));
     for (const range of logged.deletions) {
       if (range.rangeEnd.length === 0) slots.add(index.find(range.key));
-      else for (const slot of doubts.keys()) if (hasKey(range, index.keyOf(slot))) slots.add(slot);
+      else for (const slot of this.#madeBefore(logged.index)) if (hasKey(range, index.keyOf(slot))) slots.add(slot);
     }
     const revoked = logged.request.leaseRevoke?.ID;
-    if (revoked !== undefined) for (const slot of doubts.keys()) if (leases.get(slot) === revoked) slots.add(slot);
+    if (revoked !== undefined)
+      for (const slot of this.#madeBefore(logged.index)) if (leases.get(slot) === revoked) slots.add(slot);
     for (const slot of slots) {
       const doubt = doubts.get(slot);
       if (doubt === undefined || logged.index <= (doubt.entry ?? 0)) continue;
       this.#findings.set(slot, this.#findingAfter(logged, slot, doubt, mayBeRejected));
+    }
+  }
+
+  /** The keys that an entry can concern. A lost end of the file can put very many into doubt, which all come after most of the log. */
+  *#madeBefore(index: number): Generator<number> {
+    for (const { slot, entry } of this.#byEntry) {
+      if (entry >= index) return;
+      yield slot;
     }
   }
 

@@ -348,6 +348,56 @@ test("after a crash during a compaction, no deleted key comes back unlisted", as
   }
 });
 
+/** `data`, and 300 keys `lock/` that were deleted in one revision, which an unfinished compaction includes. A leaf of their tombstones is lost. */
+async function withoutSomeTombstones(
+  last: (running: RunningMember, locked: number) => Promise<void>,
+): Promise<SimDisk> {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  const { writes, maintenance } = running.member;
+  await fill(running, "lock", 300);
+  await timePassesUntil(running, writes.put(putRequest("data", "kept")));
+  await fill(running, "first", 30);
+  const { kvs } = await timePassesUntil(running, running.member.reads.range(rangeRequest("lock/150")));
+  await timePassesUntil(running, writes.deleteRange(deleteRequest("lock/", { rangeEnd: bytesOf("lock0") })));
+  await fill(running, "second", 30);
+  const { revision } = (await timePassesUntil(running, writes.put(putRequest("compacted", "")))).header!;
+  await fill(running, "third", 30);
+  await last(running, kvs[0]!.modRevision);
+  await timePassesUntil(running, maintenance.defragment());
+  await stopMember(running);
+  const { disk } = running;
+  await onDb(disk, (table) => table.put("meta", META_KEYS.scheduledCompaction, revisionBytes(revision, 0)));
+  await purgeLog(disk, 0.01);
+  zeroPages(disk, having("t\n\u0008lock/150"));
+  return disk;
+}
+
+test("after a crash during a compaction, the keys of a deletion that has lost a part of its rows are listed", async () => {
+  const disk = await withoutSomeTombstones(() => Promise.resolve());
+  const report = await salvageDb(disk);
+  const back = [...(await serve(disk)).keys.keys()].filter((key) => key.startsWith("lock/"));
+  assert.ok(back.includes("lock/150") && report.loss !== null);
+  assert.deepEqual(keysWith(report, "stale"), back);
+});
+
+test("a key that an unfinished compaction includes proves no condition", async () => {
+  const disk = await withoutSomeTombstones(async (running, locked) => {
+    const { writes } = running.member;
+    const targetUnion = { $case: "modRevision", value: locked } as const;
+    const compare: Compare[] = [{ ...Compare.create(), key: bytesOf("lock/150"), target: 2, targetUnion }];
+    const success = [{ request: { $case: "requestDeleteRange", value: deleteRequest("data") } } as const];
+    await timePassesUntil(running, writes.put(putRequest("end", "of the file")));
+    assert.equal((await timePassesUntil(running, writes.txn(txnRequest({ compare, success })))).succeeded, false);
+    // The outcome of this one is unknown, so the end cannot be rebuilt.
+    const unknown = [{ ...compare[0]!, rangeEnd: bytesOf("\0") }];
+    const put = [{ request: { $case: "requestPut", value: putRequest("other", "") } } as const];
+    await timePassesUntil(running, writes.txn(txnRequest({ compare: unknown, success: put })));
+  });
+  zeroPages(disk, having("of the file"));
+  await salvageDb(disk);
+  assert.equal((await serve(disk)).keys.get("data")?.value, "kept");
+});
+
 test("the revision does not go back when the last leaf is lost", async () => {
   const { disk, served } = await aged();
   zeroPages(disk, having("new/099"));

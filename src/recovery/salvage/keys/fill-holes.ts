@@ -76,9 +76,12 @@ export class HoleFiller {
       else
         this.#fill(
           item,
-          rebuilt.filter((row) => contains(item, row)),
+          rebuilt.rows.filter((row) => contains(item, row)),
         );
     }
+    // An unfinished compaction may not have removed the puts of these keys yet. If their deletion was in a hole, they are back.
+    for (const [key, main] of rebuilt?.deletedWithoutRow ?? [])
+      if (this.ledger.hasCertainPut(this.ledger.index.findText(key))) this.ledger.suspect(key, main);
   }
 
   #fill(hole: Stretch, rows: readonly Row[]): void {

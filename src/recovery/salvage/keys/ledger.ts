@@ -188,12 +188,15 @@ export class Ledger {
     return doubt === undefined || (doubt.trust === "unnumbered" && doubt.main > this.#marks.scheduled);
   }
 
-  /** What is proven of a key after `revision`. That needs a certain put which no lost change can have replaced. */
+  /**
+   * What is proven of a key after `revision`. That needs a certain put which no lost change can have replaced. It must be from after the last
+   * compaction, before which a deletion can be missing without a trace.
+   */
   provenAfter(revision: number, key: string): KeyFacts {
     const slot = this.index.findText(key);
     if (!this.hasCertainPut(slot)) return UNKNOWN_KEY;
     const main = this.index.mainOf(slot);
-    const isCurrent = main <= revision && main > Math.max(this.#lastHiding, this.#lastSkipped);
+    const isCurrent = main <= revision && main > Math.max(this.#lastHiding, this.#marks.scheduled);
     return isCurrent ? this.factsOf(slot) : UNKNOWN_KEY;
   }
 

@@ -45,8 +45,16 @@ export interface Circumstances {
   readonly compacted: number;
 }
 
+/** What the entries of a span have written. */
+export interface Rebuilt {
+  /** The rows in the span's holes, in order. */
+  readonly rows: Row[];
+  /** The known keys of deletions whose rows are left out, because a compaction includes them. Each has the revision of its last such deletion. */
+  readonly deletedWithoutRow: ReadonlyMap<string, number>;
+}
+
 /**
- * The rows in the span's holes, in order; undefined if they cannot be determined.
+ * Returns undefined if the rows cannot be determined.
  *
  * @param known the other rows of the span
  */
@@ -55,7 +63,7 @@ export function rebuildRows(
   known: readonly Row[],
   before: KeysBefore,
   around: Circumstances,
-): Row[] | undefined {
+): Rebuilt | undefined {
   if (span.afterRevision === undefined) return undefined;
   const run = new Run(span, span.afterRevision, before, around);
   if (!span.entries.every((logged) => !mayWrite(logged) || run.apply(logged))) return undefined;
@@ -70,7 +78,8 @@ export function rebuildRows(
   }
   const isInHole = (row: Row): boolean => span.holes.some((hole) => contains(hole, row));
   const rest = [...made.values()];
-  return rest.every((row) => row.main <= around.compacted || isInHole(row)) ? rest.filter(isInHole) : undefined;
+  if (!rest.every((row) => row.main <= around.compacted || isInHole(row))) return undefined;
+  return { rows: rest.filter(isInHole), deletedWithoutRow: run.deletedWithoutRow };
 }
 
 function isSameChange(known: Row, made: Row): boolean {
@@ -84,6 +93,7 @@ type Change = { readonly put: PutRequest } | { readonly deleted: string } | { re
 
 class Run {
   readonly rows: Row[] = [];
+  readonly deletedWithoutRow = new Map<string, number>();
   revision: number;
   hasAssumed = false;
   readonly #span: Span;
@@ -114,7 +124,10 @@ class Run {
     const [first] = changes as [Change];
     if ("vague" in first && changes.length === 1) {
       this.hasAssumed = true;
-      for (const key of first.vague) this.#changed.set(key, MISSING_KEY);
+      for (const key of first.vague) {
+        this.#changed.set(key, MISSING_KEY);
+        this.deletedWithoutRow.set(key, this.revision);
+      }
       return this.revision < this.#around.compacted;
     }
     return changes.every((change, sub) => this.#record(change, sub, logged.index));

@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { User } from "../../base/proto/generated/authpb/auth.js";
-import { Compare, type RequestOp } from "../../base/proto/generated/etcdserverpb/kv.js";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type Compare,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
 import {
   bytesOf,
   deleteRequest,
@@ -21,6 +25,7 @@ import {
 import { decodeMeta, PageKind } from "../../storage/bolt/format.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { revisionBytes } from "../../storage/mvcc/index.js";
+import { compare, op } from "../../storage/mvcc/testing/requests.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
 import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
 import { DB, OPTIONS, randomOrigin, serve, type Served } from "./testing/origin.js";
@@ -72,6 +77,9 @@ const having =
   (text: string) =>
   (page: Buffer): boolean =>
     page.includes(text);
+
+const hasRevision = (key: string, value: number, end = ""): Compare =>
+  compare(Compare_CompareTarget.MOD, Compare_CompareResult.EQUAL, { $case: "modRevision", value }, key, end);
 
 const keysWith = ({ loss }: SalvageReport, fate: string): string[] =>
   loss!.keys.filter((each) => each.fate === fate).map(({ key }) => textOf(key));
@@ -251,18 +259,12 @@ test("a write with a condition is kept if no loss can hide a change of its key, 
     const { header } = await timePassesUntil(running, writes.put(putRequest(key, value)));
     if (!revisions.has(key)) revisions.set(key, header!.revision);
   };
-  /** As Kubernetes writes. Without a value, it deletes the key. */
+  /** Writes as Kubernetes does, if the key still has the revision of its first put. Without a value, it deletes the key. */
   const ifUnchanged = async (name: string, value?: string): Promise<boolean> => {
-    const key = bytesOf(name);
-    const targetUnion = { $case: "modRevision", value: revisions.get(name)! } as const;
-    const request: RequestOp["request"] =
-      value === undefined
-        ? { $case: "requestDeleteRange", value: deleteRequest(name) }
-        : { $case: "requestPut", value: putRequest(name, value) };
     const txn = txnRequest({
-      compare: [{ ...Compare.create(), key, target: 2, targetUnion }],
-      success: [{ request }],
-      failure: [{ request: { $case: "requestRange", value: rangeRequest(name) } }],
+      compare: [hasRevision(name, revisions.get(name)!)],
+      success: [value === undefined ? op.delete(name) : op.put(name, value)],
+      failure: [op.range(name)],
     });
     return (await timePassesUntil(running, writes.txn(txn))).succeeded;
   };
@@ -280,9 +282,9 @@ test("a write with a condition is kept if no loss can hide a change of its key, 
   await fill(running, "f", 20);
   await put("large", "x".repeat(PAGE)); // the next writes begin a leaf
   await put("overtaken", "last");
-  const outcomes = [];
-  for (const key of ["hidden", "overtaken", "outdated", "deleted", "a/000"]) outcomes.push(await ifUnchanged(key));
-  assert.deepEqual([...outcomes, await ifUnchanged("updated", "last")], [false, false, false, true, true, true]);
+  for (const key of ["hidden", "overtaken", "outdated"]) assert.equal(await ifUnchanged(key), false, key);
+  for (const key of ["deleted", "a/000"]) assert.equal(await ifUnchanged(key), true, key);
+  assert.equal(await ifUnchanged("updated", "last"), true);
   await timePassesUntil(running, maintenance.defragment());
   await stopMember(running);
   const { disk } = running;
@@ -291,10 +293,10 @@ test("a write with a condition is kept if no loss can hide a change of its key, 
   const report = await salvageDb(disk);
   const after = await serve(disk);
   checkReport(report, served, after);
-  assert.deepEqual(
-    ["deleted", "a/000", "updated", "hidden", "overtaken", "outdated"].map((key) => after.keys.get(key)?.value),
-    [undefined, undefined, "last", "first", "first", "second"],
-  );
+  const proven = { deleted: undefined, "a/000": undefined, updated: "last" };
+  const notCarriedOut = { hidden: "first", overtaken: "first", outdated: "second" };
+  for (const [key, value] of Object.entries({ ...proven, ...notCarriedOut }))
+    assert.equal(after.keys.get(key)?.value, value, key);
 });
 
 test("a key that was deleted and created again before the compaction is listed if its leaf is lost", async () => {
@@ -348,7 +350,11 @@ test("after a crash during a compaction, no deleted key comes back unlisted", as
   }
 });
 
-/** `data`, and 300 keys `lock/` that were deleted in one revision, which an unfinished compaction includes. A leaf of their tombstones is lost. */
+/**
+ * `data`, and 300 keys `lock/` that were deleted in one revision, which an unfinished compaction includes. A leaf of their tombstones is lost.
+ *
+ * @param last makes the last writes. `locked` is the revision at which `lock/150` was put
+ */
 async function withoutSomeTombstones(
   last: (running: RunningMember, locked: number) => Promise<void>,
 ): Promise<SimDisk> {
@@ -383,15 +389,12 @@ test("after a crash during a compaction, the keys of a deletion that has lost a 
 test("a key that an unfinished compaction includes proves no condition", async () => {
   const disk = await withoutSomeTombstones(async (running, locked) => {
     const { writes } = running.member;
-    const targetUnion = { $case: "modRevision", value: locked } as const;
-    const compare: Compare[] = [{ ...Compare.create(), key: bytesOf("lock/150"), target: 2, targetUnion }];
-    const success = [{ request: { $case: "requestDeleteRange", value: deleteRequest("data") } } as const];
     await timePassesUntil(running, writes.put(putRequest("end", "of the file")));
-    assert.equal((await timePassesUntil(running, writes.txn(txnRequest({ compare, success })))).succeeded, false);
-    // The outcome of this one is unknown, so the end cannot be rebuilt.
-    const unknown = [{ ...compare[0]!, rangeEnd: bytesOf("\0") }];
-    const put = [{ request: { $case: "requestPut", value: putRequest("other", "") } } as const];
-    await timePassesUntil(running, writes.txn(txnRequest({ compare: unknown, success: put })));
+    const failing = txnRequest({ compare: [hasRevision("lock/150", locked)], success: [op.delete("data")] });
+    assert.equal((await timePassesUntil(running, writes.txn(failing))).succeeded, false);
+    // The outcome of a condition on a range is unknown, so the end cannot be rebuilt.
+    const unknown = txnRequest({ compare: [hasRevision("lock/150", locked, "\0")], success: [op.put("other")] });
+    await timePassesUntil(running, writes.txn(unknown));
   });
   zeroPages(disk, having("of the file"));
   await salvageDb(disk);

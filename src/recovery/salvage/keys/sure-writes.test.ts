@@ -1,0 +1,68 @@
+/** When a logged transaction with a condition counts as one that cannot have failed. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeKeyValue } from "../../../base/proto/fast/key-value.js";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type TxnRequest,
+} from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { bytesOf } from "../../../server/member/testing/fixture.js";
+import { compare, op, putRequest, txnRequest } from "../../../storage/mvcc/testing/requests.js";
+import type { Logged } from "../log/requests.js";
+import type { Trust } from "../row.js";
+import { Ledger } from "./ledger.js";
+import { SureWrites } from "./sure-writes.js";
+
+const PUT_REVISION = 10;
+
+interface Situation {
+  readonly trust?: Trust;
+  readonly compacted?: number;
+  /** The revision after which the lost entries begin. */
+  readonly lostAfter?: number;
+  readonly isLaterRevisionLost?: boolean;
+  readonly isDeletedFirst?: boolean;
+  readonly failure?: TxnRequest["failure"];
+}
+
+/** The file has a put of `guard`. Returns whether a lost transaction certainly put `data`, on the condition that `guard` has that revision. */
+function isSure({ trust = "stored", compacted = 0, lostAfter = 20, failure = [], ...more }: Situation): boolean {
+  const key = bytesOf("guard");
+  const ledger = new Ledger({ index: 9, term: 1, scheduled: compacted, finished: compacted });
+  const pair = { key, value: bytesOf("1"), lease: 0n, createRevision: 2, modRevision: PUT_REVISION, version: 2 };
+  ledger.add({ main: PUT_REVISION, sub: 0, isDeletion: false, stored: encodeKeyValue(pair), trust });
+  if (more.isLaterRevisionLost === true) ledger.addLost({ low: 15, high: 15, areKeysNamed: false });
+
+  const targetUnion = { $case: "modRevision", value: PUT_REVISION } as const;
+  const condition = compare(Compare_CompareTarget.MOD, Compare_CompareResult.EQUAL, targetUnion, "guard");
+  const txn = txnRequest({ compare: [condition], success: [op.put("data")], failure });
+  const earlier: Logged = { index: 1, bytes: 0, request: InternalRaftRequest.create(), puts: [], deletions: [] };
+  const last: Logged = { ...earlier, index: 2, request: { ...earlier.request, txn }, puts: [putRequest("data")] };
+  const sure = new SureWrites(
+    [earlier, last],
+    () => true,
+    (name) => ledger.provenAfter(lostAfter, name),
+  );
+  sure.see(earlier, more.isDeletedFirst === true ? ["guard"] : []);
+  sure.see(last, []);
+  return sure.last.get("data") === "put";
+}
+
+test("a stored put proves a condition on its revision, and so does one that the log has rebuilt", () => {
+  for (const trust of ["stored", "unnumbered"] as const) assert.equal(isSure({ trust }), true, trust);
+});
+
+const UNPROVEN: Readonly<Record<string, Situation>> = {
+  "the put is from a damaged page": { trust: "remnant" },
+  "the revision of the put is a guess": { trust: "guessed" },
+  "a compaction includes the put": { compacted: PUT_REVISION },
+  "the put may have come after the transaction": { lostAfter: PUT_REVISION - 1 },
+  "a revision after the put is lost": { isLaterRevisionLost: true },
+  "an earlier entry may have deleted the key": { isDeletedFirst: true },
+  "the other branch writes, too": { failure: [op.put("other")] },
+};
+
+for (const [reason, situation] of Object.entries(UNPROVEN))
+  test(`a write with a condition is not sure if ${reason}`, () => assert.equal(isSure(situation), false));

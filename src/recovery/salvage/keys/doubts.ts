@@ -85,7 +85,10 @@ export class Doubts {
     }
   }
 
-  /** The keys that an entry can concern. A lost end of the file can put very many into doubt, which all come after most of the log. */
+  /**
+   * The keys in doubt whose rows may be older than an entry; it cannot have changed the others. A lost end of the file puts many keys into doubt,
+   * and looking at all of them for each earlier deletion would be slow.
+   */
   *#madeBefore(index: number): Generator<number> {
     for (const { slot, entry } of this.#byEntry) {
       if (entry >= index) return;

@@ -181,7 +181,7 @@ export class Ledger {
     return { ...facts, createRevision: index.createdOf(slot), version: index.versionOf(slot) };
   }
 
-  /** Whether a key has a newest put that certainly was in the store at that revision. Its version may be unknown. */
+  /** Whether the newest row of a key is a put whose value and revision are certain. Its version may be unknown. */
   hasCertainPut(slot: number): boolean {
     if (!this.exists(slot)) return false;
     const doubt = this.doubts.get(slot);
@@ -189,8 +189,8 @@ export class Ledger {
   }
 
   /**
-   * What is proven of a key after `revision`. That needs a certain put which no lost change can have replaced. It must be from after the last
-   * compaction, before which a deletion can be missing without a trace.
+   * What is proven of a key as it was directly after `revision`. That needs a certain put which no lost change can have replaced.
+   * A put from before the last compaction proves nothing, because a deletion that followed it can be missing without a trace.
    */
   provenAfter(revision: number, key: string): KeyFacts {
     const slot = this.index.findText(key);

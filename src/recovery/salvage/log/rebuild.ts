@@ -54,7 +54,7 @@ export interface Rebuilt {
 }
 
 /**
- * Returns undefined if the rows cannot be determined.
+ * Makes the rows of the span's holes again. Returns undefined if they cannot be determined.
  *
  * @param known the other rows of the span
  */

@@ -34,7 +34,7 @@ export function buildDebianPackage({ scratch, epoch }: Build, target: Target): v
   tree.copy("usr/share/walnut/etcd.service", source("etcd.service"));
   installMonitoring(tree, "usr/share/walnut/monitoring");
   tree.write(`usr/share/walnut/${SBOM_FILE}`, sbom(target));
-  tree.copy(SETTINGS, source("default"));
+  tree.copy(SETTINGS, source("default"), 0o600); // systemd reads it as root, and it may get the keys of a backup's store
   tree.copy("usr/share/lintian/overrides/walnut", source("lintian-overrides"));
   for (const [shell, name] of Object.entries(COMPLETIONS))
     tree.write(name, tool(PACKAGES.executable, ["completion", shell]));

@@ -65,7 +65,12 @@ async function onCleanMachine(t: TestContext, { version, installed }: (typeof DE
 
   await t.test("the unit waits for the volume of its data directory", async () => {
     const unit = await machine.shell("cat /lib/systemd/system/etcd.service");
-    assert.equal(/^RequiresMountsFor=(.+)$/m.exec(unit)?.[1], /ETCD_DATA_DIR=(.+)$/m.exec(unit)![1]);
+    const folders = [/ETCD_DATA_DIR=(.+)$/m.exec(unit)![1], "/var/lib/etcd/cluster"];
+    assert.deepEqual(/^RequiresMountsFor=(.+)$/m.exec(unit)?.[1]?.split(" "), folders);
+  });
+
+  await t.test("only root can read the settings", async () => {
+    assert.equal((await machine.shell("stat -c '%a %U' /etc/default/walnut")).trim(), "600 root");
   });
 
   await t.test("the unit starts a server for Debian's etcdctl", async () => {

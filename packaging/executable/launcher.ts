@@ -5,7 +5,6 @@
 import { createRequire } from "node:module";
 import { debuglog } from "node:util";
 import { Script } from "node:vm";
-import { noteIgnoredHangup } from "../../src/cli/start/inherited-signals.js";
 import { moduleLoader, wrapped } from "../../src/cli/start/module-loader.js";
 import { nameProcess } from "../../src/cli/start/process-name.js";
 import { roleOf, setFlagsOf } from "../../src/cli/start/role.js";
@@ -25,5 +24,4 @@ function compile(file: string, filename: string): Script {
 
 nameProcess(process.argv0);
 provideFiles();
-noteIgnoredHangup(); // needs the native library among those files
 moduleLoader(FOLDER, compile, createRequire(process.execPath))("main.cjs");

@@ -8,6 +8,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { constants } from "node:os";
+import { hasTraceOfIgnoredHangup } from "./start/inherited-signals.js";
 
 const VARIABLE = "WALNUT_IGNORED_SIGNALS";
 const O_ACCESS_MODE = 0o3;
@@ -16,7 +17,9 @@ const O_WRONLY = 0o1;
 /** The signals that can be ignored this way. */
 export type IgnorableSignal = "SIGHUP" | "SIGINT";
 
-let ignored: ReadonlySet<IgnorableSignal> = new Set();
+const ignored = new Set<IgnorableSignal>();
+/** Whether the launcher has passed a result. That of the executable does not. */
+let hasResult = false;
 
 /**
  * Ignores the signals that the parent process ignores. Commands that listen for SIGINT still receive it, as those of etcdctl do.
@@ -27,12 +30,20 @@ let ignored: ReadonlySet<IgnorableSignal> = new Set();
 export function keepIgnoredSignals(): void {
   if (process.platform !== "win32") process.on("SIGUSR1", () => undefined);
   const names = (process.env[VARIABLE] ?? (isStartedByNohup() ? "HUP" : "")).split(" ");
+  hasResult = VARIABLE in process.env;
   delete process.env[VARIABLE]; // child processes must not inherit it
-  const found = new Set<IgnorableSignal>();
-  if (names.includes("HUP") || hasInputOfNohup()) found.add("SIGHUP");
-  if (names.includes("INT")) found.add("SIGINT");
-  for (const signal of found) process.on(signal, () => undefined);
-  ignored = found;
+  if (names.includes("HUP") || hasInputOfNohup()) ignore("SIGHUP");
+  if (names.includes("INT")) ignore("SIGINT");
+}
+
+/** For work that can last. The trace needs the native library, which the executable must first write to a file, so brief commands do without it. */
+export function keepTracedHangup(): void {
+  if (!hasResult && !isHangupIgnored() && hasTraceOfIgnoredHangup()) ignore("SIGHUP");
+}
+
+function ignore(signal: IgnorableSignal): void {
+  ignored.add(signal);
+  process.on(signal, () => undefined);
 }
 
 /** Whether child processes should ignore SIGHUP, too. */

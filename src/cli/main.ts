@@ -13,7 +13,7 @@ import { commandVersion, clientVersions, serverVersions } from "./emulated-versi
 import { cleanEnvironment } from "./environment.js";
 import { skipLookupsAtExit } from "./exit.js";
 import { endFirstProcessOnSignals } from "./first-process.js";
-import { keepIgnoredSignals } from "./ignored-signals.js";
+import { keepIgnoredSignals, keepTracedHangup } from "./ignored-signals.js";
 import { noteInheritedDescriptors } from "./job-descriptors.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
 import { standsInFor } from "./program-name.js";
@@ -31,7 +31,10 @@ async function main(args: readonly string[]): Promise<void> {
   const commandLine = parseArguments(args);
   if (commandLine.asked === "help") (await import("./help/pages.js")).printHelp();
   else if (commandLine.asked === "version") writeOutput(serverVersions(commandLine.given.get("emulate")));
-  else await (await import("./server/run.js")).runServer(commandLine);
+  else {
+    keepTracedHangup();
+    await (await import("./server/run.js")).runServer(commandLine);
+  }
 }
 
 /** Whether each word is a flag of the server or its value, so that the table of commands need not be loaded. */

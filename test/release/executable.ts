@@ -182,6 +182,13 @@ test("the executable on a machine without Node", async (t) => {
     assert.deepEqual(readdirSync(root.path("/tmp")), []);
   });
 
+  await t.test("a brief command writes no library", async () => {
+    const changedAt = (): bigint => statSync(root.path("/tmp"), { bigint: true }).mtimeNs;
+    const before = changedAt();
+    for (const command of ["version", "--help", "--endpoints=127.0.0.1:2379 get greeting"]) await walnut(command);
+    assert.equal(changedAt(), before);
+  });
+
   await t.test("top", async () => assert.match(await walnut("top --seconds=60"), /^greeting /m));
 
   await t.test("archive run", async () => {
@@ -277,6 +284,7 @@ test("the executable on a machine without Node", async (t) => {
 
   await t.test("a member and a command ignore SIGHUP if their parent does, and end by it otherwise", async () => {
     const ignoring = ["/bin/sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
+    root.addProgram("/usr/bin/nohup");
     const kept = root.start([...ignoring, WALNUT], AS_USER);
     await kept.prints(READY);
     process.kill(kept.pid, "SIGHUP");

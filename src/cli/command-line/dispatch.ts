@@ -3,6 +3,7 @@ import { commandVersion, emulateFlagIn, clientVersions } from "../emulated-versi
 import { cleanEnvironment } from "../environment.js";
 import { exitDespiteLookups } from "../exit.js";
 import { withoutPasswords } from "../given-passwords.js";
+import { keepTracedHangup } from "../ignored-signals.js";
 import { endOnOutputFailure, writeOutput } from "../output.js";
 import { standsInFor } from "../program-name.js";
 import { hasRawBytes } from "../raw-text.js";
@@ -16,6 +17,24 @@ import { describeUnknown, entryOf, resolveCommand } from "./command-names.js";
 const EXIT_OUTPUT_LOST = { own: 1, client: 0 } as const;
 /** How long the last output may take where the process is ended although work is pending. */
 const LAST_OUTPUT_MS = 100;
+/** The commands that end after a few requests. */
+const BRIEF = new Set([
+  "alarm",
+  "auth",
+  "completion",
+  "del",
+  "endpoint",
+  "get",
+  "member",
+  "move-leader",
+  "options",
+  "put",
+  "role",
+  "status",
+  "txn",
+  "user",
+  "version",
+]);
 
 /** Returns false for the command line of a server, and otherwise sets the exit code. @throws ArgumentError */
 export async function dispatch(args: readonly string[]): Promise<boolean> {
@@ -31,6 +50,7 @@ export async function dispatch(args: readonly string[]): Promise<boolean> {
       throw new ArgumentError("FLAG_INVALID", `"${bad}" is not UTF-8: rename the file or the folder`);
     process.noDeprecation = true; // Node warns of every TLS connection to an IP address
     fitThreadPool();
+    if (!BRIEF.has(name)) keepTracedHangup();
     process.exitCode = await runCommand(args);
     exitDespiteLookups();
     // The page's questions to a member that hangs or is down would keep the process until their timeouts. They only read.

@@ -33,9 +33,9 @@ export function noteIgnoredSignals(): void {
   else if (![0, 1, 2].some((fd) => isatty(fd))) note("HUP");
 }
 
-/** The same for the executable, which takes only what a trace proves: that of SIGQUIT does not prove that SIGINT is ignored. */
-export function noteIgnoredHangup(): void {
-  if (LEAVES_TRACE) note(maybeTracedSignals()?.replace("INT", ""));
+/** For the executable, which takes only what a trace proves: that of SIGQUIT does not prove that SIGINT is ignored. */
+export function hasTraceOfIgnoredHangup(): boolean {
+  return LEAVES_TRACE && maybeTracedSignals()?.includes("HUP") === true;
 }
 
 function note(names: string | undefined): void {

@@ -65,6 +65,11 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
     return this.#state.kind === "over";
   }
 
+  /** The time until the lease is given up, unless a renewal succeeds before. */
+  get msLeft(): number {
+    return this.#renewedAt + this.#ttlMs - MARGIN_MS - monotonicNow();
+  }
+
   /** Renews the lease at once, and then until it is over. @param ttlSeconds counts from now until `onRenewed` is called */
   start(id: bigint, ttlSeconds: number): void {
     this.#id = id;

@@ -90,6 +90,16 @@ export class Session {
     return this.#end.signal;
   }
 
+  /** The time until the session ends, unless a renewal succeeds before. @internal */
+  get msLeft(): number {
+    return this.#renewal.msLeft;
+  }
+
+  /** The TTL that the server has granted. @internal */
+  get ttlMs(): number {
+    return this.#ttlSeconds * 1000;
+  }
+
   get isOver(): boolean {
     return this.#renewal.isOver;
   }

@@ -3,8 +3,6 @@
  * take part in the same election.
  */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import test, { after, before, type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../src/base/proto/index.js";
@@ -169,26 +167,23 @@ test(
 );
 
 for (const how of ["key is deleted", "server is gone"]) {
-  test(`lock says once that the lock is lost when its ${how}, and the command keeps running`, { skip }, async (t) => {
+  test(`lock ends its job with the job's children and fails when its ${how}`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const server = await testServers.start(underTest(), await testServers.memberConfig());
-    const proceed = join(testServers.folder, "proceed");
-    const script = 'echo running; until [ -e "$0" ]; do sleep 0.05; done; echo finished';
-    const args = ["lock", "a", "--ttl=2", "--command-timeout=1s", "--", "sh", "-c", script, proceed];
+    // The job ends at SIGTERM, and leaves a child that only SIGKILL ends. The output stays open as long as that child lives.
+    const child = 'trap "echo asked" TERM; echo running; while :; do sleep 600 & wait; done';
+    const args = ["lock", "a", "--ttl=4", "--", "sh", "-c", 'sh -c "$0" & wait; echo finished', child];
     const holder = begin(t, walnutCommand, server.address, { args });
     await holder.printed(/running/);
     if (how === "server is gone") await server.kill();
     else await runCommand(walnutCommand, server.address, { args: ["del", "--prefix", "a/"] });
-    await holder.printed(/\n/, "stderr");
-    assert.match(holder.stderr, /^walnut: the lock is lost, because .*; the command keeps running/);
-    writeFileSync(proceed, "");
     const { stdout, stderr, code } = await holder.ended();
-    assert.deepEqual([stdout, stderr.match(/is lost/g)?.length], ["running\nfinished\n", 1]);
-    if (how === "key is deleted") assert.equal(code, 0);
+    assert.deepEqual([stdout, code], ["running\nasked\n", 1]);
+    assert.match(stderr, /^walnut: ending the command, because .*\nError: the lock was lost while the command ran\n/);
   });
 }
 
-test("lock without a command and elect say that their key was deleted", { skip }, async (t) => {
+test("lock without a command and elect fail when their key is deleted", { skip }, async (t) => {
   const server = await started();
   for (const args of [
     ["lock", "a"],
@@ -197,11 +192,20 @@ test("lock without a command and elect say that their key was deleted", { skip }
     const holder = begin(t, walnutCommand, server.address, { args });
     await holder.printed(/^a\//);
     await runCommand(walnutCommand, server.address, { args: ["del", "--prefix", "a/"] });
-    await holder.printed(/\n/, "stderr");
-    const { stderr, code } = await holder.end("SIGINT");
-    assert.match(stderr, /^walnut: the (lock|leadership) is lost, because its key was deleted.*\n$/);
-    assert.equal(code, 0);
+    const { stderr, code } = await holder.ended();
+    assert.match(stderr, /^Error: the (lock|leadership) is lost, because its key was deleted/);
+    assert.equal(code, 1);
   }
+});
+
+test("under nohup, a job ignores SIGHUP, and has variables whose names a shell would drop", { skip }, async () => {
+  const server = await started();
+  const job = 'process.stdout.write(process.env["app.profile"])';
+  const underNohup = ["env", "app.profile=prod", "nohup", ...walnutCommand];
+  const printed = async (...words: string[]): Promise<string> =>
+    (await runCommand(underNohup, server.address, { args: ["lock", "a", "--", ...words] })).stdout;
+  assert.equal(await printed(process.execPath, "-e", job), "prod");
+  assert.equal(await printed("sh", "-c", "kill -HUP $$; echo alive"), "alive\n");
 });
 
 test("a lock survives a restart of the server", { skip }, async (t) => {

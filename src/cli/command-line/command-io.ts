@@ -1,5 +1,7 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { setTimeout as pause } from "node:timers/promises";
+import { isatty } from "node:tty";
 import { escapeLines } from "../../base/display/control-characters.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
@@ -10,6 +12,7 @@ import { isHangupIgnored } from "../ignored-signals.js";
 import { stdioOfJob } from "../job-descriptors.js";
 import { mustWriteOutput, writeOutput, writeError } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
+import { ProcessTree } from "./process-tree.js";
 
 /** All input and output of the commands but the client's connections and files. */
 export interface CommandIo {
@@ -27,11 +30,13 @@ export interface CommandIo {
    * Runs a command with additional variables; it inherits all descriptors but stdin. Undefined where it succeeded.
    *
    * @param interrupted process 1 then sends SIGTERM to the command: the signal that stops a container reaches no other process
+   * @param limit the result then waits until the command's descendants have ended, too
    */
   readonly run: (
     words: readonly string[],
     env: Readonly<Record<string, string>>,
     interrupted?: AbortSignal,
+    limit?: JobLimit,
   ) => Promise<ChildFailure | undefined>;
   /** Calls a function on SIGINT and SIGTERM instead of ending the process. Returns a function that removes the listener. */
   readonly onInterrupt: (listener: () => void) => () => void;
@@ -41,6 +46,14 @@ export interface CommandIo {
   readonly now: () => number;
   /** The SRV records of a name, or Go's error message where there are none. */
   readonly resolveSrv: (name: string) => Promise<readonly SrvRecord[] | string>;
+}
+
+/** Ends a command with its descendants. */
+export interface JobLimit {
+  /** They get SIGTERM when it is aborted. */
+  readonly signal: AbortSignal;
+  /** The time from then until those that are left get SIGKILL. */
+  readonly graceMs: number;
 }
 
 /** An SRV record. */
@@ -110,23 +123,52 @@ async function resolveSrv(name: string): Promise<readonly SrvRecord[] | string> 
 /** The exit code for a command that was ended by a signal: os.Exit(-1) in etcdctl. */
 const EXIT_BY_SIGNAL = 255;
 
-/** Node starts a child with the default action of every signal. Under `nohup` it must ignore SIGHUP, too. */
-const IGNORING_HANGUP = ["sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
+/** How often the processes of a job that is being ended are looked for. */
+const ENDING_POLL_MS = 25;
+
+/**
+ * Node starts a child with the default action of every signal. Under `nohup` it must ignore SIGHUP, too. A shell can arrange that, but Debian's drops
+ * variables with names such as `app.profile`. So it is used only where `nohup` itself would take the output away from a terminal, or outside Linux.
+ */
+function ignoringHangup(): string[] {
+  const isNohupHarmless = process.platform === "linux" && !isatty(1) && !isatty(2);
+  return isNohupHarmless ? ["nohup"] : ["sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
+}
 
 /** Node does not start them on Windows: `cmd` would interpret their arguments. */
 const BATCH_FILES = "put `cmd /c` before a batch file, such as npm";
 
-function runCommand(
+async function runCommand(
   words: readonly string[],
   env: Readonly<Record<string, string>>,
   interrupted?: AbortSignal,
+  limit?: JobLimit,
 ): Promise<ChildFailure | undefined> {
-  const [command, ...args] = [...(isHangupIgnored() ? IGNORING_HANGUP : []), ...words] as [string, ...string[]];
+  const [command, ...args] = [...(isHangupIgnored() ? ignoringHangup() : []), ...words] as [string, ...string[]];
   if (process.platform === "win32" && /\.(?:bat|cmd)$/i.test(command)) {
-    return Promise.resolve({ message: `exec: ${JSON.stringify(command)}: ${BATCH_FILES}`, exitCode: 1 });
+    return { message: `exec: ${JSON.stringify(command)}: ${BATCH_FILES}`, exitCode: 1 };
   }
   const child = spawn(command, args, { stdio: stdioOfJob(), env: { ...process.env, ...env } });
   if (IS_FIRST_PROCESS) interrupted?.addEventListener("abort", () => child.kill("SIGTERM"));
+  let ending: Promise<void> | undefined;
+  limit?.signal.addEventListener("abort", () => {
+    if (child.pid !== undefined) ending = endJob(new ProcessTree(child.pid), limit.graceMs);
+  });
+  const failure = await outcomeOf(command, child);
+  await ending;
+  return failure;
+}
+
+async function endJob(job: ProcessTree, graceMs: number): Promise<void> {
+  const forceAt = performance.now() + graceMs;
+  let left = job.signal("SIGTERM");
+  while (left > 0) {
+    await pause(ENDING_POLL_MS);
+    left = job.signal(performance.now() + ENDING_POLL_MS < forceAt ? 0 : "SIGKILL");
+  }
+}
+
+function outcomeOf(command: string, child: ChildProcess): Promise<ChildFailure | undefined> {
   return new Promise((resolve) => {
     child.once("error", (error: NodeJS.ErrnoException) =>
       resolve({ message: notStarted(command, error), exitCode: 1 }),

@@ -7,6 +7,11 @@ import type { Run, CommandContext } from "../command-line/command.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
 import { aborted, untilInterrupted } from "../command-line/interrupt.js";
 
+/** The share of the TTL that a job has between SIGTERM and SIGKILL. */
+const GRACE_SHARE = 0.1;
+/** The longest interval between two looks at the time that the lease has left. */
+const LOOK_MS_MAX = 1_000;
+
 /** The flags of `lock`. */
 export interface LockFlags {
   /** Seconds. */
@@ -28,7 +33,7 @@ export const lock: Run<LockFlags> = async (context, args, { ttl }) => {
   });
 };
 
-/** Runs a command while the lock is held, and returns its exit code. */
+/** Runs a command while the lock is held, and ends it when the lock may be lost. @throws CommandFailure with its exit code */
 async function runLocked(
   signal: AbortSignal,
   context: CommandContext,
@@ -39,12 +44,26 @@ async function runLocked(
   const variables = { ETCD_LOCK_KEY: textFromUtf8(mutex.key), ETCD_LOCK_REV: String(mutex.revision) };
   // Variables that are set already are kept, as in etcdctl.
   const missing = Object.entries(variables).filter(([name]) => io.env[name] === undefined);
-  const stopWatching = onLoss(context, mutex, (cause) =>
-    io.err(
-      `walnut: the lock is lost, because ${CAUSES[cause]}; the command keeps running, and another client may take the lock\n`,
-    ),
-  );
-  const failure = await io.run(command, Object.fromEntries(missing), signal).finally(stopWatching);
+  const { session } = mutex;
+  const graceMs = session.ttlMs * GRACE_SHARE;
+  const lost = new AbortController();
+  const lose = (cause: Cause): void => {
+    if (lost.signal.aborted) return;
+    io.err(`walnut: ending the command, because ${CAUSES[cause]}\n`);
+    lost.abort();
+  };
+  const stopWatching = onLoss(context, mutex, lose);
+  // The next holder may begin when the lease expires, so the time for a gentle end must lie before that.
+  const stopTimer = io.every(Math.min(graceMs / 10, LOOK_MS_MAX), () => {
+    if (session.msLeft <= graceMs) lose("session");
+  });
+  const failure = await io.run(command, Object.fromEntries(missing), signal, { signal: lost.signal, graceMs });
+  stopTimer();
+  stopWatching();
+  if (lost.signal.aborted) {
+    const advice = "its work may be incomplete. A longer --ttl outlasts a longer outage";
+    throw new CommandFailure(ExitCode.error, "the lock was lost while the command ran", { advice });
+  }
   await mutex.unlock();
   if (failure !== undefined) throw new CommandFailure(failure.exitCode, failure.message);
 }
@@ -103,20 +122,21 @@ async function lead(
 
 // ---- shared ---------------------------------------------------------------------------------------------------------
 
-/** Why a lock or the leadership is lost. */
+/** Why a lock is lost. */
 const CAUSES = {
-  key: "its key was deleted, or its lease has ended",
-  session: "its lease has ended, or could not be renewed in time",
+  key: "the lock's key was deleted, or its lease has ended",
+  session: "the lock's lease has ended, or could not be renewed in time",
 };
+type Cause = keyof typeof CAUSES;
 
 /** Reports the first loss, unless the returned function was called before. A client that is cut off sees no deletion, only the session's end. */
 function onLoss(
   { client }: CommandContext,
   { session, key, revision }: Mutex | Election,
-  report: (cause: keyof typeof CAUSES) => void,
+  report: (cause: Cause) => void,
 ): () => void {
   const watching = new AbortController();
-  const lose = (cause: keyof typeof CAUSES): void => {
+  const lose = (cause: Cause): void => {
     if (watching.signal.aborted) return;
     watching.abort();
     report(cause);
@@ -128,18 +148,19 @@ function onLoss(
   return () => watching.abort();
 }
 
-/** Waits for the session's end or the signal. As in etcdctl, a deleted key does not end the wait, but here it is reported. */
+/** Waits for the session's end or the signal. @throws CommandFailure if the key is deleted, which etcdctl does not notice */
 async function untilSessionEnds(
   signal: AbortSignal,
   context: CommandContext,
   held: Mutex | Election,
   what: "the lock" | "the leadership",
 ): Promise<void> {
-  const stopWatching = onLoss(context, held, (cause) => {
-    if (cause === "key") context.io.err(`walnut: ${what} is lost, because ${CAUSES.key}; another client may take it\n`);
-  });
-  await Promise.race([held.session.ended, aborted(signal)]);
+  let stopWatching = (): void => undefined;
+  const lost = new Promise<Cause>((resolve) => (stopWatching = onLoss(context, held, resolve)));
+  const cause = await Promise.race([lost, aborted(signal)]);
   stopWatching();
+  if (cause === "key")
+    throw new CommandFailure(ExitCode.error, `${what} is lost, because its key was deleted, or its lease has ended`);
 }
 
 /** Runs the work with a lease that is revoked at the end. etcdctl lets it expire. */

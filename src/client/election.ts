@@ -45,7 +45,7 @@ export class Election {
    * Becomes a candidate with a value and waits until elected. If the session is a candidate already, its value is
    * changed.
    *
-   * @throws SessionError `SESSION_OVER`; the signal's reason, after withdrawing the candidacy; RpcError
+   * @throws SessionError `SESSION_OVER`, or `QUEUE_LEFT` after `resign`; the signal's reason, after withdrawing the candidacy; RpcError
    */
   async campaign(value: string | Uint8Array, options: WaitOptions = {}): Promise<void> {
     await this.place.takeOrLeave(bytesOf(value), true, options);

@@ -65,7 +65,7 @@ export function asRpcError(error: unknown): Error {
 }
 
 /** Why a session, a mutex or an election cannot continue. The details are the texts of etcd's client. */
-export class SessionError extends CodedError<"SESSION_OVER" | "ELECTION_NOT_LEADER" | "WATCH_LOST"> {
+export class SessionError extends CodedError<"SESSION_OVER" | "QUEUE_LEFT" | "ELECTION_NOT_LEADER" | "WATCH_LOST"> {
   override readonly name = "SessionError";
 }
 

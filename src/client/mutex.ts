@@ -36,7 +36,7 @@ export class Mutex {
   /**
    * Waits for the lock. Returns immediately if this session holds it already.
    *
-   * @throws SessionError `SESSION_OVER`; the signal's reason, after leaving the queue; RpcError
+   * @throws SessionError `SESSION_OVER`, or `QUEUE_LEFT` after `unlock`; the signal's reason, after leaving the queue; RpcError
    */
   async lock(options: WaitOptions = {}): Promise<void> {
     await this.place.takeOrLeave(undefined, true, options);

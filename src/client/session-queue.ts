@@ -117,7 +117,8 @@ export class Place {
    */
   leave(): Promise<void> {
     for (const call of this.#calls) {
-      call.stop.abort(this.#keyIsGone());
+      const method = this.#kind === "mutex" ? "unlock" : "resign";
+      call.stop.abort(new SessionError("QUEUE_LEFT", `${this.#kind}: ${method}() was called while this call waited`));
       this.#endCall(call);
     }
     return this.#release();

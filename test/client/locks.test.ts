@@ -73,3 +73,16 @@ test("a candidate whose key was deleted while it waited is not elected", { timeo
   await leader.release();
   await waiting;
 });
+
+test("resign ends a waiting campaign, and does not call its session expired", { timeout: HANG_MS }, async (t) => {
+  const server = await startEtcd();
+  t.after(() => server.stop());
+  const etcd = server.client;
+  await etcd.campaign("name", "first", LONG);
+  const election = new Election((await etcd.lease(LONG)).session, "name");
+  const waiting = assert.rejects(election.campaign("second"), { code: "QUEUE_LEFT", message: /resign\(\) was called/ });
+  await until(() => election.place.hasKey);
+  await election.resign();
+  await waiting;
+  assert.equal(election.session.isOver, false);
+});

@@ -137,7 +137,7 @@ test("any Mutex of the session releases the lock, unless its own key was replace
 test("unlock takes a waiting Mutex out of the queue", async () => {
   const { server, mutex, rival } = scene();
   await rival.lock();
-  const failed = assert.rejects(mutex.lock(), { code: "SESSION_OVER" });
+  const failed = assert.rejects(mutex.lock(), { code: "QUEUE_LEFT" });
   await untilIdle();
   await mutex.unlock();
   assert.equal(server.createdOf(mutex.key), 0);

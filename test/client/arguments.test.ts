@@ -20,6 +20,7 @@ const RANGES = [
   { from: "a", to: null },
   { from: "a", to: 2 },
   { from: "a", to: "" },
+  { from: "a", to: undefined },
   { prefix: "", to: "b" },
   { prefix: "", limit: 1 },
   { prefix: undefined },

@@ -54,7 +54,11 @@ export class View<Value, Input = Value> {
       if ("prefix" in keys) return prefixRange(this.key(keys.prefix));
       if ("from" in keys) {
         checkOptions(keys, ["from", "to"], "a range");
-        if (isForWrite && keys.to?.length === 0) throw new TypeError("a range: to is empty; leave it out for no end");
+        // An end that a failed lookup has left empty must not make a deletion or a permission endless.
+        if (isForWrite && "to" in keys && (keys.to?.length ?? 0) === 0)
+          throw new TypeError(
+            `a range: to is ${keys.to === undefined ? "undefined" : "empty"}; leave it out for no end`,
+          );
         const from = this.key(keys.from);
         const rangeEnd = keys.to === undefined ? prefixEnd(this.prefix) : this.key(keys.to);
         return { key: from.length === 0 ? EVERYTHING_FROM : from, rangeEnd };

@@ -85,7 +85,12 @@ class Run {
 
   async #compare(mirror: Mirror<unknown>, fromEvents: ReadonlyMap<string, unknown>, where: string): Promise<void> {
     let count = 0;
-    for await (const entry of this.#writer.json.entries({ prefix: PREFIX }, { onInvalid: () => undefined })) {
+    // Which valid value the mirror has seen last depends on its faults, but only an event may take it away.
+    const onInvalid = ({ key }: { key: string }): void => {
+      assert.equal(mirror.get(key), fromEvents.get(key), `${where}: the last valid value of ${key}`);
+      if (mirror.has(key)) count++;
+    };
+    for await (const entry of this.#writer.json.entries({ prefix: PREFIX }, { onInvalid })) {
       assert.deepEqual(mirror.entry(entry.key), entry, `${where}: the entry of ${entry.key}`);
       assert.equal(fromEvents.get(entry.key), entry.value, `${where}: the events of ${entry.key}`);
       count++;

@@ -109,7 +109,7 @@ test("a mirror follows a server whose history was replaced, by a shorter one or 
   await replaceWith(["y", "y", "z", "y"], "third");
 });
 
-test("a key is left out while its value is invalid", async (t) => {
+test("a key keeps its last valid value while its value is invalid", async (t) => {
   const { etcd } = await start(t);
   await etcd.transaction().put("a", "{").put("b", "1").commit();
   const invalid: string[] = [];
@@ -119,8 +119,19 @@ test("a key is left out while its value is invalid", async (t) => {
   await mirror.sync();
   assert.deepEqual(
     [[...mirror], invalid, events],
-    [[["a", 2]], ["a", "b"], ["put a, was undefined", "delete b, was 1"]],
+    [
+      [
+        ["b", 1],
+        ["a", 2],
+      ],
+      ["a", "b"],
+      ["put a, was undefined"],
+    ],
   );
+  await etcd.delete("b");
+  await etcd.put("b", "{");
+  await mirror.sync();
+  assert.deepEqual([[...mirror], events.slice(1)], [[["a", 2]], ["delete b, was 1"]]);
 });
 
 test("a mirror ends with close, its signal and its client, and keeps its entries", async (t) => {

@@ -4,17 +4,21 @@ import type { Entry } from "../entries.js";
 import { textOf } from "../values.js";
 import type { Change } from "../watcher.js";
 
-/** The new state of a key, without the prefix of the namespace. Only a key with a valid value has an entry. */
+/** The new state of a key, without the prefix of the namespace. */
 export type Update<Value> =
   | { readonly kind: "put"; readonly entry: Entry<Value> }
-  | { readonly kind: "invalid" | "delete"; readonly keyBytes: Uint8Array; readonly modRevision: number };
+  | {
+      readonly kind: "invalid" | "delete";
+      readonly keyBytes: Uint8Array;
+      readonly modRevision: number;
+    };
 
-/** The keys of a range as they were at one revision. */
+/** The keys of a range as they were at one revision. A key whose value is invalid keeps its last valid entry. */
 export class Contents<Value> {
   /** By `idOf` their keys. */
   readonly entries = new Map<string, Entry<Value>>();
   revision = 0;
-  /** The keys whose values are invalid. */
+  /** The keys that exist, but have had no valid value, and so have no entry. */
   readonly #invalid = new Set<string>();
 
   /** The number of keys that the server has in the range. */
@@ -26,8 +30,11 @@ export class Contents<Value> {
   apply(update: Update<Value>): Change<Value> | undefined {
     const id = idOf(update.kind === "put" ? update.entry.keyBytes : update.keyBytes);
     const previous = this.entries.get(id);
-    if (update.kind === "invalid") this.#invalid.add(id);
-    else this.#invalid.delete(id);
+    if (update.kind === "invalid") {
+      if (previous === undefined) this.#invalid.add(id);
+      return undefined;
+    }
+    this.#invalid.delete(id);
     if (update.kind === "put") {
       this.entries.set(id, update.entry);
       return { type: "put", ...update.entry, previous };
@@ -49,7 +56,8 @@ export class Replacement<Value> {
 
   add(update: Update<Value>): void {
     if (update.kind !== "put") {
-      this.contents.apply(update);
+      const lastValid = this.#old.entries.get(idOf(update.keyBytes));
+      this.contents.apply(lastValid === undefined ? update : { kind: "put", entry: lastValid });
       return;
     }
     const id = idOf(update.entry.keyBytes);

@@ -33,7 +33,7 @@ export interface MirrorEvents<Value> {
 /**
  * A copy of a range of keys in memory, which follows the server through lost connections and compactions. It is read
  * like a `Map`, in no particular order, and always has the range as it was at one revision. A key whose value is
- * invalid is left out. Values are not copied for each reader: do not change them.
+ * invalid keeps its last valid one. Values are not copied for each reader: do not change them.
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #source: Source<Value>;

@@ -126,7 +126,7 @@ async function serve(
     if (server === undefined) return EXIT_FAILED;
     const interrupted = new Promise((done) => void process.once("SIGINT", done).once("SIGTERM", done));
     print(server.url, "Open this address in a browser on this machine. Ctrl-C ends it.");
-    if (browser) openBrowser(server.url);
+    if (browser) openBrowser(server.ticketUrl);
     await interrupted;
     await server.close();
     closeLive?.(); // ends a copy from a member or a store that hangs

@@ -138,3 +138,16 @@ test("a read that fails because the command has ended is no bug", async () => {
   await refused;
   assert.deepEqual(bugs, []);
 });
+
+test("the address for a browser's arguments lacks the secret, and leads to the page once", async (t) => {
+  const server = await serveExplorer({} as Explorer, 0, assert.ifError);
+  t.after(() => server.close());
+  const { pathname } = new URL(server.url);
+  assert.ok(!server.ticketUrl.includes(pathname.replaceAll("/", "")));
+  const visit = async (): Promise<unknown[]> => {
+    const { status, headers } = await fetch(server.ticketUrl, { redirect: "manual" });
+    return [status, headers.get("location")];
+  };
+  assert.deepEqual(await visit(), [303, pathname]);
+  assert.deepEqual(await visit(), [403, null]);
+});

@@ -13,10 +13,13 @@ import { type Explorer, messageOf, type ViewRequest } from "./explorer.js";
 import { admit } from "./guard.js";
 import type { LiveCluster } from "./live/live-cluster.js";
 import { PAGE_FOLDER } from "./page-folder.js";
+import { Ticket } from "./ticket.js";
 import type { AnswerLine } from "./views.js";
 
 const SECRET_BYTES = 24;
 const PROGRESS_INTERVAL_MS = 100;
+const TICKET_REFUSED =
+  "This address works only once, for its own user. Open the address that `walnut open` has printed.";
 
 const FILES: Readonly<Record<string, { readonly file: string; readonly type: string }>> = {
   "": { file: "index.html", type: "text/html; charset=utf-8" },
@@ -53,6 +56,8 @@ const HEADERS = {
 export interface ExplorerServer {
   /** The address with the secret. */
   readonly url: string;
+  /** An address that leads this user there once, for the arguments of a browser, which all users of the machine can read. */
+  readonly ticketUrl: string;
   /** Ends all connections. */
   close(): Promise<void>;
 }
@@ -71,7 +76,14 @@ export async function serveExplorer(
   live?: LiveCluster,
 ): Promise<ExplorerServer> {
   const secret = randomBytes(SECRET_BYTES).toString("base64url");
+  const ticket = new Ticket();
   const server = createServer((request, response) => {
+    for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
+    if (request.url === ticket.path) {
+      if (!ticket.use(request.socket)) return end(response, 403, TICKET_REFUSED);
+      response.setHeader("location", `/${secret}/`);
+      return end(response, 303, "");
+    }
     answer({ explorer, live }, addressOf(server).port, secret, request, response).catch((error: unknown) => {
       onBug(error);
       response.destroy();
@@ -83,6 +95,7 @@ export async function serveExplorer(
   });
   return {
     url: `http://127.0.0.1:${addressOf(server).port}/${secret}/`,
+    ticketUrl: `http://127.0.0.1:${addressOf(server).port}${ticket.path}`,
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
@@ -106,7 +119,6 @@ async function answer(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
   const admission = admit(request, port, secret);
   if (admission.kind === "refused") return end(response, admission.status, admission.why);
   const { path, parameters } = admission;

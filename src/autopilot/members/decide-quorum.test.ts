@@ -55,3 +55,18 @@ test("going on alone promises no entries of another history, which the backup ma
   const { choices } = decideLeaderless(facts, { url: "s3://b/p", relation: "replaced", end: undefined, replaced: [] });
   assert.match(choices![0]!.effect, /newer entries of this member's history from the backup/);
 });
+
+test("a voter's old disk from before a forced start makes no majority, so the member with the newest data offers to continue", () => {
+  const oldDisk = running(2, { leader: 0n }, { history: historyOf(2, 5, { historyName: "a" }) });
+  const facts = {
+    self: { ...addressOf(3), process: 103n },
+    list: THREE,
+    dataDir: "/data",
+    own: historyOf(3, 10, { historyName: "b" }),
+    members: [1, 2, 3].map((n) => memberOf(n)),
+    answers: [silent(1), oldDisk],
+  };
+  const wait = decideLeaderless(facts, undefined);
+  assert.equal(outcomeOf(wait), "wait no-quorum! continue");
+  assert.match(wait.reason, /m1 does not answer it at \S+; there is another history of this cluster at m2\./);
+});

@@ -3,6 +3,7 @@ import { majorityOf } from "../../base/majority.js";
 import { compareLogEnds } from "../../storage/membership/forks.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import type { BackupFacts } from "../history/backup-check.js";
+import { isApart } from "../history/other-history.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
 import { forceChoice, offer, type Offerer } from "../orders/choices.js";
@@ -64,7 +65,9 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
       "unreached",
       `the cluster has a leader, as ${namesOf(led)} reports, but it does not reach this member. ${advice}`,
     );
-  const count = voters.length - missingVoters(facts).length;
+  // A member with another history gives no vote, even if it has a voter's ID.
+  const fellows = answers.filter((answer) => !isApart(own, answer));
+  const count = voters.length - missingVoters({ ...facts, answers: fellows }).length;
   if (present.length > 0 && voters.length > 1 && count >= majorityOf(voters.length)) {
     const waiting = present.filter(({ cluster }) => cluster === undefined);
     const next =
@@ -89,10 +92,12 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
 
 function lossOf(facts: QuorumFacts): string {
   const empty = facts.answers.filter(isEmpty);
-  const silent = silentVoters(facts);
+  const apart = facts.answers.filter((answer) => isApart(facts.own, answer));
+  const silent = silentVoters(facts).filter((voter) => !apart.some((answer) => sharesUrl(voter, answer)));
   const clauses = [
     "this member finds no leader",
     ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not answer it at ${peerUrls.join(",")}`),
+    ...(apart.length === 0 ? [] : [`there is another history of this cluster at ${namesOf(apart)}`]),
     ...(empty.length === 0 ? [] : [`there is no data at ${namesOf(empty)}`]),
   ];
   return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first`;

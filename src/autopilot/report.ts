@@ -26,6 +26,8 @@ export interface Question {
   readonly piece?: Piece | undefined;
   /** Asks for `Report.writes`: the index of the last entry that two histories share. */
   readonly writesAfter?: number | undefined;
+  /** The term of that entry in the forced history; see `CountWrites`. */
+  readonly forkTerm?: number | undefined;
 }
 
 /** A part of `db`. */
@@ -179,6 +181,7 @@ const question = object<Question>({
   check: optional(id),
   piece: optional(object<Piece>({ clusterId: id, transfer: id, offset: count, totalBytes: count })),
   writesAfter: optional(count),
+  forkTerm: optional(count),
 });
 
 const running = object<Running>({

@@ -84,7 +84,7 @@ export class Responder {
     const state = this.#state;
     const standing = state.kind === "running" ? await this.#running(state.member, state.admissions, question) : state;
     const { parts, leaderPriority } = settings;
-    const { writesAfter } = question;
+    const { writesAfter, forkTerm } = question;
     const { url = "", keyIds = [] } = this.#context.backup ?? {};
     return encode({
       process: this.#process,
@@ -97,7 +97,9 @@ export class Responder {
       ...this.files?.(),
       backup: state.kind === "empty" ? { url, keyIds, ...this.backupEnd } : undefined,
       writes:
-        writesAfter === undefined ? undefined : this.countWrites && { count: await this.countWrites(writesAfter) },
+        writesAfter === undefined
+          ? undefined
+          : this.countWrites && { count: await this.countWrites(writesAfter, forkTerm) },
       decision: orders.decision,
       repair: await this.repair?.(question, readAttachment),
     });

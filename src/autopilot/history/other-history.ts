@@ -1,5 +1,5 @@
 /** Finds the members that have this cluster's ID, but another history. */
-import { namesDiffer } from "../../storage/membership/forks.js";
+import { namesDiffer, type LogPoint } from "../../storage/membership/forks.js";
 import { maybeForkFrom, type History } from "../../backup/service/index.js";
 import type { Decision, MemberHistory } from "../report.js";
 import { runningOf, type Answer } from "../survey.js";
@@ -26,10 +26,10 @@ export function sideOf({ clusterId, historyName, forks = [] }: History): string 
   return `${clusterId} ${historyName ?? forks.map(({ index, removed }) => `${index}:${removed.join()}`).join(" ")}`;
 }
 
-/** The index of the last entry that two histories are known to share. */
-export function forkIndexOf(a: History, b: History): number {
-  const parting = [maybeForkFrom(a, b), maybeForkFrom(b, a)].flatMap((fork) => fork?.index ?? []);
-  return parting.length > 0 ? Math.min(...parting) : (a.forks?.at(-1)?.index ?? 0);
+/** The last entry that the forced start has kept which parts two histories; undefined if none is known. */
+export function maybeForkBetween(a: History, b: History): LogPoint | undefined {
+  const parting = [maybeForkFrom(a, b), maybeForkFrom(b, a)].flatMap((fork) => fork ?? []);
+  return parting.sort((one, other) => one.index - other.index)[0] ?? a.forks?.at(-1);
 }
 
 /**

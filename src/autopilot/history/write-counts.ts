@@ -1,12 +1,18 @@
 /** Counts the clients' writes in a member's own log, to compare its history with another one. */
 import type { Clock, Platform } from "../../base/platform/index.js";
+import type { Entry } from "../../base/proto/raft.js";
 import { scanWal } from "../../storage/wal/index.js";
 import { isClientWrite } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import { ignoreFailure } from "../errors.js";
 
-/** The writes after an entry; undefined if the log does not reach back to it. */
-export type CountWrites = (afterIndex: number) => Promise<number | undefined>;
+/**
+ * The writes after an entry; undefined if the log does not reach back to it.
+ *
+ * @param forkTerm the term of that entry in a forced history. A forced start keeps uncommitted entries, in whose place a later leader may have
+ *   committed others. So the writes of later terms count wherever they are.
+ */
+export type CountWrites = (afterIndex: number, forkTerm?: number) => Promise<number | undefined>;
 
 const ENTRIES_BETWEEN_YIELDS = 500;
 
@@ -15,17 +21,28 @@ const ENTRIES_BETWEEN_YIELDS = 500;
  *
  * @param lastIndex the last entry to count; by default the last one that is known to be committed
  */
-export function countInLog(clock: Clock, log: Member["log"], lastIndex?: number): CountWrites {
-  const counts = new Map<number, { index: number; count: number }>();
-  return async (afterIndex) => {
+export function countInLog(
+  clock: Clock,
+  log: Pick<Member["log"], "committed" | "maybeEntry">,
+  lastIndex?: number,
+): CountWrites {
+  const counts = new Map<string, { index: number; count: number }>();
+  const lastShared = (afterIndex: number, forkTerm: number): number => {
+    let index = afterIndex;
+    while ((log.maybeEntry(index)?.term ?? 0) > forkTerm) index--;
+    return index;
+  };
+  return async (afterIndex, forkTerm = Infinity) => {
+    const key = `${afterIndex} ${forkTerm}`;
+    const last = lastIndex ?? log.committed.index;
     // Limit the cache, because any process can ask. A cluster has only a few forks.
-    if (!counts.has(afterIndex) && counts.size >= 8) counts.clear();
-    const counted = counts.get(afterIndex) ?? { index: afterIndex, count: 0 };
-    counts.set(afterIndex, counted);
-    for (const last = lastIndex ?? log.committed.index; counted.index < last;) {
-      const { type, data } = log.maybeEntry(counted.index + 1) ?? {};
+    if (!counts.has(key) && counts.size >= 8) counts.clear();
+    const counted = counts.get(key) ?? { index: lastShared(Math.min(afterIndex, last), forkTerm), count: 0 };
+    counts.set(key, counted);
+    while (counted.index < last) {
+      const { type, data, term = 0 } = log.maybeEntry(counted.index + 1) ?? {};
       if (type === undefined || data === undefined) return undefined;
-      if (isClientWrite({ type, data })) counted.count++;
+      if (isOwnWrite({ type, data, term, index: counted.index + 1 }, afterIndex, forkTerm)) counted.count++;
       if (++counted.index % ENTRIES_BETWEEN_YIELDS === 0) await clock.yield();
     }
     return counted.count;
@@ -34,8 +51,8 @@ export function countInLog(clock: Clock, log: Member["log"], lastIndex?: number)
 
 /** Counts in the files of a stopped member. Entries that are not known to be committed count too: they may have been acknowledged. */
 export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, walDir: string): CountWrites {
-  const counts = new Map<number, number | undefined>();
-  const count: CountWrites = async (afterIndex) => {
+  const counts = new Map<string, number | undefined>();
+  const count = async (afterIndex: number, forkTerm: number): Promise<number | undefined> => {
     const writes: number[] = [];
     let last = afterIndex;
     for await (const record of scanWal({ disk, clock }, walDir, { fromIndex: afterIndex })) {
@@ -46,12 +63,16 @@ export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, 
       if (index > last + 1) return undefined;
       while ((writes.at(-1) ?? 0) >= index) writes.pop(); // a later leader has replaced them
       last = Math.max(index, afterIndex);
-      if (index > afterIndex && isClientWrite(record.entry)) writes.push(index);
+      if (isOwnWrite(record.entry, afterIndex, forkTerm)) writes.push(index);
     }
     return writes.length;
   };
-  return async (afterIndex) => {
-    if (!counts.has(afterIndex)) counts.set(afterIndex, await count(afterIndex).catch(ignoreFailure));
-    return counts.get(afterIndex);
+  return async (afterIndex, forkTerm = Infinity) => {
+    const key = `${afterIndex} ${forkTerm}`;
+    if (!counts.has(key)) counts.set(key, await count(afterIndex, forkTerm).catch(ignoreFailure));
+    return counts.get(key);
   };
 }
+
+const isOwnWrite = (entry: Entry, afterIndex: number, forkTerm: number): boolean =>
+  (entry.index > afterIndex || entry.term > forkTerm) && isClientWrite(entry);

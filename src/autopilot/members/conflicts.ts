@@ -2,7 +2,7 @@
  * Two histories of one cluster, as after a forced start during a partition. A person chooses between them with one command on any member of
  * either side. That member tells its decision, and the members of the side that loses move their files aside.
  */
-import { forkIndexOf, maybeGivenUpOn, sideOf } from "../history/other-history.js";
+import { maybeForkBetween, maybeGivenUpOn, sideOf } from "../history/other-history.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import type { CountWrites } from "../history/write-counts.js";
 import type { Wait } from "../journal.js";
@@ -30,8 +30,8 @@ export interface SideCounts {
 }
 
 /**
- * A count covers the entries from the noted fork to the commit index, and both ends can be wrong. A crash can lose the newest commit index.
- * A forced start keeps uncommitted entries, so the logs can already differ before the fork.
+ * A count covers the entries from the fork to the commit index, and both ends can be wrong. A crash can lose the newest commit index.
+ * A forced start keeps uncommitted entries, and its side cannot tell which of them the other side has too.
  */
 const COUNTS_LIMIT = "The counts can lack writes from around a crash or the forced start";
 
@@ -71,18 +71,18 @@ export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, ot
   const revision = own.revision + (facts.unappliedWrites ?? 0);
   const lead = revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
   // A member that serves gets new entries all the time, so its offer is bound to the fork.
-  const atFork = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
+  const atFork = { ...own, last: { ...own.last, index: maybeForkBetween(own, history)?.index ?? 0 } };
   const ranked = byLoss(lead > 0 ? choices.toReversed() : choices);
   return { ...offer({ dataDir, own: atFork }, "forked", brief, ranked, "side"), sides };
 }
 
 /** Counts the writes on both sides for `conflictWait`. @throws the cause of the run's end */
 export async function waitWithCounts(run: Run, facts: ConflictFacts, peer: Answer, count: CountWrites): Promise<Wait> {
-  const writesAfter = forkIndexOf(facts.own, peer.report!.history!);
-  const [answer] = await run.ask([peer], () => ({ id: run.self.process, writesAfter }));
+  const { index: writesAfter = 0, term: forkTerm } = maybeForkBetween(facts.own, peer.report!.history!) ?? {};
+  const [answer] = await run.ask([peer], () => ({ id: run.self.process, writesAfter, forkTerm }));
   // A lost answer must not take away the choice that loses less.
   const other = answer!.report === undefined ? {} : answer!.report.writes;
-  const ownWrites = await run.race(count(writesAfter));
+  const ownWrites = await run.race(count(writesAfter, forkTerm));
   return conflictWait(facts, peer, { ownWrites, other, toldMs: 3 * run.context.timing.givenUpMs });
 }
 

@@ -8,7 +8,6 @@ import { memberIdText } from "../../storage/membership/member.js";
 import { BackupError, isUnreadable, UNCOUNTED, type Ownership } from "../../backup/service/index.js";
 import type { BackupComparison, BackupService, StoredMember, WriteCounts } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
-import { OVERDUE_MS } from "../journal.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 import type { Notes } from "./notes.js";
@@ -97,19 +96,18 @@ export class BackupCheck {
   }
 
   /**
-   * Whether a leader of this member's cluster answers through the store, or the cluster that has replaced it. Silence takes `OWNER_SILENT_MS`.
-   * A store that fails or hangs must not block a person's decision, and counts as silence.
+   * Asks through the store for a leader of this member's cluster, or for the cluster that has replaced it. Only a store that has shown the question
+   * without an answer for `OWNER_SILENT_MS` proves silence, so there is no time limit here. The store's client gives up a request that hangs.
    *
    * @throws the cause of the run's end
    */
-  async isOwnerAlive(replaced?: BackupFacts): Promise<boolean> {
+  async awaitOwner(replaced?: BackupFacts): Promise<"alive" | "silent" | Failure> {
     this.#question = new OwnerQuestion(); // an answer to an earlier question does not show that the owner still runs
     for (;;) {
-      const owner = await this.#run.within(
-        OVERDUE_MS,
-        this.#askOwner(replaced?.end?.successor ?? replaced?.end?.clusterId),
-      );
-      if (owner !== "asking") return owner === "rejected";
+      const poll = this.#askOwner(replaced?.end?.successor ?? replaced?.end?.clusterId);
+      const owner = await this.#run.awaitStore("members", `the backup at ${this.#service.url}`, poll);
+      if (typeof owner !== "string") return owner;
+      if (owner !== "asking") return owner === "rejected" ? "alive" : "silent";
       await this.#run.pause(this.#run.context.timing.busyRoundMs);
     }
   }

@@ -8,7 +8,7 @@ import { historyOfMember } from "../history/own-history.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide, sideText } from "../history/sides.js";
 import { countInLog } from "../history/write-counts.js";
-import { waitFor } from "../journal.js";
+import { waitFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { maybeHistoryOf, withUnlisted } from "../survey.js";
@@ -22,9 +22,17 @@ const CLUSTER_ALIVE =
 const SUCCESSOR_ALIVE =
   "this member does not continue, because the cluster that has replaced it runs, and has answered through the backup. Stop this member or, to keep its data, stop that cluster first";
 
+const UNHEARD =
+  "this member does not continue, because it could not hear whether the backup's cluster still runs. Repair the store, or make sure that this cluster is gone, and run the command again: the member then goes on even without an answer";
+
+/** A store that refuses the question would refuse it each time, and must not block a person's decision. */
+const REFUSALS: readonly string[] = ["BACKUP_DENIED", "BACKUP_FULL"];
+
 export class Returns {
   /** See `ReturnFacts`. */
   #caughtUpTo: number | undefined;
+  /** Whether the last order was dropped with `UNHEARD`, so that a person who repeats it knows of the doubt. */
+  #hasToldUnheard = false;
 
   /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
@@ -90,10 +98,10 @@ export class Returns {
           const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue") {
+            const objection = check && asksOwner(cause) ? await this.#maybeObjection(check, cause, seen) : undefined;
             if (cause === BACKUP_UNREAD) usesBackup = false;
             else if (cause === NO_QUORUM) orders.force = "order";
-            else if (asksOwner(cause) && (await check?.isOwnerAlive(cause === "replaced" ? seen : undefined)))
-              journal.onAction("members", "drop-order", cause === "replaced" ? SUCCESSOR_ALIVE : CLUSTER_ALIVE);
+            else if (objection !== undefined) journal.onAction("members", "drop-order", objection);
             else if (cause === "no-answer") mayServeAlone = true;
             else await handOver(run, notes, own.clusterId, seen);
           }
@@ -113,6 +121,16 @@ export class Returns {
           return run.startAgain({ kind: "force" });
       }
     }
+  }
+
+  /** Asks the backup's owner, and returns why `continue` is not carried out. A request that times out is no silence: the owner may have answered. */
+  async #maybeObjection(check: BackupCheck, cause: Wait["cause"], seen?: BackupFacts): Promise<string | undefined> {
+    const owner = await check.awaitOwner(cause === "replaced" ? seen : undefined);
+    const isUnheard = typeof owner !== "string" && !REFUSALS.includes(owner.code);
+    this.#hasToldUnheard = isUnheard && !this.#hasToldUnheard;
+    if (this.#hasToldUnheard) return UNHEARD;
+    if (owner !== "alive") return undefined;
+    return cause === "replaced" ? SUCCESSOR_ALIVE : CLUSTER_ALIVE;
   }
 }
 

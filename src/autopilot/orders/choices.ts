@@ -130,7 +130,8 @@ export interface ContinueTerms extends Partial<Omit<Promised, "member">> {
 export function continueChoice(terms: ContinueTerms): Proposal {
   const { condition, loses, more, backup, lostWrites, needsMajority, unlessOwnerRuns = false } = terms;
   const serves = `serves this member's data${backup === "continued" ? ", and continues the backup from that data" : ""}`;
-  const unless = "It does nothing if the backup's cluster still runs, and answers through the store";
+  const unless =
+    "It does nothing if the backup's cluster still runs, and answers through the store. If the store times out, the member asks you again";
   const majority = needsMajority ? "It serves only once a majority of the members runs with it" : undefined;
   return {
     kind: "continue",

@@ -61,7 +61,12 @@ test("three members with autopilot and a backup write and read 800 MB, and one c
   const store = join(servers.folder, "store");
   mkdirSync(store);
   const cluster = await Cluster.start(servers, [BINARY, BINARY, BINARY], {
-    flags: ["--autopilot", `--backup-url=${pathToFileURL(store).href}`, "--election-timeout=5000"],
+    flags: [
+      "--autopilot",
+      `--backup-url=${pathToFileURL(store).href}`,
+      "--backup-recipient=none",
+      "--election-timeout=5000",
+    ],
     placement: ({ name }) => Promise.resolve({ wrap: groups.wrap(name) }),
   });
   const leader = await cluster.leader();

@@ -59,7 +59,12 @@ test("commands end on a signal as process 1, and those that clean up still do", 
     ["SIGINT", ["lease", "keep-alive", lease, endpoints], /keepalived/, 130],
     ["SIGTERM", ["txn", "-i", endpoints], /compares/, 143],
     ["SIGINT", ["log", dataDir, "--follow"], /value/, 130],
-    ["SIGTERM", ["archive", dataDir, "--to", join(folder, "archive"), endpoints], /archiving/, 0],
+    [
+      "SIGTERM",
+      ["archive", dataDir, "--to", join(folder, "archive"), "--backup-recipient=none", endpoints],
+      /archiving/,
+      0,
+    ],
     ["SIGTERM", ["elect", "held/election", "me", endpoints], /me\n/, 0],
     ["SIGTERM", ["lock", "held/lock", endpoints, "--", "sh", "-c", "echo running; exec sleep 600"], /running/, 255],
   ];

@@ -81,7 +81,7 @@ test("a member that restores itself from the backup keeps the backup's users and
   const testServers = TestServers.for(t);
   const store = join(testServers.folder, "store");
   mkdirSync(store);
-  const backup = ["--autopilot", `--backup-url=${pathToFileURL(store).href}`];
+  const backup = ["--autopilot", `--backup-url=${pathToFileURL(store).href}`, "--backup-recipient=none"];
   const memberConfig = await testServers.memberConfig();
   const first = await testServers.start(walnut(), memberConfig, {
     flags: [...flagsWith(testServers, PASSWORD), ...backup],

@@ -51,7 +51,7 @@ test("a member that backs up and repairs itself loads nothing of the tools, and 
     const { machine, loaded } = await observed(fleet);
     const folder = `${fleet.membersFile}.backup`;
     mkdirSync(folder);
-    machine.flags = ["--autopilot", `--backup-url=file://${folder}`];
+    machine.flags = ["--autopilot", `--backup-url=file://${folder}`, "--backup-recipient=none"];
     machine.start();
     await untilBackedUp(fleet);
     await machine.end("SIGTERM");

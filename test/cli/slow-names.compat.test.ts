@@ -120,7 +120,11 @@ test("process 1 of a container stops while its backup looks up a dead name", OPT
   };
   const asFirst = [...wrap, "unshare", "--pid", "--kill-child"];
   const running = servers.own(
-    new Server(walnut(), config, { wrap: asFirst, env, flags: ["--backup-url", "s3://bucket/a"] }),
+    new Server(walnut(), config, {
+      wrap: asFirst,
+      env,
+      flags: ["--backup-url", "s3://bucket/a", "--backup-recipient=none"],
+    }),
   );
   await running.mustStart();
   await until(() => asked.has("dead-store.test"));

@@ -243,7 +243,7 @@ const TABLE: Readonly<Record<string, Row>> = {
   },
   // Last, because it lowers the priority of the process.
   "archive run": {
-    ...readsLog("SOURCE --to NEW --endpoints serverUrl", prints(new RegExp(`^${SEGMENT}$`))),
+    ...readsLog("SOURCE --to NEW --backup-recipient=none --endpoints serverUrl", prints(new RegExp(`^${SEGMENT}$`))),
     observe: firstSegment,
   },
 };
@@ -254,8 +254,12 @@ let server: Walnut;
 let paths = 0;
 const backupUrl = `file://${join(folder, "bucket")}`;
 
-const start = (name: string, backup?: string): Promise<Walnut> =>
-  Walnut.start({ dataDir: join(folder, name), backup, member: { emulate: "3.5", segmentBytes: 64 * 1024 } });
+const start = (name: string, url?: string): Promise<Walnut> =>
+  Walnut.start({
+    dataDir: join(folder, name),
+    backup: url === undefined ? undefined : { url, recipients: ["none"] },
+    member: { emulate: "3.5", segmentBytes: 64 * 1024 },
+  });
 
 async function paint({ member }: Walnut, color: string): Promise<void> {
   const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
@@ -270,7 +274,16 @@ before(async () => {
   try {
     const endpoints = `--endpoints=${first.clientUrls[0]!}`;
     await paint(first, "green");
-    const archiver = runner.start(["archive", "run", "data", "--to", "archive", "--copy-interval=10ms", endpoints]);
+    const archiver = runner.start([
+      "archive",
+      "run",
+      "data",
+      "--to",
+      "archive",
+      "--backup-recipient=none",
+      "--copy-interval=10ms",
+      endpoints,
+    ]);
     await until(() => namesIn("archive/snapshots").some((name) => name.endsWith(".db")), "a snapshot");
     await paint(first, "blue");
     // The put can be recovered once a hard state commits it. That is written with the next entry at the latest.

@@ -31,7 +31,7 @@ after(async () => {
 
 /** The words that a command needs. `PATH` is a path; its flags for paths are found in its help. */
 const WORDS: Readonly<Record<string, string>> = {
-  "archive run": "PATH --to folder",
+  "archive run": "PATH --to folder --backup-recipient=none",
   "archive hand-over": "file:///none --cluster-id 1",
   "archive fetch": "PATH --restore-command false",
   "authority add": "--cluster-dir PATH",

@@ -84,7 +84,9 @@ test(
 
     const { dataDir } = second.memberConfig;
     const [mixed, rejected] = await Promise.all(
-      [first, second].map(({ address }) => archive(dataDir, "--to", url, "--endpoints", address)),
+      [first, second].map(({ address }) =>
+        archive(dataDir, "--to", url, "--backup-recipient=none", "--endpoints", address),
+      ),
     );
     assert.deepEqual([mixed!.code, rejected!.code], [1, 1]);
     assert.match(mixed!.stderr, /^walnut: ARCHIVE_OTHER_LOG: the log in .* give --endpoints/m);

@@ -102,7 +102,7 @@ test("age, gzip and etcdutl restore a snapshot, and no key, value or user is in 
   const recipient = await shell('age-keygen -o "$1.key"; age-keygen -y "$1.key"', dataDir);
   const [{ revision, hash }] = await Promise.all([
     backUp(`${dataDir}-closed`, bucket.url("closed"), [recipient]),
-    backUp(`${dataDir}-open`, bucket.url("open"), []),
+    backUp(`${dataDir}-open`, bucket.url("open"), ["none"]),
   ]);
   const objects = await objectsAt(bucket.url("closed"));
   assert.deepEqual(wordsIn(await objectsAt(bucket.url("open"))), WORDS);

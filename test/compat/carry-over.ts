@@ -30,7 +30,7 @@ export class CarryOver {
 
   /** For the server that is left. */
   get flags(): string[] {
-    return this.#backupUrl === undefined ? [] : [`--backup-url=${this.#backupUrl}`];
+    return this.#backupUrl === undefined ? [] : [`--backup-url=${this.#backupUrl}`, "--backup-recipient=none"];
   }
 
   /** Resolves when all writes of the running server are in the file or the backup. */

@@ -30,7 +30,10 @@ for (const [size, flags] of [
     const url = pathToFileURL(store).href;
     const memberConfigs = [];
     for (let i = 1; i <= size; i++) memberConfigs.push(await servers.memberConfig(`m${i}`));
-    const options = { flags: [...flags, `--backup-url=${url}`], founding: { memberConfigs, state: "new" } } as const;
+    const options = {
+      flags: [...flags, `--backup-url=${url}`, "--backup-recipient=none"],
+      founding: { memberConfigs, state: "new" },
+    } as const;
     const members = await Promise.all(memberConfigs.map((config) => servers.start(walnut(), config, options)));
     await until(async () => (await Promise.all(members.map(hasBegun))).includes(true), "the backup begins", OFTEN);
     for (let i = 1; i <= 20; i++) await members[i % size]!.client.put(`key-${i}`, "value");
@@ -44,7 +47,7 @@ for (const [size, flags] of [
 test("a store that never answers does not hold up a stop", async (t) => {
   const servers = TestServers.for(t);
   const { endpoint, requests } = await startMock(t, () => undefined);
-  const options = { flags: ["--backup-url=s3://bucket/prod"], env: s3Environment(endpoint) };
+  const options = { flags: ["--backup-url=s3://bucket/prod", "--backup-recipient=none"], env: s3Environment(endpoint) };
   const server = await servers.start(walnut(), await servers.memberConfig(), options);
   await server.client.put("key", "value");
   await until(() => requests.length > 0, "a request hangs", OFTEN);

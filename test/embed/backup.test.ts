@@ -30,7 +30,7 @@ test("a member with autopilot is killed and loses its directory, and comes back 
   const config = await servers.memberConfig();
   const timing = ["--heartbeat-interval=20", "--election-timeout=200"];
   const options = {
-    flags: ["--autopilot", `--backup-url=${url}`, ...timing, ...CHEAP_PASSWORDS],
+    flags: ["--autopilot", `--backup-url=${url}`, "--backup-recipient=none", ...timing, ...CHEAP_PASSWORDS],
     readyWithinMs: 120_000,
   };
   const first = await servers.start(walnut(), config, options);
@@ -89,9 +89,14 @@ test("a member in a worker thread starts while its store is missing, and then up
   const url = pathToFileURL(join(folder, "later/store"));
   await assert.rejects(Walnut.start({ dataDir, backup: { url, retentionMs: 0 } }), { code: "OPTIONS_INVALID" });
   await assert.rejects(Walnut.start({ dataDir, backup: "gs://bucket" }), { code: "BACKUP_SETTING_INVALID" });
+  await assert.rejects(Walnut.start({ dataDir, backup: { url } }), { message: /has no key.*age-keygen/ });
   assert.ok(!existsSync(dataDir));
 
-  const member = await Walnut.start({ dataDir, worker: true, backup: { url, rehearsalIntervalMs: 500 } });
+  const member = await Walnut.start({
+    dataDir,
+    worker: true,
+    backup: { url, recipients: ["none"], rehearsalIntervalMs: 500 },
+  });
   try {
     const address = new URL(member.clientUrls[0]!).host;
     await until(async () => (await metric(address, 'failing{task="log"}')) === 1, "the failure shows", OFTEN);
@@ -112,7 +117,7 @@ test("a member whose peer port the system chooses continues its backup after a r
   const { folder } = TestServers.for(t);
   const options = {
     dataDir: join(folder, "data"),
-    backup: storeIn(folder).href,
+    backup: { url: storeIn(folder), recipients: ["none"] },
     listenPeerUrls: ["http://127.0.0.1:0"],
   };
   for (let start = 0; start < 2; start++) {

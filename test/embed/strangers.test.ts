@@ -53,7 +53,7 @@ test("the backup's URL, autopilot's reasons and the usage need a certificate", a
   const { folder, options, metrics, http, withCertificate } = await setUp(t);
   const store = join(folder, "private-store");
   mkdirSync(store);
-  const walnut = await Walnut.start({ ...options, backup: { url: pathToFileURL(store).href } });
+  const walnut = await Walnut.start({ ...options, backup: { url: pathToFileURL(store).href, recipients: ["none"] } });
   try {
     assert.match(await withCertificate("/walnut/backup"), /private-store/);
     assert.match(await withCertificate("/walnut/autopilot"), /"reason":/);

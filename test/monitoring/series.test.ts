@@ -29,6 +29,7 @@ test("a new member has every series, also for a peer that has never answered", a
       "--metrics=extensive",
       "--election-timeout=1200",
       `--backup-url=${pathToFileURL(servers.folder).href}/backup`,
+      "--backup-recipient=none",
       `--prefix-quota-file=${quotas}`,
       `--listen-metrics-urls=https://127.0.0.1:${await freePort()}`,
       `--cert-file=${files.certificate.path}`,

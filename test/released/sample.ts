@@ -60,11 +60,15 @@ export async function storeSample(
     { snapshotCount: 50, flags },
   );
   const archiverAddress = `127.0.0.1:${await freePort()}`;
+  // Releases before 0.8.0 reject the flag for a folder, and later ones need it.
+  const knowsPlain =
+    found.has("command archive") && (await build.walnut("help", "archive", "run")).includes("--backup-recipient=none");
   const [node, ...args] = [
     ...build.binary.command,
     "archive",
     dataDir,
     `--to=${join(folder, "archive")}`,
+    ...(knowsPlain ? ["--backup-recipient=none"] : []),
     `--endpoints=${server.address}`,
     `--listen-metrics-url=http://${archiverAddress}`,
   ];

@@ -16,7 +16,15 @@ export class ArchiverProcess extends Running {
   readonly #metrics: string;
 
   private constructor({ dataDir, to, endpoint, flags = [] }: ArchiverConfig, metrics: string) {
-    const own = ["--to", to, "--endpoints", endpoint, "--listen-metrics-url", `http://${metrics}`];
+    const own = [
+      "--to",
+      to,
+      "--backup-recipient=none",
+      "--endpoints",
+      endpoint,
+      "--listen-metrics-url",
+      `http://${metrics}`,
+    ];
     super([...walnut().command, "archive", dataDir, ...own, ...flags]);
     this.#metrics = metrics;
   }

@@ -80,12 +80,6 @@ export class Backup implements BackupService {
       const clusterId = this.#waitingClusterId;
       return clusterId === undefined ? this.#writer?.maybeOwner() : { clusterId, isLeader: false };
     });
-    if (!d.codec.encrypts) {
-      d.log.warn(
-        "the backup is not encrypted, so whoever can read the store can read all keys and values: add --backup-identity-file or --backup-recipient",
-        { url: this.url },
-      );
-    }
     if (d.codec.encrypts && !d.codec.canDecrypt) {
       d.log.warn(
         "the backup is encrypted and there is no identity file: a rehearsal only compares checksums, and autopilot cannot restore",

@@ -270,7 +270,7 @@ export interface BackupService {
 export interface BackupOptions {
   /** `s3://bucket/prefix` or `file:///path`: the same on all members, and one for each cluster. */
   readonly url: string;
-  /** Public keys of age, `age1…`. Without one, those of the identity file are used; without both, nothing is encrypted. */
+  /** Public keys of age, `age1…`. Without one, those of the identity file are used. A backup needs a key, unless this is `["none"]`. */
   readonly recipients?: readonly string[] | undefined;
   /** Path of a file with the private keys. Only rehearsals and restores need it. */
   readonly identityFile?: string | undefined;

@@ -41,12 +41,13 @@ test("the ID of a cluster is accepted as logs and JSON print it", () => {
     assert.throws(() => parseClusterId(text), /ID of a cluster/);
 });
 
-test("archive rejects a flag that its kind of destination would ignore", async (t) => {
+test("archive rejects a flag that its kind of destination would ignore, and a plain folder that nobody asked for", async (t) => {
   const { mock } = t.mock.method(process.stderr, "write", () => true);
   for (const [to, flag, message] of [
     ["file:///none", "--archive-command=true", /--archive-command is for a folder/],
     ["file:///none", "--archive-timeout=1m", /--archive-timeout is for a folder/],
-    ["none", "--backup-recipient=age1", /--backup-recipient is for a URL/],
+    ["none", "--backup-recipient=age1", /older format, and that cannot be encrypted/],
+    ["none", "--keep=1d", /age-keygen -o FILE.*--backup-recipient=none/],
     ["none", "--scratch=tmp", /--scratch is for a URL/],
   ] as const) {
     assert.equal(await runCommand(["archive", "data", "--to", to, flag]), 1);

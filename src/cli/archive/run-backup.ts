@@ -12,7 +12,8 @@ import {
   type BackupState,
 } from "../../backup/service/index.js";
 import { Backup, DEFAULT_TIMING, type BackupDependencies, type BackupTiming } from "../../backup/continuous/index.js";
-import { openBackupDependencies, scratchFolder } from "../../backup/continuous/node/index.js";
+import { openWriterDependencies, scratchFolder } from "../../backup/continuous/node/index.js";
+import { choosesPlain } from "../../backup/continuous/node/codec/recipients.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { type ArchiveFlags, finiteTime, parseTime } from "./flags.js";
@@ -31,12 +32,13 @@ export async function backUpServer(dataDir: string, flags: ArchiveFlags): Promis
   setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // the server comes first
   const platform = nodePlatform({ log: { level: "info" } });
   const { disk, clock, log } = platform;
-  const identityFile = identityFileOf(flags);
+  // A cluster directory or a variable may supply a key that is meant for reading.
+  const identityFile = choosesPlain(flags.backupRecipient) ? flags.backupIdentityFile : identityFileOf(flags);
   const settings = { url: flags.to, recipients: flags.backupRecipient, identityFile };
   const { walDir, memberDir } = (await logOf(disk, await sourceAt(disk, dataDir))).layout;
   const owner = await ownerOfLog(disk, walDir);
   const clients = await clientsOf(flags);
-  const d = await openBackupDependencies(settings, platform);
+  const d = await openWriterDependencies(settings, platform);
   const run = async (parent: string): Promise<void> => {
     const serverFolders = walDir.startsWith(`${memberDir}/`) && memberDir.endsWith("/member") ? [memberDir] : [walDir];
     const scratch = scratchFolder({ ...settings, parent, owner: `${walDir} ${d.store.url}`, serverFolders });

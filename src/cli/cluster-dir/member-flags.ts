@@ -46,7 +46,9 @@ export function impliedFlags(facts: ClusterDirFacts, set: GivenFlags): GivenFlag
     ...(has("peer-cert-file") ? {} : { "peer-ca-key-file": path(FILES.peer.keys) }),
     // Authentication would lock out the clients that have no certificate yet.
     ...(allowHttp !== undefined ? {} : { "initial-root-password-file": path(FILES.rootPassword) }),
-    ...(has("backup-url") ? { "backup-identity-file": path(FILES.backupKey) } : {}),
+    ...(has("backup-url") && set.get("backup-recipient") !== "none"
+      ? { "backup-identity-file": path(FILES.backupKey) }
+      : {}),
   };
   return new Map(Object.entries(flags) as [FlagName, string][]);
 }

@@ -26,10 +26,13 @@ export const BACKUP: readonly Task[] = [
     "walnut init prod m1=HOST m2=HOST m3=HOST --backup-url s3://bucket/prod",
   ],
   [
-    "For an existing cluster, add these flags on every member. `age-keygen -o backup.key` makes the key; without a key, the backup is not encrypted",
+    "For an existing cluster, add these flags on every member. `age-keygen -o backup.key` makes the key",
     "walnut --backup-url s3://bucket/prod --backup-identity-file backup.key",
   ],
-  ["Back up an etcd server continuously, from its machine", "walnut archive run /var/lib/etcd --to s3://bucket/prod"],
+  [
+    "Back up an etcd server continuously, from its machine",
+    "walnut archive run /var/lib/etcd --to s3://bucket/prod --backup-identity-file backup.key",
+  ],
   [
     "Test a backup, and list the times that it can restore",
     "walnut archive verify s3://bucket/prod --backup-identity-file backup.key",

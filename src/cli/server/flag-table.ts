@@ -608,7 +608,7 @@ const BACKUP = {
   "backup-url": {
     ...OWN,
     ...TEXT,
-    help: "Back the cluster up continuously to s3://bucket/prefix or file:///path. Give all members the same URL, and never share a URL between clusters. Encryption needs --backup-identity-file or --backup-recipient, and an automatic restore needs --autopilot. The variables of these flags begin with WALNUT_, such as WALNUT_BACKUP_URL.",
+    help: "Back the cluster up continuously to s3://bucket/prefix or file:///path. Give all members the same URL, and never share a URL between clusters. The backup needs --backup-identity-file or --backup-recipient, and an automatic restore needs --autopilot. The variables of these flags begin with WALNUT_, such as WALNUT_BACKUP_URL.",
   },
   "backup-recipient": {
     ...OWN,
@@ -616,7 +616,7 @@ const BACKUP = {
     isRepeatable: true,
     default: "",
     option: "converted",
-    help: "Encrypt the backup for this age public key (age1...); can be repeated. Without this flag or --backup-identity-file, the backup is not encrypted.",
+    help: "Encrypt the backup for this age public key (age1...); can be repeated. The value none chooses a backup without encryption.",
   },
   "backup-identity-file": {
     ...OWN,

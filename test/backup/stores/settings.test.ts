@@ -6,6 +6,7 @@ import { nodePlatform } from "../../../src/base/platform/node/index.js";
 import {
   isBackupUrl,
   openBackupDependencies,
+  openWriterDependencies,
   parseBackupUrl,
   type BackupSettings,
 } from "../../../src/backup/continuous/node/index.js";
@@ -72,6 +73,20 @@ test("a bad URL is rejected with the way out, and without its secret", async () 
     "file:///100%": /write %25/,
   };
   for (const [url, detail] of Object.entries(cases)) await assertRejected({ url }, detail);
+});
+
+test("a writer needs a key or the recipient none, and a reader needs neither", async () => {
+  const url = "file:///backup";
+  const open = (keys: Partial<BackupSettings>): ReturnType<typeof openWriterDependencies> =>
+    openWriterDependencies({ url, ...keys }, platform);
+  for (const keys of [{}, { recipients: [] }])
+    await fails(open(keys), "BACKUP_SETTING_INVALID", /age-keygen -o FILE.*--backup-recipient=none/);
+  for (const keys of [{ recipients: ["none", key.recipient] }, { recipients: ["none"], identityFile: key.file }])
+    await fails(open(keys), "BACKUP_SETTING_INVALID", /a key is given too/);
+  assert.equal((await open({ recipients: ["none"] })).codec.encrypts, false);
+  assert.equal((await open({ recipients: [key.recipient] })).codec.encrypts, true);
+  assert.equal((await open({ identityFile: key.file })).codec.encrypts, true);
+  assert.equal((await openBackupDependencies({ url }, platform)).codec.encrypts, false);
 });
 
 test("a bad recipient is rejected, and a private key is not repeated", async () => {

@@ -41,7 +41,10 @@ function onCluster(
       const machines = (await fleet.add(...["m1", "m2", "m3"].slice(0, size))) as Three;
       const folder = `${fleet.membersFile}.backup`;
       mkdirSync(folder);
-      startAll(machines, [...pilotFlags(options, machines), ...(hasBackup ? [`--backup-url=file://${folder}`] : [])]);
+      startAll(machines, [
+        ...pilotFlags(options, machines),
+        ...(hasBackup ? [`--backup-url=file://${folder}`, "--backup-recipient=none"] : []),
+      ]);
       await fleet.untilVoters(machines);
       await Acknowledged.with(fleet, options, async (writes) => {
         await writes.add(machines[0]);

@@ -87,8 +87,14 @@ describe("a new cluster starts from the data of another", { concurrency: true },
     withWrites(async (fleet, writes) => {
       const [source, m1] = (await fleet.add("source", "m1")) as [Machine, Machine];
       const [theirs, walDir] = [makeBackupUrl(fleet, "theirs"), `${fleet.membersFile}.wal`];
-      start([source], `--backup-url=${theirs}`);
-      start([m1], EXISTING, `--backup-url=${makeBackupUrl(fleet, "own")}`, `--wal-dir=${walDir}`);
+      start([source], `--backup-url=${theirs}`, "--backup-recipient=none");
+      start(
+        [m1],
+        EXISTING,
+        `--backup-url=${makeBackupUrl(fleet, "own")}`,
+        "--backup-recipient=none",
+        `--wal-dir=${walDir}`,
+      );
       await writes.add(source);
       await untilBackedUp(fleet);
       await succeeds(m1.order("restore", theirs));

@@ -20,7 +20,7 @@ const POLL_MS = 25;
 
 export const lag: Scenario = async (site, options) => {
   const { delayMs = DELAY_MS } = options;
-  const fleet = await startTrio(site, options, [`--backup-url=${site.store.url("lag")}`]); // unencrypted, to show the keys
+  const fleet = await startTrio(site, options, [`--backup-url=${site.store.url("lag")}`, "--backup-recipient=none"]); // plain, to show the keys
   site.proxy.set({ kind: "slow", delayMs });
   const load = startLoad(fleet, options.perSecond);
   const random = new SeededRandom(options.seed);

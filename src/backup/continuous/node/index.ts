@@ -4,6 +4,7 @@ import type { Platform } from "../../../base/platform/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { ObjectStore } from "../object-store.js";
 import { openCodec } from "./codec/codec.js";
+import { recipientsToWriteFor } from "./codec/recipients.js";
 import { FolderStore } from "./folder/folder-store.js";
 import { parseBackupUrl, type BackupLocation } from "./url.js";
 
@@ -14,7 +15,7 @@ export { isBackupUrl, parseBackupUrl } from "./url.js";
 export interface BackupSettings {
   /** `s3://bucket/prefix` or `file:///path`. */
   readonly url: string;
-  /** Public keys, `age1…`. The default is the identity file's keys. Without either, objects are not encrypted. */
+  /** Public keys, `age1…`. The default is the identity file's keys. */
   readonly recipients?: readonly string[] | undefined;
   /** Path of a file with private keys, as `age-keygen` writes it. */
   readonly identityFile?: string | undefined;
@@ -33,6 +34,16 @@ export async function openBackupDependencies(
   const codec = await openCodec(settings.recipients ?? [], settings.identityFile);
   const store = await openStore(location);
   return { disk, clock, log, random, store, codec, sha256: () => createHash("sha256") };
+}
+
+/** The same for whoever uploads entries and snapshots, which needs a key or the recipient `none`. @throws BackupError `BACKUP_SETTING_INVALID` */
+export async function openWriterDependencies(
+  settings: BackupSettings,
+  platform: Pick<Platform, "disk" | "clock" | "log" | "random">,
+): Promise<BackupDependencies> {
+  parseBackupUrl(settings.url); // nobody should make a key for a URL that is wrong
+  const recipients = recipientsToWriteFor(settings.recipients ?? [], settings.identityFile);
+  return openBackupDependencies({ ...settings, recipients }, platform);
 }
 
 /** The content of an identity file with a new key. */

@@ -11,7 +11,7 @@ import type { BackupSetup, BackupSource, UploadRole } from "../../service/index.
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
 import { keyIdsOf } from "../codec.js";
-import { openBackupDependencies, scratchFolder } from "../node/index.js";
+import { openWriterDependencies, scratchFolder } from "../node/index.js";
 import { DEFAULT_TIMING } from "../writing/options.js";
 import { type BackupCalls, type Forwarded, type MemberCalls, type SourcePaths } from "./calls.js";
 import { Link } from "./link.js";
@@ -58,7 +58,7 @@ class Service implements BackupCalls {
       serverFolders: [memberDir, walDir],
     });
     const disk = new QueuedDisk(new NodeDisk(), walDir);
-    const d = await openBackupDependencies(setup, {
+    const d = await openWriterDependencies(setup, {
       disk,
       clock: this.#clock,
       log: this.#log,

@@ -20,7 +20,8 @@ after(() => rmSync(FOLDERS, { recursive: true, force: true }));
 function makeSetup(): BackupSetup & { readonly folder: string } {
   const folder = mkdtempSync(join(FOLDERS, "test-"));
   mkdirSync(join(folder, "store"));
-  return { folder, url: `file://${folder}/store`, member: { name: "m", dataDir: `${folder}/data`, walDir: undefined } };
+  const member = { name: "m", dataDir: `${folder}/data`, walDir: undefined };
+  return { folder, url: `file://${folder}/store`, recipients: ["none"], member };
 }
 
 /** Pauses are short, and the checks of the thread are made by the test. */

@@ -322,7 +322,9 @@ function unencrypted(all: readonly BackedUp[]): Problem[] {
     step(
       "Make a key with `age-keygen -o FILE`, unless other members have one, and keep a copy of it off these machines",
     ),
-    step(`Restart ${namesOf(members)} with --backup-identity-file FILE, one at a time`),
+    step(
+      `Restart ${namesOf(members)} with --backup-identity-file FILE and without --backup-recipient=none, one at a time`,
+    ),
   ];
   return [{ code: "backup-not-encrypted", severity: "warning", members: idsOf(members), summary, steps }];
 }

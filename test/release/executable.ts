@@ -149,7 +149,12 @@ test("the executable on a machine without Node", async (t) => {
   const backingUp = (name: string): string[] => {
     mkdirSync(root.path(`/data/${name}`));
     chmodSync(root.path(`/data/${name}`), 0o777);
-    return [`--data-dir=${name}.etcd`, `--backup-url=file:///data/${name}`, "--backup-rehearsal-interval=1s"];
+    return [
+      `--data-dir=${name}.etcd`,
+      `--backup-url=file:///data/${name}`,
+      "--backup-recipient=none",
+      "--backup-rehearsal-interval=1s",
+    ];
   };
   const debugging = { ...AS_USER, env: { NODE_DEBUG: "walnut" } };
   const server = root.start([WALNUT], debugging);
@@ -195,7 +200,10 @@ test("the executable on a machine without Node", async (t) => {
     await walnut("snapshot save backup.db");
     for (const program of ["/bin/sh", "/usr/bin/install"]) root.addProgram(program); // for its commands
     const copy = "--archive-command=install -D %p /data/remote/%f";
-    const archiver = root.start([WALNUT, "archive", "run", "default.etcd", "--to=archive", copy], AS_USER);
+    const archiver = root.start(
+      [WALNUT, "archive", "run", "default.etcd", "--to=archive", "--backup-recipient=none", copy],
+      AS_USER,
+    );
     await archiver.until(() => existsSync(root.path("/data/remote/carried.txt")));
     assert.equal((await archiver.stop()).code, 0, archiver.describe());
   });

@@ -47,10 +47,15 @@ export async function checkUndo(server: Server, count: number): Promise<void> {
 
   await client.call("LeaseRevoke", { ID: 7002 });
   await client.call("Compact", { revision: await client.revision() });
-  const undone = await runWalnut("undo", dataDir, "--index", String(index), "--endpoints", server.address);
+  const undo = ["undo", dataDir, "--index", String(index), "--endpoints", server.address];
+  const undone = await runWalnut(...undo);
   assert.equal(undone.code, 0, undone.stderr);
-  assert.match(undone.stdout, new RegExp(`${count - 2} keys restored, 2 skipped because they were changed later`));
-  assert.match(undone.stderr, /lease 1b5a does not exist any more/);
+  assert.match(undone.stdout, new RegExp(`${count - 3} keys restored, 2 skipped because they were changed later`));
+  assert.equal((await contentsOf(server)).has(name(6)), false, "a key whose lease has ended stays away");
+  assert.match(undone.stderr, /--skip-expired=false restores/);
+  const withExpired = await runWalnut(...undo, "--skip-expired=false");
+  assert.match(withExpired.stdout, /^1 key restored/m);
+  assert.match(withExpired.stderr, /lease 1b5a does not exist any more/);
 
   const after = await contentsOf(server);
   assert.equal(Buffer.from(after.get(name(1))!.value).toString(), "newer");

@@ -32,7 +32,8 @@ export interface UndoRequest {
   readonly clusterDir?: string | undefined;
   readonly ownBackup?: "implied" | "named";
   readonly force: boolean;
-  readonly skipExpired: boolean;
+  readonly notSkipExpired: boolean;
+  readonly includeUncertain: boolean;
 }
 
 export interface ReportOptions extends UndoRequest {
@@ -56,6 +57,7 @@ const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
 const SKIP_TEXTS: Partial<Record<PutBackOutcome, string>> = {
   newer: "changed again later, so it needs --force",
   expired: "its lease is gone",
+  uncertain: "old value from a request that may have failed, so it needs --include-uncertain",
   unknown: "old value unknown",
 };
 
@@ -70,6 +72,7 @@ export class UndoReport {
     newer: 0,
     created: 0,
     expired: 0,
+    uncertain: 0,
     unknown: 0,
   };
   #changedLater = 0;
@@ -96,9 +99,9 @@ export class UndoReport {
     return this.#outcomes.restored;
   }
 
-  /** False if the old value of a key is not known, or it is not even known which keys were changed. */
+  /** False if the old value of a key is unknown or was left out as uncertain, or it is not even known which keys were changed. */
   get isComplete(): boolean {
-    return this.#unknown === 0 && !(this.#plan.isIncomplete && this.planned === 0);
+    return this.#unknown + this.#outcomes.uncertain === 0 && !(this.#plan.isIncomplete && this.planned === 0);
   }
 
   async listPlan(): Promise<void> {
@@ -154,6 +157,10 @@ export class UndoReport {
         `  ${commandOf(this.#options)} --endpoints ${shellWord(endpoint)}`,
       );
     }
+    if (this.#outcomes.expired > 0 && !this.#options.notSkipExpired)
+      note(
+        "--skip-expired=false restores keys whose lease is gone. They then never expire, so do not use it for locks",
+      );
     for (const text of [...this.#notesOnGap(), ...this.#plan.warnings.map((each) => this.#warningText(each))])
       note(text);
   }
@@ -185,7 +192,7 @@ export class UndoReport {
   }
 
   #result(): string {
-    const { restored, newer, created, present, expired, unknown } = this.#outcomes;
+    const { restored, newer, created, present, expired, uncertain, unknown } = this.#outcomes;
     const parts = [
       `${counted(restored, "key")} restored, ${newer} skipped because ${newer === 1 ? "it was" : "they were"} changed later`,
     ];
@@ -195,6 +202,7 @@ export class UndoReport {
     const maker = this.#options.isSingle ? "it" : "the requests";
     add(present, "already had its old value", "already had their old values");
     add(expired, "left out because its lease is gone", "left out because their leases are gone");
+    add(uncertain, "left out because its old value is uncertain", "left out because their old values are uncertain");
     add(unknown, "without a known old value", "without known old values");
     add(created, `that ${maker} created stays`, `that ${maker} created stay`);
     return parts.join("; ");
@@ -203,12 +211,12 @@ export class UndoReport {
   #summaryJson(): object {
     const { from, to, refusal, isIncomplete } = this.#plan;
     const { isSingle, isWriting } = this.#options;
-    const { restored, present, expired, newer } = this.#outcomes;
+    const { restored, present, expired, uncertain, newer } = this.#outcomes;
     return {
       ...(isSingle ? { ...from, refusal: refusal?.detail } : { from, to }),
       ...this.#kinds,
       newer: isWriting ? newer : this.#changedLater,
-      ...(isWriting ? { restored, present, expired } : {}),
+      ...(isWriting ? { restored, present, expired, uncertain } : {}),
       unknown: this.#unknown,
       incomplete: isIncomplete,
     };
@@ -260,7 +268,7 @@ export class UndoReport {
       yield `${counted(this.#doubts.backup, "old value")} from ${backup?.name} may be outdated: changes between that backup and ${start}, are not known`;
     }
     if (this.#doubts.request > 0) {
-      yield `for ${counted(this.#doubts.request, "old value")} it is not certain that the server accepted the request that wrote it: \`walnut history\` shows the other versions`;
+      yield `for ${counted(this.#doubts.request, "old value")} it is not certain that the server accepted the request that wrote it. \`walnut history\` shows the other versions, and only --include-uncertain writes such a value`;
     }
   }
 
@@ -294,7 +302,8 @@ function commandOf({
   clusterDir,
   ownBackup,
   force,
-  skipExpired,
+  notSkipExpired,
+  includeUncertain,
 }: UndoRequest): string {
   const textOf = (point: Points["to"]): string =>
     point === "end" ? point : "index" in point ? String(point.index) : `rev:${point.revision}`;
@@ -316,7 +325,10 @@ function commandOf({
   })) {
     if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
   }
-  return [...words, ...(force ? ["--force"] : []), ...(skipExpired ? ["--skip-expired"] : [])].join(" ");
+  if (force) words.push("--force");
+  if (notSkipExpired) words.push("--skip-expired=false");
+  if (includeUncertain) words.push("--include-uncertain");
+  return words.join(" ");
 }
 
 function placeText({ index, revision }: HistoryPosition): string {

@@ -1,6 +1,6 @@
 /**
  * `walnut undo`: lists the keys that some requests deleted or overwrote, and with `--endpoints` puts their old values back. The data directory stays
- * as it is. Exit codes: 0; 1 an old value is not known, or the command failed.
+ * as it is. Exit codes: 0; 1 an old value is unknown or uncertain, or the command failed.
  */
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -52,7 +52,8 @@ interface UndoFlags extends ReplayFlags {
   readonly namespace?: string;
   readonly endpoints?: string;
   readonly force: boolean;
-  readonly skipExpired: boolean;
+  readonly notSkipExpired: boolean;
+  readonly includeUncertain: boolean;
   readonly showValues: boolean;
   readonly json: boolean;
 }
@@ -179,8 +180,9 @@ async function write(
   const bar = report.planned === 0 ? undefined : openBar("Writing");
   const putBack = new PutBack(server, {
     force: flags.force,
+    includeUncertain: flags.includeUncertain,
     isDeletedSince: (key) => deleted?.has(latin1FromBytes(key)) === true,
-    outlivesLease: (key) => !flags.skipExpired && (isSingle || !isMeantToExpire(key)),
+    outlivesLease: (key) => flags.notSkipExpired && (isSingle || !isMeantToExpire(key)),
     onKey: (change, outcome) => report.onKey(change, outcome),
     onMissingLease: (lease) => {
       const id = memberIdText(BigInt.asUintN(64, lease));

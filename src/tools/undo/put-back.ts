@@ -42,12 +42,16 @@ export type PutBackOutcome =
   | "created"
   /** Its lease is gone, and it is not wanted without one. */
   | "expired"
+  /** Its old value is from a request that may have failed, and is not wanted. */
+  | "uncertain"
   /** Its old value is not known. */
   | "unknown";
 
 export interface PutBackOptions {
   /** Overwrites newer changes, too. */
   readonly force: boolean;
+  /** Writes old values from requests that may have failed, too. */
+  readonly includeUncertain: boolean;
   /** Whether the cluster has deleted a key after the end of the source. */
   readonly isDeletedSince?: (key: Uint8Array) => boolean;
   /** Whether a key whose lease does not exist any more is restored, without a lease. */
@@ -143,6 +147,7 @@ export class PutBack {
 
   #decide({ change, old }: Restorable, current: KeyValue | undefined, lease: bigint): PutBackOutcome {
     if (current !== undefined && current.lease === lease && equalBytes(current.value, old.value)) return "present";
+    if (old.doubt === "request" && !this.#options.includeUncertain) return "uncertain";
     const isChangedLater = change.isChangedLater || this.#options.isDeletedSince?.(change.key) === true;
     if (!this.#options.force && (isChangedLater || !isAsLeft(change, current))) return "newer";
     return lease === old.lease || this.#options.outlivesLease(change.key) ? "restored" : "expired";

@@ -1,7 +1,7 @@
 /** Undoes single requests and ranges of them, on young and on aged directories. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { bytesOf, rangeRequest, textOf } from "../../server/member/testing/fixture.js";
+import { bytesOf, op, rangeRequest, textOf, txnRequest } from "../../server/member/testing/fixture.js";
 import type { Points, PutBackServer } from "./index.js";
 import { BACKUP, UndoFixture, type Selection } from "./testing/fixture.js";
 
@@ -273,3 +273,19 @@ for (const age of ["young", "purged and compacted"]) {
     assert.ok((await purged)! > 1);
   });
 }
+
+test("the value of a request that may have failed is written only if it is asked for, also with force", async () => {
+  const f = await UndoFixture.start();
+  await f.put("price", "100");
+  await f.purge();
+  const is90 = { result: 0, target: 3, key: bytesOf("price"), rangeEnd: bytesOf("") };
+  const compare = [{ ...is90, targetUnion: { $case: "value", value: bytesOf("90") } as const }];
+  await f.wait(f.member.writes.txn(txnRequest({ compare, success: [op.put("price", "1")] })));
+  await f.delete("price");
+  const deletion = only({ index: f.index });
+  await f.put("other", "1");
+  await f.compact();
+  assert.deepEqual(await f.undo(deletion, { includeUncertain: false, force: true }), { price: "uncertain" });
+  assert.deepEqual(Object.keys(await f.values()), ["other"]);
+  assert.deepEqual(await f.undo(deletion, { includeUncertain: true }), { price: "restored" });
+});

@@ -212,6 +212,7 @@ export class UndoFixture {
       const outcomes: Record<string, string> = {};
       const putBack = new PutBack(server, {
         force: false,
+        includeUncertain: true,
         outlivesLease: () => true,
         onKey: ({ key }, outcome) => void (outcomes[textOf(key)] = outcome),
         onMissingLease: () => undefined,

@@ -1,7 +1,9 @@
 /** Undoes single requests and ranges of them, on young and on aged directories. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { bytesOf, op, rangeRequest, textOf, txnRequest } from "../../server/member/testing/fixture.js";
+import { Compare_CompareResult, Compare_CompareTarget } from "../../base/proto/index.js";
+import { bytesOf, rangeRequest, textOf } from "../../server/member/testing/fixture.js";
+import { op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import type { Points, PutBackServer } from "./index.js";
 import { BACKUP, UndoFixture, type Selection } from "./testing/fixture.js";
 
@@ -278,7 +280,12 @@ test("the value of a request that may have failed is written only if it is asked
   const f = await UndoFixture.start();
   await f.put("price", "100");
   await f.purge();
-  const is90 = { result: 0, target: 3, key: bytesOf("price"), rangeEnd: bytesOf("") };
+  const is90 = {
+    result: Compare_CompareResult.EQUAL,
+    target: Compare_CompareTarget.VALUE,
+    key: bytesOf("price"),
+    rangeEnd: bytesOf(""),
+  };
   const compare = [{ ...is90, targetUnion: { $case: "value", value: bytesOf("90") } as const }];
   await f.wait(f.member.writes.txn(txnRequest({ compare, success: [op.put("price", "1")] })));
   await f.delete("price");

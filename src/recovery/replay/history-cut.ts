@@ -2,6 +2,7 @@
  * The keys as of an earlier revision, from the history that a database has since its last compaction: all later changes are removed. Everything
  * else in the file stays as it is now.
  */
+import { COMPACTION_BATCH_BYTES_MAX } from "../../base/limits.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes, type Backend } from "../../storage/mvcc/index.js";
 
@@ -13,8 +14,13 @@ const END = Uint8Array.of(0xff);
 export async function cutHistory(backend: Backend, revision: number): Promise<void> {
   let from: Uint8Array | undefined = revisionBytes(revision + 1, 0);
   while (from !== undefined) {
-    let seen = 0;
-    from = backend.prune(BUCKETS.key, from, END, () => (seen++ < ROWS_AT_ONCE ? "delete" : "stop"));
+    let [rows, bytes] = [0, 0];
+    from = backend.prune(BUCKETS.key, from, END, (_, value) => {
+      if (rows === ROWS_AT_ONCE || bytes >= COMPACTION_BATCH_BYTES_MAX) return "stop";
+      rows++;
+      bytes += value.length;
+      return "delete";
+    });
     await backend.whenWritable();
   }
   // The file no longer has the effects of all entries up to its index, so no replay may start from it.

@@ -2,6 +2,7 @@
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { DEFAULT_TIMING } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
+import { pauseAfterUnfinished } from "../../../src/backup/continuous/writing/maintenance/decide-due.js";
 import type { BucketLaws } from "./bucket-laws.js";
 import type { Bucket, Outage, Request } from "./bucket.js";
 import { BackupNemesis } from "./nemesis.js";
@@ -187,7 +188,9 @@ export class Rounds {
     const site = this.#site;
     const rehearsals = world.counts.get("rehearsals");
     site.changeTiming({ snapshotMsMax: DEFAULT_TIMING.snapshotMsMax, rehearsalMs: plan.timing.snapshotMsMin });
-    await world.until("a rehearsal succeeds", () => world.counts.get("rehearsals") > rehearsals);
+    // The rounds are too short for more than three rehearsals in a row that crashes cut off.
+    const postponedMs = pauseAfterUnfinished({ count: 3, at: 0 }, plan.timing);
+    await world.until("a rehearsal succeeds", () => world.counts.get("rehearsals") > rehearsals, postponedMs);
     site.changeTiming({ rehearsalMs: DEFAULT_TIMING.rehearsalMs });
     await world.until(
       () => `no problem is left: ${JSON.stringify(site.listed.flatMap((host) => site.backupOf(host).problems))}`,

@@ -191,10 +191,22 @@ export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
   logBytes: count,
 });
 
-export const decodeRehearsal = decoder<Rehearsal>("the record of a rehearsal", {
-  at: time,
-  outcome: oneOf(["restored", "checked", "failed"]),
-  index: count,
+/** Rehearsals in a row that have begun and not ended, and when the last of them began. */
+export interface UnfinishedRehearsals {
+  readonly count: number;
+  readonly at: number;
+}
+
+/** The fields of the last outcome are missing until a rehearsal has ended. */
+export interface RehearsalRecord extends Partial<Rehearsal> {
+  readonly unfinished?: UnfinishedRehearsals | undefined;
+}
+
+export const decodeRehearsal = decoder<RehearsalRecord>("the record of a rehearsal", {
+  at: optional(time),
+  outcome: optional(oneOf(["restored", "checked", "failed"])),
+  index: optional(count),
+  unfinished: optional(object<UnfinishedRehearsals>({ count, at: time })),
 });
 
 /** A timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */

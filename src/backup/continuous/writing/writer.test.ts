@@ -165,11 +165,15 @@ for (const fault of ["fail", "lose"] as const) {
 
 test("a rehearsal whose outcome cannot be saved has not failed", async () => {
   const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMin: 2000, rehearsalMs: 1e9 } });
-  f.store.fault = (operation, key) => (operation === "write" && key.startsWith("rehearsals/") ? "fail" : undefined);
+  f.store.fault = (operation, key) =>
+    operation === "write" && key.startsWith("rehearsals/") && f.store.objects.has(key) ? "fail" : undefined;
   await f.write(3);
   f.store.fault = () => undefined;
   await f.pass(20);
   assert.deepEqual([f.problems(), f.store.keys("rehearsals/").length], [[], 1]);
+  await f.followAgain();
+  await f.pass(5);
+  assert.equal(f.backup.state.rehearsal?.outcome, "restored");
   await f.stop();
 });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rehearsal } from "../../../service/index.js";
 import { DEFAULT_TIMING } from "../options.js";
-import { isRehearsalDue, isSnapshotDue } from "./decide-due.js";
+import { isRehearsalDue, isRehearsalPostponed, isSnapshotDue } from "./decide-due.js";
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
@@ -52,3 +52,12 @@ for (const [title, outcome, failures, pause] of REHEARSALS) {
     assert.deepEqual([isDue(pause - 1), isDue(pause), isDue(pause, never)], [false, true, false]);
   });
 }
+
+test("each rehearsal in a row that never ends postpones the next one for longer", () => {
+  const hours = [1, 6, 36, 216, 216];
+  for (const [before, pause] of hours.map((each) => each * 60 * MINUTE).entries()) {
+    const isPostponed = (age: number): boolean =>
+      isRehearsalPostponed({ count: before + 1, at: NOW }, NOW + age, DEFAULT_TIMING);
+    assert.deepEqual([isPostponed(pause - 1), isPostponed(pause)], [true, false]);
+  }
+});

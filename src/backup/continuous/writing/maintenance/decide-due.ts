@@ -1,7 +1,7 @@
 /** Decides when a snapshot and a rehearsal are due. Times are in milliseconds since 1970; one that lies in the future counts as long ago. */
 import type { Rehearsal } from "../../../service/index.js";
 import type { SnapshotName } from "../../format/keys.js";
-import type { Position } from "../../format/records.js";
+import type { Position, UnfinishedRehearsals } from "../../format/records.js";
 import type { BackupTiming } from "../options.js";
 
 export interface LastSnapshot extends SnapshotName {
@@ -10,6 +10,9 @@ export interface LastSnapshot extends SnapshotName {
 
 /** The clocks of members are assumed to differ by less than this. */
 const SKEW_MS_MAX = 3600 * 1000;
+/** By default, the pauses after unfinished rehearsals are 1 hour, 6 hours, 36 hours, and then 9 days. */
+const UNFINISHED_FACTOR = 6;
+const UNFINISHED_STEPS_MAX = 4;
 
 /**
  * Decides by the size of the log, so that snapshots cost no more than the log does, and a restore reads at most twice the size of `db`.
@@ -52,6 +55,24 @@ export function rehearsalPause(
   if (rehearsalMs === undefined) return undefined;
   const isProven = last !== undefined && last.outcome !== "failed";
   return isProven ? rehearsalMs : Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failures - 1));
+}
+
+/**
+ * The time from the beginning of a rehearsal that never ended to the next one. It may have got its member killed for lack of memory, and would do the
+ * same to the next leader. A restart looks the same, so the first pause is short.
+ */
+export function pauseAfterUnfinished({ count }: UnfinishedRehearsals, timing: BackupTiming): number {
+  const base = Math.min(timing.rehearsalMs ?? Infinity, timing.snapshotMsMin);
+  return base * UNFINISHED_FACTOR ** Math.min(count, UNFINISHED_STEPS_MAX);
+}
+
+/** Whether that pause still lasts. */
+export function isRehearsalPostponed(
+  unfinished: UnfinishedRehearsals | undefined,
+  now: number,
+  timing: BackupTiming,
+): boolean {
+  return unfinished !== undefined && ageOf(unfinished.at, now) < pauseAfterUnfinished(unfinished, timing);
 }
 
 function ageOf(time: number, now: number): number {

@@ -9,7 +9,13 @@ import {
 } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { rehearsalKey, timelineKey } from "../../format/keys.js";
-import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../format/records.js";
+import {
+  decodeRehearsal,
+  decodeTimelineRecord,
+  encodeRecord,
+  type RehearsalRecord,
+  type UnfinishedRehearsals,
+} from "../../format/records.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { Timeline, type Head } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
@@ -22,7 +28,14 @@ import {
   maybeMissingFrame,
   type Listing,
 } from "./listing.js";
-import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
+import {
+  isRehearsalDue,
+  isRehearsalPostponed,
+  isSnapshotDue,
+  pauseAfterUnfinished,
+  rehearsalPause,
+  type LastSnapshot,
+} from "./decide-due.js";
 import { mayBeOlder } from "./decide-upkeep.js";
 import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
@@ -73,8 +86,10 @@ export class TimelineMaintainer {
   #lookedAt = -Infinity;
   /** At the last audit: the entry of the oldest snapshot, and the first frame that was missing after it. */
   #older: { readonly index: number; readonly lost: number | undefined } | undefined;
-  /** The result of a rehearsal that is not saved in the store yet. */
-  #unsaved: Rehearsal | undefined;
+  /** What the store must still be told of a rehearsal that has ended. */
+  #unsaved: RehearsalRecord | undefined;
+  /** Those of earlier leaders, or of earlier processes of this one. */
+  #unfinished: UnfinishedRehearsals | undefined;
   #failedRehearsals = 0;
 
   constructor(d: MaintainerDependencies, timeline: Timeline) {
@@ -113,6 +128,7 @@ export class TimelineMaintainer {
     if (this.#snapshots.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
       return tasks.begin("snapshot", () => this.#takeSnapshot(status));
     tasks.forget("snapshot"); // an earlier leader's snapshot may have arrived since a failure
+    if (isRehearsalPostponed(this.#unfinished, now, options)) return;
     if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options))
       tasks.begin("rehearsal", () => this.#rehearse(status));
   }
@@ -210,15 +226,26 @@ export class TimelineMaintainer {
       if (isUnreadable(error)) return error;
       throw error;
     });
-    if (known === undefined)
-      this.rehearsal = await maybeRecord(this.#d.store, rehearsalKey(timeline.number), decodeRehearsal).catch(
-        undefinedIfUnreadable,
-      );
+    if (known === undefined) await this.#readRehearsal();
     if (this.snapshot !== known) return; // a snapshot was committed meanwhile
     if (found instanceof BackupError) return this.#onFlaw(found);
     this.snapshot = found;
     this.#recipientsId = recipientsId;
     this.#auditOlder(listing, lastSequence);
+  }
+
+  async #readRehearsal(): Promise<void> {
+    const { log, options, store } = this.#d;
+    const key = rehearsalKey(this.timeline.number);
+    const record = await maybeRecord(store, key, decodeRehearsal).catch(undefinedIfUnreadable);
+    const { at, outcome, index, unfinished } = record ?? {};
+    if (at !== undefined && outcome !== undefined && index !== undefined) this.rehearsal = { at, outcome, index };
+    this.#unfinished = unfinished;
+    if (unfinished === undefined || options.rehearsalMs === undefined) return;
+    log.warn(
+      "the last rehearsal of a restore never ended, so the next one is postponed. If its member was killed for lack of memory, give the members more",
+      { unfinished: unfinished.count, pause: formatDuration(pauseAfterUnfinished(unfinished, options)) },
+    );
   }
 
   /** Retention always leaves a snapshot from before the time to keep, so something else has removed the snapshots before a younger one. */
@@ -257,6 +284,7 @@ export class TimelineMaintainer {
     const database = await scratch.pathFor(databaseBytes);
     const untilDurable = async (index: number): Promise<void> => void (await this.#untilDurable(index));
     try {
+      await this.#noteBeginning();
       const result = await rehearse(this.#d, {
         source,
         timeline: this.timeline,
@@ -268,7 +296,10 @@ export class TimelineMaintainer {
       log.info("rehearsed a restore", { ...result, took: formatDuration(clock.now() - began) });
       await this.#noteRehearsal(result);
     } catch (error) {
-      if (!isUnreadable(error) && !(error instanceof BackupError && error.code === "BACKUP_DIFFERS")) throw error;
+      if (!isUnreadable(error) && !(error instanceof BackupError && error.code === "BACKUP_DIFFERS")) {
+        this.#unsaved = { ...this.rehearsal, unfinished: this.#unfinished }; // the member has outlived this attempt
+        throw error;
+      }
       this.#failedRehearsals++;
       if (error.code === "BACKUP_DAMAGED") this.#d.holder.onGap();
       this.snapshot = null;
@@ -280,9 +311,20 @@ export class TimelineMaintainer {
     }
   }
 
+  /** A member that is killed can record nothing, so the store says beforehand that this rehearsal has not ended. */
+  async #noteBeginning(): Promise<void> {
+    const { clock, store } = this.#d;
+    this.#pacer.check();
+    this.#unsaved = undefined;
+    const unfinished = { count: (this.#unfinished?.count ?? 0) + 1, at: Math.floor(clock.wallNow()) };
+    const record: RehearsalRecord = { ...this.rehearsal, unfinished };
+    await writeRecord(store, rehearsalKey(this.timeline.number), record);
+  }
+
   /** If saving the result fails, upkeep tries again and reports the error. */
   async #noteRehearsal(result: Omit<Rehearsal, "at">): Promise<void> {
     this.#pacer.check();
+    this.#unfinished = undefined;
     this.#unsaved = this.rehearsal = { ...result, at: Math.floor(this.#d.clock.wallNow()) };
     await this.#saveRehearsal().catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;

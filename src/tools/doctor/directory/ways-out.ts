@@ -118,7 +118,11 @@ function startWays({ plan, lost }: Verdict): WayOut[] {
 
 /** @param mayHaveLeader whether the other members may be running with a leader */
 function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, mayHaveLeader: boolean): WayOut[] {
-  const isBehind = recovery === undefined ? plan?.damagedEnd !== undefined : recovery.healedAt !== undefined;
+  // After `--fix`, only the file `damaged-end` still shows that the leader remembers entries which this member lacks.
+  const isBehind =
+    recovery === undefined
+      ? plan !== undefined && (plan.damagedEnd !== undefined || facts.awaitsEntries)
+      : recovery.healedAt !== undefined || facts.awaitsEntries;
   if (recovery === undefined) return isBehind && mayHaveLeader ? [changeLeaderWay(facts, [])] : [];
   const { source } = recovery;
   const check =

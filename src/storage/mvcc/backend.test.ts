@@ -164,6 +164,30 @@ test("more writes have room until four full batches wait for a commit, and again
   assert.equal(b.backend.whenWritable(), undefined);
 });
 
+test("a deletion of small rows between large ones fills a batch with the pages that it changes", async (t) => {
+  const b = await backendFixture(t, { batchBytesMax: 1_000 });
+  for (const group of "abcdef") {
+    b.put(`${group}1`, "x".repeat(1_000));
+    b.put(`${group}2`, "small");
+  }
+  await b.backend.commitNow();
+  const prune = (from: string, to: string): unknown =>
+    b.backend.prune("b", bytesFromLatin1(from), bytesFromLatin1(to), (_, value) =>
+      value.length < 10 ? "delete" : "keep",
+    );
+  prune("a", "b");
+  await settle();
+  assert.equal(b.durable().length, 11, "it is committed without a timer");
+
+  const release = b.holdCommits();
+  prune("b", "c");
+  await settle();
+  prune("c", "g");
+  assert.notEqual(b.backend.whenWritable(), undefined);
+  assert.equal(b.backend.pendingBytes, 0, "it takes no space of the quota");
+  await release();
+});
+
 test("after a failed commit all writes are rejected, and the failure is reported once", async () => {
   const b = await new BackendFixture().open();
   b.engine.beforeDurable = () => Promise.reject(new Error("EIO"));

@@ -108,6 +108,8 @@ export class Backend implements BucketWriter {
   readonly path: string;
   /** Called once, when a commit fails. */
   onFailure: (error: BackendError) => void;
+  /** Set by whoever has checked the stored file, and found damage. */
+  foundDamage: "wrong-sum" | "page" | undefined;
 
   readonly #d: BackendDependencies;
   readonly #options: BackendOptions;
@@ -120,6 +122,8 @@ export class Backend implements BucketWriter {
   readonly #buckets = new Map<string, BoltBucket>();
   #pendingWrites = 0;
   #pendingBytes = 0;
+  /** Bytes of the rows among which the open transaction has pruned. Their pages stay in memory until the commit. */
+  #prunedBytes = 0;
   #timer: Timer | undefined;
   #fullCommitRequested = false;
   #inFlight: Promise<void> | undefined;
@@ -188,9 +192,9 @@ export class Backend implements BucketWriter {
     return this.sizeInUseBytes - (this.#database.pendingBytes ?? 0);
   }
 
-  /** Whether a defragmentation has found that the pages do not have their sum. */
+  /** Whether a defragmentation or a check has found that the pages do not have their sum. */
   get hasSeenWrongSum(): boolean {
-    return this.#defragmenter.hasSeenWrongSum;
+    return this.#defragmenter.hasSeenWrongSum || this.foundDamage === "wrong-sum";
   }
 
   get isDefragmenting(): boolean {
@@ -325,14 +329,23 @@ export class Backend implements BucketWriter {
     judge: (key: Uint8Array, value: Uint8Array) => PruneAction,
   ): Uint8Array | undefined {
     this.#assertUsable();
-    return this.#bucket(bucket)?.pruneLent(from, to, (key, value) => {
+    let walkedBytes = 0;
+    const writesBefore = this.#pendingWrites;
+    const next = this.#bucket(bucket)?.pruneLent(from, to, (key, value) => {
       const verdict = judge(key, value);
+      if (verdict !== "stop") walkedBytes += key.length + value.length;
       if (verdict === "delete") {
         this.#missed?.noteDelete(bucket, key);
-        this.#noteWrite();
+        this.#pendingWrites++;
       }
       return verdict;
     });
+    if (this.#pendingWrites > writesBefore) {
+      // The rows that stay count, too: a small deleted row changes the whole page that it shares with large ones.
+      this.#prunedBytes += walkedBytes;
+      this.#scheduleCommit();
+    }
+    return next;
   }
 
   createBucket(bucket: string): void {
@@ -439,7 +452,7 @@ export class Backend implements BucketWriter {
     if (before === undefined) return undefined;
     const writesMax = Math.max(this.#batchWritesMax, BATCH_WRITES_MAX) * BATCHES_QUEUED_MAX;
     const bytesMax = this.#batchBytesMax * BATCHES_QUEUED_MAX;
-    if (this.#pendingWrites < writesMax && this.#pendingBytes < bytesMax) return undefined;
+    if (this.#pendingWrites < writesMax && this.#batchBytes < bytesMax) return undefined;
     return before.catch(() => undefined); // a failure is reported through `onFailure`
   }
 
@@ -630,8 +643,16 @@ export class Backend implements BucketWriter {
 
   #noteWrite(): void {
     this.#pendingWrites++;
-    if (this.#pendingWrites >= this.#batchWritesMax || this.#pendingBytes >= this.#batchBytesMax)
-      this.#commitAfterTurn();
+    this.#scheduleCommit();
+  }
+
+  /** About the memory that the open transaction needs. */
+  get #batchBytes(): number {
+    return this.#pendingBytes + this.#prunedBytes;
+  }
+
+  #scheduleCommit(): void {
+    if (this.#pendingWrites >= this.#batchWritesMax || this.#batchBytes >= this.#batchBytesMax) this.#commitAfterTurn();
     else this.#armTimer();
   }
 
@@ -705,6 +726,7 @@ export class Backend implements BucketWriter {
     this.#buckets.clear();
     this.#pendingWrites = 0;
     this.#pendingBytes = 0;
+    this.#prunedBytes = 0;
   }
 
   #fail(cause: unknown): BackendError {

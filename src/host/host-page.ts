@@ -1,4 +1,4 @@
-/** `GET /walnut/host`: the member's free disk space, its own peer URLs, the peers that it rejects and a lost write, for clients that may read the member list. */
+/** `GET /walnut/host`: the member's free disk space, its own peer URLs, the peers that it rejects and damage to `db`, for clients that may read the member list. */
 import { describeError } from "../base/errors.js";
 import { HOST_PATH, type HostPage, type PartSpace, type RejectedPeer } from "../base/reports/host-page.js";
 import type { Disk } from "../base/platform/index.js";
@@ -11,12 +11,11 @@ import { layoutOf } from "../storage/data-directory/index.js";
 const DB_GROWTH_SHARE = 4;
 
 export function hostEndpoint(
-  { access }: Pick<MemberServices, "access">,
+  { access, maintenance }: Pick<MemberServices, "access" | "maintenance">,
   disk: Disk,
   options: MemberOptions,
   peerUrls: readonly string[],
   rejectedPeers: () => readonly RejectedPeer[],
-  hasWrongSum: () => boolean,
 ): [path: string, PageHandler] {
   // Requests share a measurement, so that a disk that hangs does not take one thread after the other.
   let measuring: Promise<PartSpace[]> | undefined;
@@ -27,7 +26,13 @@ export function hostEndpoint(
     const rejected = rejectedPeers().map((peer) => (isRoot ? peer : { clusterId: peer.clusterId }));
     measuring ??= measureSpace(disk, options).finally(() => (measuring = undefined));
     try {
-      const page: HostPage = { peerUrls, space: await measuring, rejectedPeers: rejected, hasWrongSum: hasWrongSum() };
+      const page: HostPage = {
+        peerUrls,
+        space: await measuring,
+        rejectedPeers: rejected,
+        hasWrongSum: maintenance.hasSeenWrongSum,
+        hasDamagedPage: maintenance.hasSeenDamagedPage,
+      };
       return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
     } catch (error) {
       return plainAnswer(500, `the free space cannot be read: ${describeError(error)}`);

@@ -31,8 +31,10 @@ export interface HostPage {
   readonly space: readonly PartSpace[];
   /** Those that still call. Earlier releases do not report them. */
   readonly rejectedPeers?: readonly RejectedPeer[] | undefined;
-  /** Whether a defragmentation has found that the pages of `db` do not have their sum. Earlier releases have no sum. */
+  /** Whether the member has found that the pages of `db` do not have their sum. Earlier releases have no sum. */
   readonly hasWrongSum?: boolean | undefined;
+  /** Whether it has found a malformed page in `db`, after another member had rejected its snapshot. */
+  readonly hasDamagedPage?: boolean | undefined;
 }
 
 const partSpace = object<PartSpace>({ part: text, freeBytes: count, neededBytes: count, canCreateFiles: flag });
@@ -42,6 +44,7 @@ const hostPage = object<HostPage>({
   space: list(partSpace),
   rejectedPeers: optional(list(rejectedPeer)),
   hasWrongSum: optional(flag),
+  hasDamagedPage: optional(flag),
 });
 
 /** Null for any other page, such as that of a proxy. */

@@ -496,6 +496,7 @@ export class Member implements MemberServices, FailureHandler {
     await loop.stop();
     links.catchUp.dropAll();
     await snapshotter.stop();
+    await this.#parts.exchange.ownDatabase.stop();
     if (this.quotas !== undefined) await this.quotas.stop();
     await current.tables.store.close();
     // A login changes nothing in `db`, and the next start would apply it again and revive its token.

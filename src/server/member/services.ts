@@ -63,7 +63,15 @@ export interface MemberServices {
   >;
   readonly maintenance: Pick<
     MaintenanceRequests,
-    "alarm" | "alarms" | "status" | "hash" | "hashKv" | "hasSeenWrongSum" | "defragment" | "snapshot"
+    | "alarm"
+    | "alarms"
+    | "status"
+    | "hash"
+    | "hashKv"
+    | "hasSeenWrongSum"
+    | "hasSeenDamagedPage"
+    | "defragment"
+    | "snapshot"
   >;
   readonly auth: AuthCalls;
   /** Permission checks for calls without a log entry. */

@@ -365,6 +365,7 @@ class ConnectedPeers implements Peers {
         },
         snapshotSent: (id, delivered) =>
           this.#enqueueNotice({ run: (receiver) => receiver.onSnapshotSent(id, delivered) }),
+        snapshotDamaged: () => this.#enqueueNotice({ run: (receiver) => receiver.onSnapshotDamaged?.() }),
         removed: () => this.#enqueueNotice({ run: (receiver) => receiver.onRemoved() }),
       },
     };

@@ -72,6 +72,7 @@ export class SnapshotSender {
       this.#picker.unreachable(url);
       this.#status.onFailedPost({ action: "post", source: "sendMsgSnap" }, describeError(error));
       notify.unreachable(message.to);
+      if (isRejectedAsDamaged(error)) notify.snapshotDamaged();
       notify.snapshotSent(message.to, false);
     }
     metrics.set("etcd_network_snapshot_send_inflights_total", this.#active.size - 1, { To: to });
@@ -115,6 +116,11 @@ export class SnapshotSender {
       await this.#context.clock.yield(); // so that heartbeats are not delayed
     }
   }
+}
+
+/** The receiver's response has the code of its error. etcd checks no snapshot. */
+function isRejectedAsDamaged(error: unknown): boolean {
+  return error instanceof PeerError && error.code === "PEER_REFUSED" && error.detail.includes("SNAPSHOT_DAMAGED");
 }
 
 /**

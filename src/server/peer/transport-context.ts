@@ -25,6 +25,7 @@ export interface TransportContext {
     /** Nothing listens at the address of this member. */
     refused(id: bigint): void;
     snapshotSent(id: bigint, delivered: boolean): void;
+    snapshotDamaged(): void;
     removed(): void;
   };
 }

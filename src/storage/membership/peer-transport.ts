@@ -131,6 +131,8 @@ export interface PeerReceiver {
   /** Called once when all streams with this member have ended and a new connection is refused: most likely its process has ended. */
   onGone?(id: bigint): void;
   onSnapshotSent(id: bigint, delivered: boolean): void;
+  /** Called in addition if the receiver has rejected the database of that snapshot as damaged. */
+  onSnapshotDamaged?(): void;
   /** Called when another member reports that this member was removed. */
   onRemoved(): void;
   members(): readonly Member[];

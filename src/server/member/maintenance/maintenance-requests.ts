@@ -112,9 +112,14 @@ export class MaintenanceRequests {
 
   // ---- the database -----------------------------------------------------------------------------------------------------
 
-  /** Whether a defragmentation has shown that the disk has lost a write to the `db` in use. It is only reported: nothing acts on it. */
+  /** Whether a defragmentation or a check has shown that the disk has lost a write to the `db` in use. It is only reported: nothing acts on it. */
   get hasSeenWrongSum(): boolean {
     return this.#d.current.tables.backend.hasSeenWrongSum;
+  }
+
+  /** The same for a page of `db` that is malformed. */
+  get hasSeenDamagedPage(): boolean {
+    return this.#d.current.tables.backend.foundDamage === "page";
   }
 
   async hash(): Promise<HashResponse> {

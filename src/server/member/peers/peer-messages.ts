@@ -28,11 +28,12 @@ import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
 import type { Handover } from "../stalls/handover.js";
 import type { ReadyLoop } from "../log/ready-loop.js";
 import type { MemberOptions } from "../options.js";
+import { doctorCommand } from "../start/refusal.js";
 import { ApplyBacklog, type ApplyBacklogDependencies } from "./apply-backlog.js";
 import type { Recorder } from "../incidents/recorder.js";
 
 export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
-  readonly options: Pick<MemberOptions, "workBytes">;
+  readonly options: Pick<MemberOptions, "workBytes" | "dataDir" | "walDir">;
   readonly dataDir: string;
   readonly node: RawNode;
   readonly log: Log;
@@ -152,6 +153,10 @@ export class PeerMessages implements PeerReceiver {
     this.#callRaft(() => this.#d.node.reportSnapshot(id, delivered));
   }
 
+  onSnapshotDamaged(): void {
+    this.#d.exchange.ownDatabase.begin();
+  }
+
   onRemoved(): void {
     this.#d.member.fail(
       new MemberError(
@@ -206,6 +211,11 @@ export class PeerMessages implements PeerReceiver {
       call();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === "RAFT_LOG_LOST") {
+        // A member that abstains cannot harm an election, so it only needs a leader that has forgotten what it had acknowledged.
+        if (error instanceof RaftError && this.#d.abstention.isActive)
+          error.addAdvice(
+            `Or change the leader, and start it again: \`${doctorCommand(this.#d.options)}\` prints the commands.`,
+          );
         member.fail(error);
         return;
       }

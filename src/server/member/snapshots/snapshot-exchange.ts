@@ -16,6 +16,7 @@ import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { DatabaseStream } from "../contract.js";
 import { CatchingUp } from "./catching-up.js";
 import type { Steering } from "../cluster/steering.js";
+import { OwnDatabaseCheck } from "./own-database-check.js";
 import { checkReceivedDatabase } from "./received-database.js";
 import type { SnapshotData } from "./snapshot-data.js";
 import type { PeerLinks } from "../peers/peer-links.js";
@@ -32,11 +33,13 @@ export interface SnapshotExchangeDependencies {
 }
 
 export class SnapshotExchange {
+  readonly ownDatabase: OwnDatabaseCheck;
   readonly #d: SnapshotExchangeDependencies;
   readonly #catchingUp = new CatchingUp();
 
   constructor(d: SnapshotExchangeDependencies) {
     this.#d = d;
+    this.ownDatabase = new OwnDatabaseCheck(d.platform, d.current);
   }
 
   /** The last entry that no receiver of a snapshot needs, at most `wanted`. */

@@ -128,3 +128,10 @@ test("a member that has seen a wrong sum is not healthy, and gives up the leader
   assert.deepEqual(firstLines(judge([seen(true)])), ["walnut doctor DATA_DIR"]);
   assert.match(firstLines(judge([seen(true), {}, {}])).join("\n"), /move-leader a2.*\nwalnut doctor DATA_DIR$/);
 });
+
+test("a leader that has found a damaged page in its db gives up the leadership", () => {
+  const host = { peerUrls: ["https://m1:2380"], space: [], hasDamagedPage: true };
+  const judged = judge([{ host }, {}, {}]);
+  assert.deepEqual(found(judged), ["critical db-damaged a1"]);
+  assert.match(judged.findings[0]!.steps[0]!.commands[0]!, /move-leader a2/);
+});

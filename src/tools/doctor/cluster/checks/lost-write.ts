@@ -1,17 +1,18 @@
-/** Whether a member has found, in a defragmentation, that its disk has lost a write to `db`. */
+/** Whether a running member has found damage in its `db`: in a defragmentation, or after another member had rejected its snapshot. */
 import { type Answering, type ClusterView, nameOf } from "../cluster-view.js";
 import { hostOf } from "../facts.js";
 import { type Problem, step } from "../finding.js";
 
 const hasWrongSum = (member: Answering): boolean => hostOf(member)?.hasWrongSum === true;
+const isDamaged = (member: Answering): boolean => hasWrongSum(member) || hostOf(member)?.hasDamagedPage === true;
 
 export function findLostWrites(cluster: ClusterView): Problem[] {
-  return cluster.answering.filter(hasWrongSum).map((member) => lostWrite(cluster, member));
+  return cluster.answering.filter(isDamaged).map((member) => lostWrite(cluster, member));
 }
 
 function lostWrite(cluster: ClusterView, member: Answering): Problem {
   const name = nameOf(member);
-  const successor = cluster.serving.find((each) => !each.isLearner && !hasWrongSum(each));
+  const successor = cluster.serving.find((each) => !each.isLearner && !isDamaged(each));
   const handOver =
     member === cluster.leader && successor !== undefined
       ? [step(`Move the leadership to ${nameOf(successor)}`, cluster.command(["move-leader", successor.id], [member]))]
@@ -20,13 +21,15 @@ function lostWrite(cluster: ClusterView, member: Answering): Problem {
     ...step(`Stop ${name}, and check its data directory. That prints the ways to repair it`),
     template: [`# On the machine of ${name}. Replace DATA_DIR with its data directory.`, "walnut doctor DATA_DIR"],
   };
+  const seen = hasWrongSum(member)
+    ? `The disk of ${name} has lost a write to db (BOLT_PAGE_SUM), so any key, lease, user or role on it may be missing or out of date. ` +
+      `Other members reject its snapshots, and ${name} does not start again without a repair.`
+    : `The db of ${name} has a damaged page, so other members reject its snapshots. Its log names the page.`;
   return {
-    code: "lost-write",
+    code: hasWrongSum(member) ? "lost-write" : "db-damaged",
     severity: "critical",
     members: [member.id],
-    summary:
-      `The disk of ${name} has lost a write to db (BOLT_PAGE_SUM), so any key, lease, user or role on it may be missing or out of date. ` +
-      `Other members reject its snapshots, and ${name} does not start again without a repair.`,
+    summary: seen,
     steps: [...handOver, examine],
   };
 }

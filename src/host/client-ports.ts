@@ -22,7 +22,14 @@ import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../ne
 import type { Address, Log, Platform } from "../base/platform/index.js";
 import { openFilesMax } from "../base/platform/node/index.js";
 import { loadTls, logRejectedConnection, type Tls, type TlsSettings, http2CipherProblem } from "../net/tls/index.js";
-import { checkTlsOptions, type ClientTls, usesGeneratedCertificate, throwInvalidOptions, tlsSettings } from "./tls.js";
+import {
+  checkClientCertAuth,
+  checkTlsOptions,
+  type ClientTls,
+  usesGeneratedCertificate,
+  throwInvalidOptions,
+  tlsSettings,
+} from "./tls.js";
 
 /** Limits of client connections, as in etcd's flags of these names. */
 export interface ClientLimits {
@@ -96,6 +103,7 @@ export function checkClientPorts(options: ClientPortsOptions): void {
   if ((clientCertFile === undefined) !== (clientKeyFile === undefined)) {
     throwInvalidOptions("--client-cert-file and --client-key-file must be set together");
   }
+  checkClientCertAuth(clientTls, "--");
   // Go's servers for gRPC alone and for metrics do not check this.
   const servesHttp = ports.some((planned) => isSecure(planned) && /http/.test(planned.traffic));
   const why = servesHttp ? http2CipherProblem(cipherSuites) : undefined;

@@ -7,6 +7,7 @@ import { HttpPeers, isPeerUrl, type PeerMetrics, peerAddress } from "../server/p
 import type { Log, Platform } from "../base/platform/index.js";
 import { loadClientTls, loadTls, type Tls, type TlsSettings } from "../net/tls/index.js";
 import {
+  checkClientCertAuth,
   checkTlsOptions,
   requiresCertificates,
   usesGeneratedCertificate,
@@ -137,6 +138,7 @@ export function checkPeerPort({ listenPeerUrls, peerTls = {} }: PeerPortOptions)
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throwInvalidOptions("--peer-cert-file and --peer-key-file must be set together");
   }
+  if (listenPeerUrls.some((url) => peerAddress(url).secure)) checkClientCertAuth(peerTls, "--peer-");
   if (certFile === undefined) return; // without it etcd ignores the other options
   if ((clientCertFile === undefined) !== (clientKeyFile === undefined)) {
     throwInvalidOptions("--peer-client-cert-file and --peer-client-key-file must be set together");

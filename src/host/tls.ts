@@ -31,7 +31,7 @@ export interface PortTlsOptions {
   readonly caKeyFile?: string | undefined;
   /** Host names and addresses for that certificate, in addition to those of the port's URLs and localhost. */
   readonly certificateHosts?: readonly string[] | undefined;
-  /** Whether a client certificate is required. */
+  /** Whether a client certificate is required. It needs `trustedCaFile`, or a list of allowed names. */
   readonly clientCertAuth?: boolean | undefined;
   /** A list of revoked certificates, PEM or DER. */
   readonly crlFile?: string | undefined;
@@ -185,6 +185,22 @@ export function checkTlsOptions(tls: PortTlsOptions, prefix: "--" | "--peer-"): 
   if (usesGeneratedCertificate(tls) && (tls.selfSignedValidityYears ?? 1) <= 0) {
     throwInvalidOptions("--self-signed-cert-validity must be greater than 0 (years)");
   }
+}
+
+/**
+ * For a port with TLS. etcd accepts these options, and then admits strangers.
+ *
+ * @param prefix of the port's flags
+ * @throws MemberError `OPTIONS_INVALID`
+ */
+export function checkClientCertAuth(tls: PortTlsOptions, prefix: "--" | "--peer-"): void {
+  if (tls.clientCertAuth !== true || requiresCertificates(tls)) return;
+  const flag = `${prefix}client-cert-auth`;
+  throwInvalidOptions(
+    usesGeneratedCertificate(tls)
+      ? `${flag} checks no certificate with ${prefix}auto-tls: set ${prefix}cert-file, ${prefix}key-file and ${prefix}trusted-ca-file, or remove ${flag}`
+      : `${flag} would admit any certificate of a public CA: name your own CA with ${prefix}trusted-ca-file`,
+  );
 }
 
 function checkIssuing(tls: PortTlsOptions, prefix: string): void {

@@ -46,11 +46,14 @@ for (const former of ["etcd", "Walnut with autopilot"]) {
       const { stderr } = await site.shell("walnut certificate shop --cluster-dir prod --readwrite /shop/");
       assert.match(stderr, /authentication is disabled/);
       await writes.changeClient(site.client("shop"));
-      await round();
-      assert.match((await site.findings()).join("\n"), /^authentication-disabled: [^\n]*$/);
+      await site.stop("m1");
+      await assert.rejects(site.start("m1"), /would serve without authentication/);
+      await site.start("m1", ["--cluster-dir=prod", "--allow-http=clients"]);
+      assert.match((await site.findings()).join("\n"), /^authentication-disabled: /m);
       await site.must(
         /^walnut user add root.*\n.*/m.exec(readFileSync(join(PROJECT, "docs/start/secure-cluster.md"), "utf8"))![0],
       );
+      await round();
       assert.deepEqual(await site.findings(), []);
       await assert.rejects(site.client("shop").get("/other"), /permission denied/);
 

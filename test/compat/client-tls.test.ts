@@ -214,7 +214,6 @@ test("whether a client needs a certificate, and which ones are accepted", { skip
     ],
     [[trusted], valid],
     [[trusted, "--client-cert-auth"], valid],
-    [["--client-cert-auth"], []],
     [
       [trusted, "--client-cert-auth", "--client-cert-allowed-hostname=good.example.com,10.0.0.2"],
       ["for an allowed name", "for an allowed wildcard", "for an allowed address"],
@@ -424,7 +423,6 @@ test("--auto-tls generates the same certificate as etcd: files, names and validi
     `--advertise-client-urls=${secureUrl(memberConfig)}`,
     "--auto-tls",
     "--self-signed-cert-validity=3",
-    "--client-cert-auth", // has no effect with --auto-tls
   ];
   const memberConfigs = [await testServers.memberConfig(), await testServers.memberConfig()] as const;
   const serials: string[] = [];

@@ -38,6 +38,7 @@ test("clients and members trust the system's authorities if no file is given", {
         ...["", "peer-"].flatMap((of) => [`--${of}cert-file=${certificate.path}`, `--${of}key-file=${key.path}`]),
         "--peer-client-cert-auth",
         "--client-cert-auth",
+        ...["client", "peer"].map((of) => `--${of}-cert-allowed-hostname=127.0.0.1`), // or Walnut would not start
         `--listen-client-urls=${clientUrl}`,
         `--advertise-client-urls=${clientUrl}`,
       ];

@@ -5,6 +5,7 @@ import type { GivenFlags, Warning } from "../server/arguments.js";
 import { parseConfigFile } from "../server/config-file.js";
 import { decodeConfigText } from "../server/config-text.js";
 import type { FlagName } from "../server/flags.js";
+import { NO_ROOT_PASSWORD } from "../server/initial-root-password.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { ClusterDirError, FILES, refuse } from "./layout.js";
 
@@ -34,8 +35,10 @@ export function parseConfiguration(folder: ClusterDir): Settings {
 /** The same with absolute paths: relative ones begin in the cluster directory. */
 export function readConfiguration(folder: ClusterDir): Settings {
   const { given, warnings } = parseConfiguration(folder);
+  const isPath = (name: FlagName, value: string): boolean =>
+    name.endsWith("-file") && !(name === "initial-root-password-file" && value === NO_ROOT_PASSWORD);
   const placed = [...given].map(
-    ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
+    ([name, value]) => [name, isPath(name, value) ? resolve(folder.path, value) : value] as const,
   );
   return { given: new Map(placed), warnings };
 }

@@ -76,6 +76,8 @@ export interface Warning {
   readonly kind?: "deprecated" | "ignored";
   readonly message: string;
   readonly fields: Readonly<Record<string, string>>;
+  /** The name of the setting, if it was meant to enable authentication. The start fails unless another setting decides that. */
+  readonly asksForAuth?: string;
 }
 
 /** A parsed command line. */

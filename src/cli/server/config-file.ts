@@ -18,7 +18,7 @@ import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "
 import { flagDescription, type FlagName } from "./flags.js";
 import { parseDuration } from "../../base/go/go-values.js";
 import { noEffect } from "./ignored-settings.js";
-import { adviceFor, meantFlag } from "./meant-flag.js";
+import { adviceFor, asksForAuth, meantFlag } from "./meant-flag.js";
 
 /** The units of the numbers that are times, in milliseconds. */
 const TIME_UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000 };
@@ -38,10 +38,10 @@ export function parseConfigFile(
   const given = new Map<FlagName, string>();
   const warnings: Warning[] = [];
   const read = (key: string, meaning: KeyMeaning, value: unknown, section?: Section): void => {
-    // A template that has left the path out must not leave a cluster open without a word.
+    // A template that has left the path out must not leave a cluster open.
     if (meaning.kind === "flag" && meaning.name === "initial-root-password-file" && (value ?? "") === "") {
       const reason = "it is empty, so it does not enable authentication";
-      warnings.push(noEffect({ name: key, reason }));
+      warnings.push({ ...noEffect({ name: key, reason }), asksForAuth: `the empty ${key} in ${path}` });
     }
     if (value === null || value === undefined) return;
     const where = `${key} in ${path}`;
@@ -66,7 +66,7 @@ export function parseConfigFile(
         if (value) warnings.push(noEffect({ name: key, reason: meaning.reason }));
         return;
       case "unknown":
-        warnings.push(unknownKey(key, path, section));
+        warnings.push(unknownKey(key, value, path, section));
     }
   };
   const { mapping, documents } = readDocuments(text, path);
@@ -81,12 +81,14 @@ export function parseConfigFile(
 }
 
 /** @param section that contains the key; undefined at the top of the file */
-function unknownKey(written: string, path: string, section: Section | undefined): Warning {
+function unknownKey(written: string, value: unknown, path: string, section: Section | undefined): Warning {
   const key = written.replace(/[:=].*/s, ""); // without a space after its colon, a value becomes a part of the key
   const advice = adviceOnKey(key, section);
+  const text = typeof value === "string" || typeof value === "boolean" ? String(value) : "";
   return {
     message: "unrecognized key in the configuration file",
     fields: { key, path, ...(advice === undefined ? {} : { advice }) },
+    ...(asksForAuth(key.replace(/^(--|etcd[-_]|walnut[-_])/i, ""), text) && { asksForAuth: `${key} in ${path}` }),
   };
 }
 

@@ -8,6 +8,7 @@ import { decodeConfigText } from "./config-text.js";
 import { defaultClientUrl } from "./default-client-url.js";
 import { flagDescription, flagOfVariable, SERVER_FLAGS, variableOf, variablesOf, type FlagName } from "./flags.js";
 import { warningsOfSettings } from "./ignored-settings.js";
+import { rejectIgnoredPasswords } from "./initial-root-password.js";
 import { warningsOfVariables } from "./unknown-variables.js";
 
 interface Gathered {
@@ -32,6 +33,7 @@ export async function gatherFlags(commandLine: GivenFlags, asWritten: Environmen
     ? (await import("../cluster-dir/server.js")).withClusterDir(set.given)
     : withClientUrl(set.given, path);
   const unknown = warningsOfVariables(environment, given, source);
+  rejectIgnoredPasswords([...set.warnings, ...unknown], given);
   const comments = warningsOfComments(environment, given);
   return {
     given,

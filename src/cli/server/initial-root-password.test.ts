@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { devNull, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { parseArguments } from "./arguments.js";
@@ -14,6 +14,8 @@ function fileWith(t: TestContext, content: string | Uint8Array): string {
   writeFileSync(join(folder, "password"), content);
   return join(folder, "password");
 }
+
+const NONE = parseArguments(["--initial-root-password-file=none"]).given;
 
 const read = (path: string): Promise<string | undefined> =>
   readInitialRootPassword(parseArguments([`--initial-root-password-file=${path}`]).given);
@@ -55,9 +57,35 @@ test("a file without a usable password is rejected, and its content is not shown
     await assert.rejects(read(path), { code: "FLAG_INVALID", message });
 });
 
+test("a variable that asks for authentication in vain fails the start, unless the flag decides", async () => {
+  for (const [variable, value] of [
+    ["WALNUT_INITIAL_ROOT_PASSWORD_FILE", ""],
+    ["WALNUT_INITIAL_ROOT_PASWORD_FILE", "hunter2"],
+    ["WALNUT_INITIAL_ROOT_PASSWORD", "hunter2"],
+    ["ETCD_ROOT_PASSWORD", "hunter2"],
+    ["ETCD_ROOT_PASSWORD_FILE", "hunter2"],
+    ["ALLOW_NONE_AUTHENTICATION", "no"],
+    ["ETCD_ENABLE_AUTH", "true"],
+  ] as const) {
+    const message = new RegExp(`^(?!.*hunter2).*${variable} does not enable.*--initial-root-password-file`);
+    for (const others of [{}, { ETCD_CONFIG_FILE: devNull }])
+      await assert.rejects(gatherFlags(new Map(), { ...others, [variable]: value }), { code: "FLAG_INVALID", message });
+    assert.equal(await readInitialRootPassword((await gatherFlags(NONE, { [variable]: value })).given), undefined);
+  }
+  const { warnings } = await gatherFlags(new Map(), { ETCD_PASSWORD: "a", ETCD_AUTH: "a:b", ETCD_ENABLE_AUTH: "no" });
+  assert.equal(warnings.length, 3);
+});
+
+test("so does such a key of the configuration file", async (t) => {
+  for (const yaml of ["initial-root-password-file:", "root-password: hunter2", "auth: true"]) {
+    const message = /^(?!.*hunter2).* does not enable authentication/;
+    await assert.rejects(gatherFlags(new Map(), { ETCD_CONFIG_FILE: fileWith(t, yaml) }), { message });
+  }
+});
+
 test("the warning of a variable that has the password itself does not show it", async () => {
   for (const variable of ["WALNUT_INITIAL_ROOT_PASSWORD", "ETCD_INITIAL_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"]) {
-    const { warnings } = await gatherFlags(new Map(), { [variable]: "secret" });
+    const { warnings } = await gatherFlags(NONE, { [variable]: "secret" });
     assert.equal(warnings[0]?.fields["environment-variable"], variable);
     assert.doesNotMatch(JSON.stringify(warnings), /secret/);
   }

@@ -1,5 +1,6 @@
 /** Which flag an unknown variable, key or flag was meant to be. */
 import { closestWord } from "../../base/display/closest-word.js";
+import { parseOnOff } from "../../base/input/typed-values.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 
 /** Names that are no typing errors: those of Bitnami's image, and those that people guess. */
@@ -32,6 +33,17 @@ export function meantFlag(spelling: string): FlagName | undefined {
     (closestWord(word, flags) as FlagName | undefined) ??
     (longer.length === 1 && word.includes("-") ? longer[0] : undefined)
   );
+}
+
+/**
+ * Whether a setting without effect was meant to enable authentication. A name such as `ETCD_PASSWORD` does not count, because it may be a client's.
+ *
+ * @param spelling as for `meantFlag`
+ */
+export function asksForAuth(spelling: string, value: string): boolean {
+  if (meantFlag(spelling) !== "initial-root-password-file") return false;
+  if (/^allow/i.test(spelling)) return parseOnOff(value) !== true;
+  return /^(enable.)?auth/i.test(spelling) ? parseOnOff(value) === true : /initial|root/i.test(spelling);
 }
 
 /** What to do about a setting that is ignored. @param setting how the flag is set in the same place */

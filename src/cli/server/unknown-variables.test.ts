@@ -12,14 +12,11 @@ const warned = async (environment: Environment): Promise<string> =>
 
 test("a variable that sets nothing is named with the setting that was meant, and without its value", async () => {
   for (const [variable, meant] of Object.entries({
-    ETCD_ROOT_PASSWORD: /does not enable authentication.*--initial-root-password-file/,
-    ETCD_ROOT_PASSWORD_FILE: /--initial-root-password-file/,
-    ALLOW_NONE_AUTHENTICATION: /--initial-root-password-file/,
+    ETCD_PASSWORD: /does not enable authentication.*--initial-root-password-file/,
     ETCD_CLIENT_CERT_AUTH_FILE: /client-cert-auth/,
     ETCD_CFG_AUTO_TLS: /auto-tls/,
     ETCD_DISASTER_RECOVERY: /--backup-url/,
     ETCD_START_FROM_SNAPSHOT: /walnut snapshot restore/,
-    WALNUT_ROOT_PASSWORD_FILE: /WALNUT_INITIAL_ROOT_PASSWORD_FILE/,
     WALNUT_AUTO_PILOT: /WALNUT_AUTOPILOT or/,
     WALNUT_MEMBERS_FILE: /--autopilot-members-file/,
     WALNUT_QUOTA_BACKEND_BYTE: /quota-backend-bytes/,

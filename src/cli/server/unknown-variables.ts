@@ -5,7 +5,7 @@ import type { Environment } from "../environment.js";
 import type { GivenFlags, Warning } from "./arguments.js";
 import { keyOfFlag } from "./config-keys.js";
 import { flagDescription, flagOfVariable, variableOf, type FlagName } from "./flags.js";
-import { adviceFor, meantFlag } from "./meant-flag.js";
+import { adviceFor, asksForAuth, meantFlag } from "./meant-flag.js";
 
 /** Variables that rightly set no flag. */
 const OTHER_VARIABLES: ReadonlySet<string> = new Set([
@@ -35,6 +35,9 @@ export function warningsOfVariables(environment: Environment, given: GivenFlags,
       return {
         message: "unrecognized environment variable",
         fields: { "environment-variable": shown, ...(advice === undefined ? {} : { advice }) },
+        ...(asksForAuth(variable.replace(PREFIX, ""), value) && {
+          asksForAuth: value === "" ? `the empty ${variable}` : variable,
+        }),
       };
     });
 }

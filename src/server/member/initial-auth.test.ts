@@ -99,14 +99,17 @@ for (const [history, commands] of Object.entries({
   "it was disabled at the revision of a setup before its last step": [addUser("root"), grant, enable, disable],
   "it was disabled and root was deleted": [addUser("root"), grant, enable, disable, deleteRoot],
   "another user was added": [addUser("alice")],
+  "a role was added": [({ member }) => member.auth.call("authRoleAdd", { name: "shop" })] satisfies Command[],
   "root was added without a password": [addUser("root", true)],
 })) {
-  test(`authentication stays off, with a warning, if ${history}`, async () => {
-    const running = await start(await diskAfter(commands), WITH_PASSWORD);
+  test(`a start with a password is refused and changes nothing, if ${history}`, async () => {
+    const disk = await diskAfter(commands);
+    const message = /`walnut auth enable`.*--initial-root-password-file=none/;
+    await assert.rejects(start(disk, WITH_PASSWORD), { code: "OPTIONS_INVALID", message });
+    const running = await start(disk);
     const status = await timePassesUntil(running, running.member.auth.call("authStatus", {}));
     const changes = commands.filter((command) => command !== enable).length;
     assert.deepEqual([status.enabled, status.authRevision], [false, 1 + changes]);
-    assert.ok(running.log.lines.some(({ message }) => message.startsWith("authentication stays disabled")));
     await stopMember(running);
   });
 }

@@ -6,7 +6,8 @@
  * begun. A step that arrives twice is rejected or ignored, and does not change the auth revision.
  *
  * Invariant: a step is proposed only while the earlier steps explain the whole auth revision. Every other change, including `auth disable`,
- * increments the revision, and ends the setup for the life of the cluster.
+ * increments the revision, and ends the setup for the life of the cluster. If authentication is then disabled, the start fails: serving would ignore
+ * the password, and enabling it would let one member's restart lock out the clients of all members.
  */
 import { passwordDoubt, passwordFault } from "../../../base/input/password-file.js";
 import { AuthError, type AuthTables, type PasswordHasher, ROOT } from "../../auth/index.js";
@@ -54,10 +55,10 @@ export class InitialAuth {
   }
 
   /**
-   * Resolves when this member's tables need no further step. Waits for a majority as long as necessary.
+   * Resolves when authentication is enabled on this member. Waits for a majority as long as necessary.
    *
    * @throws RequestError when the member stops or an entry is too large; AuthError for a password that cannot be hashed; MemberError
-   * `OPTIONS_INVALID` for one that nobody could type
+   * `OPTIONS_INVALID` for one that nobody could type, and if only an operator may enable authentication
    */
   async run(): Promise<void> {
     const { current, log } = this.#d;
@@ -65,11 +66,11 @@ export class InitialAuth {
       await this.#attempt(step);
     const doubt = passwordDoubt(this.#options.rootPassword);
     if (doubt !== undefined) log.warn(`${FILE} ${doubt}`);
-    const { isEnabled, revision } = await current.read(({ auth }) => auth);
-    if (isEnabled) return;
-    log.warn("authentication stays disabled, because it was configured before; the initial root password is not used", {
-      "auth-revision": revision,
-    });
+    const { isEnabled, hasRoot } = await current.read(({ auth }) => ({
+      isEnabled: auth.isEnabled,
+      hasRoot: auth.user(ROOT) !== undefined,
+    }));
+    if (!isEnabled) throw staysDisabled(hasRoot);
   }
 
   /** Uses `read`, because a snapshot from the leader may be replacing the tables, whose `db` is closed then. */
@@ -104,6 +105,15 @@ export class InitialAuth {
     ));
     return { authUserAdd: { name: ROOT, password: "", hashedPassword, options: { noPassword: false } } };
   }
+}
+
+function staysDisabled(hasRoot: boolean): MemberError {
+  const commands = `${hasRoot ? "" : "`walnut user add root` and "}\`walnut auth enable\``;
+  return new MemberError(
+    "OPTIONS_INVALID",
+    "this member has a root password, but would serve without authentication: somebody has disabled it, or has changed users or roles while it was off. " +
+      `Run ${commands} on a running member, and start again. To start without authentication, for that step or for good, set --initial-root-password-file=none`,
+  );
 }
 
 /** Only for a password that is about to be stored: a cluster that already has such a password must go on starting with its file. */

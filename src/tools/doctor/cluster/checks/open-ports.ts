@@ -54,10 +54,14 @@ function disabledAuthProblems(cluster: ClusterView): Problem[] {
   ].map((words) => cluster.command(words, cluster.contacts()));
   const title =
     "When each client has a user, add root unless it exists, and enable authentication. A cluster directory has a password for root";
-  const summary = "Authentication is disabled, so each client with a certificate can read and change all keys.";
   // A cluster directory enables it, so somebody has disabled it, or has not finished a move to TLS.
   const isExpected =
     pages.some(({ folder }) => folder !== undefined) && pages.every((page) => page.plainClientUrls.length === 0);
+  const summary =
+    "Authentication is disabled, so each client with a certificate can read and change all keys." +
+    (isExpected
+      ? " A member does not start again in this state, unless it has --initial-root-password-file=none."
+      : "");
   const severity = isExpected ? "warning" : "note";
   return [{ code: "authentication-disabled", severity, members: [], summary, steps: [step(title, ...commands)] }];
 }

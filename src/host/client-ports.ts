@@ -21,7 +21,15 @@ import { includesAddress, listeningHost } from "../base/addresses/addresses.js";
 import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../net/grpc/index.js";
 import type { Address, Log, Platform } from "../base/platform/index.js";
 import { openFilesMax } from "../base/platform/node/index.js";
-import { loadTls, logRejectedConnection, type Tls, type TlsSettings, http2CipherProblem } from "../net/tls/index.js";
+import { makeFolderWithParents } from "../server/member/index.js";
+import {
+  loadTls,
+  logRejectedConnection,
+  RevocationsFile,
+  type Tls,
+  type TlsSettings,
+  http2CipherProblem,
+} from "../net/tls/index.js";
 import {
   checkClientCertAuth,
   checkTlsOptions,
@@ -356,11 +364,11 @@ async function settingsOf(
   if (!urls.some(({ secure }) => secure)) return undefined;
   if (given && clientTls.auto === true) platform.log.warn("ignoring client auto TLS since certs given");
   const hosts = urls.map(({ host }) => host).filter((host) => host !== "");
-  return tlsSettings(
-    clientTls,
-    { dataDir, port: "client", hosts, advertiseUrls: options.advertiseClientUrls },
-    platform,
-  );
+  const own = { dataDir, port: "client", hosts, advertiseUrls: options.advertiseClientUrls } as const;
+  const settings = await tlsSettings(clientTls, own, platform);
+  if ((settings.optionalRevocationList ?? []).length === 0) return settings;
+  const makeFolder = (path: string): Promise<void> => makeFolderWithParents(platform.disk, path);
+  return { ...settings, knownRevocations: await RevocationsFile.open(dataDir, { ...platform, makeFolder }) };
 }
 
 const PLAIN = "scheme is http or unix";

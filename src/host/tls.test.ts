@@ -8,6 +8,8 @@ const NO_PORTS = {
   listenClientHttpUrls: [],
   listenMetricsUrls: [],
   advertiseClientUrls: undefined,
+  clientLimits: undefined,
+  http: undefined,
   servesPeers: false,
 };
 

@@ -45,6 +45,9 @@ test("a revocation ends a certificate's watch without a restart, and outlasts a 
 
   await site.must("rm m1/prod/revoked-clients.crl"); // m1 now has the stale folder too
   await site.fails(version(site, "old"), REJECTED);
+  await site.stop("m1");
+  await site.start("m1");
+  await site.fails(version(site, "old"), REJECTED);
   await site.must("echo /shop/=1MiB > stale/quotas");
   const { stdout } = await site.shell("walnut doctor --cluster-dir stale --skip hashes,disks");
   assert.match(stdout, /of m1 differs from yours in quotas\./);

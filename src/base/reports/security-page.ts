@@ -52,7 +52,7 @@ export interface PortCertificates {
   readonly inUse: readonly UsedCertificate[];
   /** The serial numbers in `REVOKED_CLIENTS_FILE`. Undefined for a member of an earlier release, which ignores that file. */
   readonly revoked?: readonly string[] | undefined;
-  /** Those that the file has lost. The member rejects them until it restarts. */
+  /** Those that the file has lost. The member still rejects them. */
   readonly revokedEarlier?: readonly string[] | undefined;
 }
 

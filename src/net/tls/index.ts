@@ -18,6 +18,7 @@ export { cipherList, http2CipherProblem } from "./cipher-suites.js";
 export { type ClientTls, clientContext } from "./client-tls.js";
 export { TlsError } from "./errors.js";
 export { revokedSerials, serialOf, withRevoked } from "./revocations.js";
+export { RevocationsFile } from "./revocations-file.js";
 export type { PemSource } from "./settings.js";
 export { alertIn } from "./handshake-failure.js";
 export { logRejectedConnection, type ServerTls } from "./server-tls.js";

@@ -14,7 +14,7 @@ import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv }
 import { describeError } from "../../base/errors.js";
 import { invalid } from "./errors.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
-import type { PemSource, TlsSettings } from "./settings.js";
+import type { KnownRevocations, PemSource, TlsSettings } from "./settings.js";
 import { pemBlocks } from "./x509/pem.js";
 
 const NO_SERIALS: ReadonlySet<string> = new Set();
@@ -122,34 +122,62 @@ export function serialOf(certificate: X509Certificate): string {
   return hexOf(digits.length % 2 === 0 ? digits : `0${digits}`);
 }
 
-/** The revocation lists of a port. */
+/** The revocation lists of a port. What an optional list has had stays revoked, so that a copy of an older folder revives no certificate. */
 export class Revocations {
+  readonly #given: RevocationList | undefined;
   readonly #optional: readonly OptionalList[];
-  readonly #lists: readonly (RevocationList | OptionalList)[];
+  readonly #known: KnownRevocations;
+  readonly #log: Pick<Log, "warn">;
+  /** The contents of the optional lists when they were last compared with the known serial numbers. */
+  #compared: readonly ReadonlySet<string>[] = [];
 
-  constructor({ revocationList, optionalRevocationList: paths = [] }: TlsSettings, log: Pick<Log, "warn">) {
-    this.#optional = [paths].flat().map((path) => new OptionalList(path, log));
-    this.#lists = [revocationList && new RevocationList(revocationList), ...this.#optional].filter(
-      (list) => list !== undefined,
-    );
+  constructor(settings: TlsSettings, log: Pick<Log, "warn">) {
+    const { revocationList, optionalRevocationList: paths = [], knownRevocations = inMemory() } = settings;
+    this.#given = revocationList && new RevocationList(revocationList);
+    this.#optional = [paths].flat().map((path) => new OptionalList(path));
+    this.#known = knownRevocations;
+    this.#log = log;
   }
 
   /** The serial numbers in the optional lists at the last `reload`, and those that the lists no longer contain. */
   report(): Pick<PortCertificates, "revoked" | "revokedEarlier"> {
     const revoked = new Set(this.#optional.flatMap(({ listed }) => [...listed]));
-    return { revoked: [...revoked], revokedEarlier: this.#optional.flatMap(({ lost }) => lost) };
+    return { revoked: [...revoked], revokedEarlier: this.#lost() };
   }
 
   /** Reads the lists that have changed. @returns why one of them cannot be read */
   reload(): string | undefined {
-    return this.#lists.map((list) => list.reload()).find((why) => why !== undefined);
+    const ofGiven = this.#given?.reload();
+    const ofOptional = this.#optional.map((list) => list.reload()).find((why) => why !== undefined);
+    const changed = this.#optional.filter(({ listed }, at) => listed !== this.#compared[at]);
+    this.#compared = this.#optional.map(({ listed }) => listed);
+    this.#known.keep(changed.flatMap(({ listed }) => [...listed]).filter((serial) => !this.#known.serials.has(serial)));
+    if (changed.length > 0 && ofOptional === undefined) this.#warnOfLost(changed[0]!.path);
+    return ofGiven ?? ofOptional;
+  }
+
+  #lost(): string[] {
+    return [...this.#known.serials].filter((serial) => !this.#optional.some(({ listed }) => listed.has(serial)));
+  }
+
+  #warnOfLost(path: string): void {
+    const certificates = this.#lost().length;
+    if (certificates === 0) return;
+    this.#log.warn(
+      "the revocation list has lost certificates; this member still rejects them, but a new one would not",
+      {
+        path,
+        certificates,
+        advice: "`walnut doctor --cluster-dir` prints the command that adds them again",
+      },
+    );
   }
 
   /** The serial number of one of these certificates that was revoked at the last `reload`. */
   maybeRevoked(certificates: readonly X509Certificate[]): string | undefined {
-    const lists = this.#lists.filter(({ serials }) => serials.size > 0);
+    const lists = [this.#given?.serials ?? NO_SERIALS, this.#known.serials].filter(({ size }) => size > 0);
     if (lists.length === 0) return undefined;
-    return certificates.map(serialOf).find((serial) => lists.some(({ serials }) => serials.has(serial)));
+    return certificates.map(serialOf).find((serial) => lists.some((serials) => serials.has(serial)));
   }
 
   /** Why a client with these certificates is rejected; undefined if none is revoked. */
@@ -160,39 +188,29 @@ export class Revocations {
   }
 }
 
-/** The list of a cluster directory, which may be missing. It only grows, so that a copy of an older folder revives no certificate. */
-class OptionalList {
-  readonly #path: string;
-  readonly #file: RevocationList;
-  readonly #log: Pick<Log, "warn">;
-  /** All serial numbers that the file has had since this process started. */
-  readonly serials = new Set<string>();
-  /** The serial numbers that the file has now; `lost` has the rest of `serials`. */
-  listed = NO_SERIALS;
-  lost: readonly string[] = [];
+function inMemory(): KnownRevocations {
+  const serials = new Set<string>();
+  return { serials, keep: (added) => added.forEach((serial) => serials.add(serial)) };
+}
 
-  constructor(path: string, log: Pick<Log, "warn">) {
-    this.#path = path;
+/** The list of a cluster directory, which may be missing. */
+class OptionalList {
+  readonly path: string;
+  readonly #file: RevocationList;
+  /** The serial numbers that the file had when it was last readable. The same set until the file changes. */
+  listed = NO_SERIALS;
+
+  constructor(path: string) {
+    this.path = path;
     this.#file = new RevocationList({ path });
-    this.#log = log;
   }
 
   /** @returns why the file cannot be read */
   reload(): string | undefined {
     const exists = this.#file.mayExist;
     const why = exists ? this.#file.reload() : undefined;
-    const listed = exists ? this.#file.serials : NO_SERIALS;
-    if (why !== undefined || listed === this.listed) return why;
-    this.listed = listed;
-    for (const serial of listed) this.serials.add(serial);
-    this.lost = [...this.serials].filter((serial) => !listed.has(serial));
-    if (this.lost.length > 0)
-      this.#log.warn("the revocation list has lost certificates; they are rejected only until this member restarts", {
-        path: this.#path,
-        certificates: this.lost.length,
-        advice: "`walnut doctor --cluster-dir` prints the command that adds them again",
-      });
-    return undefined;
+    if (why === undefined) this.listed = exists ? this.#file.serials : NO_SERIALS;
+    return why;
   }
 }
 

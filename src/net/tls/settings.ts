@@ -8,6 +8,13 @@ export type PemSource = { readonly path: string } | { readonly pem: string };
 /** The names in etcd's flags. */
 export type TlsVersion = "TLS1.2" | "TLS1.3";
 
+/** The serial numbers that the optional revocation lists of a port have ever had. */
+export interface KnownRevocations {
+  readonly serials: ReadonlySet<string>;
+  /** Called at each look at the lists, with the numbers that are new; mostly there are none. */
+  keep(serials: readonly string[]): void;
+}
+
 export interface TlsSettings {
   /** For incoming connections, and for outgoing ones unless there is a client certificate. */
   readonly certificate?: PemSource;
@@ -26,6 +33,8 @@ export interface TlsSettings {
   readonly revocationList?: PemSource;
   /** The paths of further revocation lists, which need not exist. */
   readonly optionalRevocationList?: string | readonly string[];
+  /** Where their serial numbers are kept; by default in memory. */
+  readonly knownRevocations?: KnownRevocations;
   /** Accepted common names of the other side's certificate. Cannot be combined with `allowedHostnames`. */
   readonly allowedNames?: readonly string[];
   /** The other side's certificate must be valid for one of these hosts or addresses. */

@@ -22,7 +22,7 @@ export function revocationProblems(cluster: ClusterView): Problem[] {
       code: "revocations-missing",
       severity: "warning",
       members: idsOf(group),
-      summary: `The newest revocation list is missing on ${namesOf(group)}, where a revoked certificate may work now or after a restart.`,
+      summary: `The newest revocation list is missing on ${namesOf(group)}, where a revoked certificate may work now, or after a loss of the data directory.`,
       steps: [cluster.checkAgain(`${remedy}. Then check again`)],
     };
   });
@@ -30,7 +30,7 @@ export function revocationProblems(cluster: ClusterView): Problem[] {
   const known = new Set(own);
   const missing = [...all].filter((serial) => !known.has(serial));
   const add = cluster.command(["authority", "revoke", ...missing], [], { flags: { force: "" } });
-  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has seen. With your list, a revoked certificate works again when that member restarts.`;
+  const summary = `Your cluster directory lacks ${counted(missing.length, "revocation")} that a member has seen. With your list, a revoked certificate works on each member that has not seen its revocation, such as a new one.`;
   const steps = [step("Add what is missing to your list, and then copy it to all machines", add)];
   return [{ code: "revocations-outdated", severity: "warning", members: [], summary, steps }, ...problems];
 }

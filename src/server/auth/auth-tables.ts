@@ -85,6 +85,13 @@ export class AuthTables {
     return this.#revision;
   }
 
+  /** For a recovery: voids the tokens from before a revision that these tables have not reached. */
+  rejectCallersBefore(revision: number): void {
+    if (this.#revision >= revision) return;
+    this.#revision = revision - 1;
+    this.#changed();
+  }
+
   // ---- enabling and disabling ---------------------------------------------------------------------------------------
 
   /** @throws AuthError when no root user exists that could disable it again */

@@ -28,6 +28,7 @@ export type RequestErrorCode =
   | "SERVER_DOWNGRADE_RUNNING"
   | "SERVER_NO_DOWNGRADE"
   | "SERVER_NO_CLUSTER_VERSION"
+  | "SERVER_ETCD_DIFFERS"
   | "SERVER_NOT_SUPPORTED";
 
 /** A request that was rejected, with a stable `code`. The member keeps running. */
@@ -49,6 +50,7 @@ export type MemberErrorCode =
   | "CLUSTER_MISMATCH"
   | "CLUSTER_DOWNGRADING"
   | "CLUSTER_UNREACHABLE"
+  | "ETCD_INCOMPATIBLE"
   | "MEMBER_BOOTSTRAPPED"
   | "DATA_INCONSISTENT"
   | "SNAPSHOT_DAMAGED"

@@ -53,7 +53,7 @@ test("a missing file ends the start with one error, before a data directory exis
   assert.equal(existsSync(memberConfig.dataDir), false);
 });
 
-test("a cluster restored from a snapshot keeps its users, and a restart does not undo auth disable", async (t) => {
+test("a cluster restored from a snapshot keeps its users, and after auth disable it starts only without the password", async (t) => {
   const testServers = TestServers.for(t);
   const first = await testServers.start(walnut(), await testServers.memberConfig(), {
     flags: flagsWith(testServers, PASSWORD),
@@ -73,7 +73,10 @@ test("a cluster restored from a snapshot keeps its users, and a restart does not
 
   await asRoot(restored, "auth", "disable");
   await restored.kill();
-  const restarted = await testServers.start(walnut(), memberConfig, { flags });
+  const { exit, log } = await runToEnd(walnut(), memberConfig, { flags });
+  assert.deepEqual(exit, { code: 1, signal: null });
+  assert.match(log.join("\n"), /OPTIONS_INVALID: this member has a root password, but would serve without/);
+  const restarted = await testServers.start(walnut(), memberConfig, { flags: ["--initial-root-password-file=none"] });
   assert.ok((await restarted.client.put("a", "without a user")) > 0);
 });
 

@@ -61,6 +61,12 @@ test("doctor names the files that differ, are invalid or wait for a restart, and
   const found = await findings(site);
   assert.match(found, /^warning folder-invalid: .* of m1 lacks a valid copy of walnut.yml,/m);
   assert.match(found, /^warning authentication-disabled/m);
+
+  site.copy(["m1"]);
+  await site.stop("m1");
+  await assert.rejects(site.start("m1"), /would serve without authentication/);
+  await site.must("echo 'initial-root-password-file: none' >> m1/prod/walnut.yml");
+  await site.start("m1");
 });
 
 test("doctor finds a password of root that a restore has revived, and its command ends that", async (t) => {

@@ -462,7 +462,7 @@ export const SCRIPTS: readonly Script[] = [
       await s.untilKey(s.key(c), false);
       await s.revoke(d);
       await s.call("a resigns", "Resign", { leader });
-      await s.answer("d");
+      // The answer to d is not compared: etcd tells it that it leads.
       await s.answer("e");
       await s.noteKeys();
     },

@@ -88,6 +88,16 @@ test("the oldest candidate leads and publishes a value; the next one follows it"
   assert.equal(await proclaim(fixture, undefined, "nobody"), "ELECTION_LEADER_MISSING");
 });
 
+test("a candidate whose lease has ended is not told that it leads; the next one is", async (t) => {
+  const fixture = await concurrencyFixture(t);
+  const [, second, third] = await campaignInOrder(fixture, [1n, 2n, 3n]);
+  await fixture.revoke(2n);
+  await fixture.revoke(1n);
+  await fixture.settled();
+  assert.equal(statesOf([second!, third!]), "ELECTION_NOT_LEADER answered");
+  assert.equal((await startCampaign(fixture, 2n, "again")).state, "LEASE_NOT_FOUND");
+});
+
 test("resigning for a leader that was replaced has no effect", async (t) => {
   const fixture = await concurrencyFixture(t);
   const [first] = await campaignInOrder(fixture, [1n]);

@@ -1,10 +1,8 @@
 /**
  * Elections: the oldest candidate leads (see `candidates.ts`), and the value of its key is what it publishes.
  *
- * A leader is identified by its key and create revision, so that requests of a replaced leader are rejected. Two
- * surprising behaviours are etcd's, and its clients know them: a candidate whose lease ends while it waits is still
- * reported as elected once the candidates before it are gone, so a leader must check its key; and a candidate whose
- * wait fails remains one unless its caller canceled or is no longer permitted.
+ * A leader is identified by its key and create revision, so that requests of a replaced leader are rejected. As in
+ * etcd, a candidate whose wait fails remains one unless its caller canceled or is no longer permitted.
  */
 import { CodedError } from "../../base/errors.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
@@ -19,9 +17,6 @@ import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
 import { deleteOp, isCreatedAt, putOp, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
-
-/** What `leaseTimeToLive` reports for a lease that does not exist. */
-const TTL_OF_ENDED_LEASE = -1;
 
 export interface CampaignOptions {
   readonly name: Uint8Array;
@@ -47,7 +42,7 @@ export class Elections {
    * Resolves when the caller leads, with the header of the request that created its key. An existing candidate gets
    * the new value at once and keeps its place. When the caller cancels or the member stops, a waiting candidate resigns.
    *
-   * @throws ConcurrencyError `ELECTION_NOT_LEADER` when its turn comes, if its key was deleted while its lease lives
+   * @throws ConcurrencyError `ELECTION_NOT_LEADER` when its turn comes, if its key was deleted or its lease has ended
    */
   async campaign(
     { name, lease, value }: CampaignOptions,
@@ -57,12 +52,9 @@ export class Elections {
     const session = await callerLeaseOrNew(this.#member, lease, context);
     const candidate = await candidates.enter(session, value, context);
     const { key, createRevision, header } = candidate;
-    const elected = { header, leader: { name, key, rev: createRevision, lease: session } };
     const turn = await candidates.waitForTurn(candidate, context, (error) => isStopping(error) || isDenial(error));
-    if (turn !== undefined) return elected;
+    if (turn !== undefined) return { header, leader: { name, key, rev: createRevision, lease: session } };
     // The key is gone, and must not be created again: a repeat of this call may have led with it, and resigned.
-    const { TTL } = await this.#member.leases.leaseTimeToLive({ ID: session, keys: false }, context);
-    if (TTL === TTL_OF_ENDED_LEASE) return elected;
     throw new ConcurrencyError("ELECTION_NOT_LEADER", "the key was deleted while the request waited");
   }
 

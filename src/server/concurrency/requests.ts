@@ -18,7 +18,7 @@ import type { MemberServices } from "../member/services.js";
 export interface Requests {
   readonly reads: Pick<MemberServices["reads"], "range">;
   readonly writes: Pick<MemberServices["writes"], "txn" | "deleteRange">;
-  readonly leases: Pick<MemberServices["leases"], "leaseGrant" | "leaseTimeToLive">;
+  readonly leases: Pick<MemberServices["leases"], "leaseGrant">;
   readonly watches: MemberServices["watches"];
   readonly requests: MemberServices["requests"];
 }

@@ -44,12 +44,7 @@ export class SteppedLog {
   member(): Requests {
     const parts: Pick<Requests, "reads" | "writes"> & {
       watches: Pick<Requests["watches"], "open">;
-      leases: Pick<Requests["leases"], "leaseTimeToLive">;
     } = {
-      // No lease ends here.
-      leases: {
-        leaseTimeToLive: ({ ID }) => Promise.resolve({ header: undefined, ID, TTL: 1, grantedTTL: 1, keys: [] }),
-      },
       reads: { range: (request, context) => this.#send(fromRequest.range(request), context!) },
       writes: {
         txn: (request, context) => this.#send(fromRequest.txn(request), context!),

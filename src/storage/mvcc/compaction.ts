@@ -26,6 +26,7 @@ import {
   SLICE_MS_MAX,
 } from "../../base/limits.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
+import { CLIENT_STALL_MS } from "../../base/platform/byte-budget.js";
 import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";
@@ -59,6 +60,8 @@ export interface CompactionOptions {
   readonly compactionBatchMax?: number;
   /** Pause between two batches: etcd's `--experimental-compaction-sleep-interval`. */
   readonly compactionPauseMs?: number;
+  /** From this size of the data in `db` on, a compaction waits only a minute for the response of a write; by default never. */
+  readonly nearlyFullBytes?: number;
   /** Called after each finished compaction. */
   readonly onCompacted?: (compaction: FinishedCompaction) => void;
 }
@@ -78,11 +81,11 @@ export interface FinishedCompaction {
 /** Number of hashes of past compactions to keep, as in etcd. */
 const HASHES_KEPT = 10;
 
-/** A compaction waits a minute at most for watchers, and as long for responses that are being sent. */
+/** A compaction waits a minute at most for watchers, and as long for the responses of reads. */
 const CHECK_MS = 100;
 const CHECKS_MAX = 600;
 /**
- * It waits 2 s for watchers with a full stream, which may never read on. It waits as long for responses once a defragmentation needs it.
+ * It waits 2 s for watchers with a full stream, which may never read on. It waits as long for reads once a defragmentation needs it.
  * That is within the 5 s after which `etcdctl compact --physical` and `etcdctl defrag` give up.
  */
 const SHORT_CHECKS_MAX = 20;
@@ -127,11 +130,14 @@ interface CompactorDependencies {
 }
 
 export class Compactor {
-  readonly loans: HistoryLoans;
+  readonly readLoans: HistoryLoans;
+  /** A client can repeat a read. It cannot repeat a write, whose response may be the only copy of what it has deleted. */
+  readonly writeLoans: HistoryLoans;
   needsHistory: NeedsHistory | undefined;
   readonly #d: CompactorDependencies;
   readonly #batchMax: number;
   readonly #pauseMs: number;
+  readonly #nearlyFullBytes: number;
   readonly #onCompacted: (compaction: FinishedCompaction) => void;
   /** Revisions scanned by the running compaction. */
   #seen = 0;
@@ -153,7 +159,9 @@ export class Compactor {
 
   constructor(d: CompactorDependencies, options: CompactionOptions) {
     this.#d = d;
-    this.loans = new HistoryLoans(d.clock, this);
+    this.readLoans = new HistoryLoans(d.clock, this, CLIENT_STALL_MS);
+    this.writeLoans = new HistoryLoans(d.clock, this, CHECKS_MAX * CHECK_MS);
+    this.#nearlyFullBytes = options.nearlyFullBytes ?? Infinity;
     this.#batchMax = options.compactionBatchMax ?? COMPACTION_BATCH_MAX;
     this.#pauseMs = options.compactionPauseMs ?? COMPACTION_PAUSE_MS;
     this.#onCompacted = options.onCompacted ?? ((): void => undefined);
@@ -212,7 +220,7 @@ export class Compactor {
   /** See `Store.forceCompactions`. */
   async force(): Promise<void> {
     const revision = this.#revision;
-    const timer = this.#d.clock.after(SHORT_CHECKS_MAX * CHECK_MS, () => this.loans.endBefore(revision), "process");
+    const timer = this.#d.clock.after(SHORT_CHECKS_MAX * CHECK_MS, () => this.readLoans.endBefore(revision), "process");
     await this.finish(() => true);
     timer.cancel();
   }
@@ -281,7 +289,7 @@ export class Compactor {
     this.#completeFrom = revision;
     // Reads below the compact revision are rejected by now, so no further holds can be added.
     for (const { at, released } of this.#holds) if (at < revision) await released;
-    if (this.loans.needsBefore(revision)) await this.#waitForResponses(revision);
+    if (this.#isLentBefore(revision)) await this.#waitForResponses(revision);
     const keep = new RevisionSet();
     const indexBegan = clock.now();
     await this.#afterScans(() => this.#scanIndex((low) => this.#d.index.compactSlice(low, revision, keep)));
@@ -339,14 +347,21 @@ export class Compactor {
   }
 
   /**
-   * Only `force` shortens this wait, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails
+   * Only `force` shortens this wait, and only for reads, because etcd delivers every response that it has begun. A response that outlasts the wait goes on, and fails
    * only if it comes to a pair that is deleted by then. Later compactions do not wait for it again: their history could fill the database.
    */
   async #waitForResponses(revision: number): Promise<void> {
-    for (let checks = 0; !this.#closed && this.loans.needsBefore(revision); checks++) {
-      if (checks === CHECKS_MAX) return this.loans.endBefore(revision);
+    for (let checks = 1; !this.#closed && this.#isLentBefore(revision); checks++) {
       await this.#pause(CHECK_MS);
+      if (checks < CHECKS_MAX || this.#closed) continue;
+      this.readLoans.endBefore(revision);
+      // One slow client must not stop every writer.
+      if (this.#d.backend.dataBytes >= this.#nearlyFullBytes) this.writeLoans.endBefore(revision);
     }
+  }
+
+  #isLentBefore(revision: number): boolean {
+    return this.readLoans.needsBefore(revision) || this.writeLoans.needsBefore(revision);
   }
 
   /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */

@@ -1,8 +1,7 @@
 /**
  * Responses that are read from `db` while they are sent ask compactions to wait. Unlike a hold, such a loan ends by itself when it is not used:
- * a client may stop reading, and a follower sends the response of an entry to nobody.
+ * a client may stop reading, or have gone before its response begins.
  */
-import { CLIENT_STALL_MS } from "../../base/platform/byte-budget.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { compactedError, MvccError } from "./errors.js";
 
@@ -21,14 +20,17 @@ interface CompactionState {
 export class HistoryLoans {
   readonly #clock: Pick<Clock, "now">;
   readonly #compactor: CompactionState;
+  readonly #unusedMsMax: number;
   /** In the order of their last use. */
   readonly #loans = new Map<HistoryLoan, { readonly at: number; readonly usedAt: number }>();
   /** Loans below this revision have ended, even if their responses read on. */
   #endedBefore = 0;
 
-  constructor(clock: Pick<Clock, "now">, compactor: CompactionState) {
+  /** @param unusedMsMax a loan ends when it has not been used for this time */
+  constructor(clock: Pick<Clock, "now">, compactor: CompactionState, unusedMsMax: number) {
     this.#clock = clock;
     this.#compactor = compactor;
+    this.#unusedMsMax = unusedMsMax;
   }
 
   /** @param at a revision whose pairs no compaction has begun to delete */
@@ -71,7 +73,7 @@ export class HistoryLoans {
 
   #expire(): void {
     for (const [loan, { usedAt }] of this.#loans) {
-      if (this.#clock.now() - usedAt < CLIENT_STALL_MS) return;
+      if (this.#clock.now() - usedAt < this.#unusedMsMax) return;
       this.#loans.delete(loan);
     }
   }

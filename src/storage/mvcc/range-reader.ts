@@ -73,6 +73,8 @@ export interface ReadOptions {
   readonly isPiece?: boolean;
   /** Without one, all pairs stay in memory, unless the store saves memory. */
   readonly room?: PairRoom | undefined;
+  /** Whether the range is a part of a write, which its client cannot repeat. */
+  readonly isOfWrite?: boolean;
 }
 
 const TAG_PAIR_KEY = 0x0a;
@@ -83,7 +85,7 @@ export interface RangeSource {
   readonly clock: Pick<Clock, "now">;
   /** Undefined when only `db` has the lease of each pair. */
   readonly leases: Pick<LeaseAttacher, "leaseOf"> | undefined;
-  lend(at: number): HistoryLoan;
+  lend(at: number, isOfWrite: boolean): HistoryLoan;
 }
 
 export interface RangeQuery extends ReadOptions {
@@ -332,11 +334,11 @@ class RangeReader {
   }
 
   #defer(found: FoundKeys, order: Uint32Array, sizes: Uint32Array, bytes: number): EncodedPairs {
-    const { request, at } = this.#query;
+    const { request, at, isOfWrite = false } = this.#query;
     this.#isSending = true;
     const read = (from: number, to: number): EncodedPairs =>
       runToCompletion(this.#read(found, order.subarray(from, to), request.keysOnly));
-    return new DeferredPairs(sizes, bytes, read, this.#source.lend(at));
+    return new DeferredPairs(sizes, bytes, read, this.#source.lend(at, isOfWrite));
   }
 
   /** Asks the room for what the blocks have grown by, and discards them if it has no more. */

@@ -210,7 +210,7 @@ export class Store implements ReadView {
   readonly #scratch = new Uint8Array(REVISION_BYTES);
   readonly #operations: StoreOperations = {
     rangeAt: (span, options, current) => this.#rangeAt(span, options, current),
-    readAt: (span, request, current) => this.#readAt(span, request, current),
+    readAt: (span, request, current) => this.#readAt(span, request, current, { isOfWrite: true }),
     compactRevision: () => this.#compactor.revision,
     put: (key, value, lease, main, sub) => this.#put(key, value, lease, main, sub),
     deleteInSteps: (txn, span, at, onDeleted) => this.#deleteInSteps(txn, span, at, onDeleted),
@@ -225,7 +225,10 @@ export class Store implements ReadView {
   #largestPairBytes = 0;
   readonly #defaultRoom: PairRoom | undefined;
   /** A write transaction may replace what it has read, so it needs the history from the revision before it. */
-  readonly #lend = (at: number): HistoryLoan => this.#compactor.loans.lend(Math.min(at, this.#revision));
+  readonly #lend = (at: number, isOfWrite: boolean): HistoryLoan => {
+    const { readLoans, writeLoans } = this.#compactor;
+    return (isOfWrite ? writeLoans : readLoans).lend(Math.min(at, this.#revision));
+  };
 
   private constructor(d: StoreDependencies, backend: Backend, options: StoreOptions) {
     this.#d = d;
@@ -439,10 +442,10 @@ export class Store implements ReadView {
     span: KeySpan,
     request: RangeRequest,
     current: number,
-    { isPiece = false, room = this.#defaultRoom }: ReadOptions = {},
+    { isPiece = false, room = this.#defaultRoom, isOfWrite = false }: ReadOptions = {},
   ): Steps<EncodedRange> {
     const at = this.#revisionFor(request, current);
-    return this.#readFrom({ span, at, isNewest: at === current, current, request, isPiece, room });
+    return this.#readFrom({ span, at, isNewest: at === current, current, request, isPiece, room, isOfWrite });
   }
 
   #readFrom(query: RangeQuery): Steps<EncodedRange> {
@@ -510,8 +513,8 @@ export class Store implements ReadView {
   }
 
   /**
-   * Finishes those compactions urgently, and lets them wait only 2 s for responses that clients read slowly. Such a response then fails if one of
-   * its keys has changed since it began.
+   * Finishes those compactions urgently, and lets them wait only 2 s for the responses of reads. Such a response then fails if one of its keys has
+   * changed since it began. The response of a write keeps its time.
    */
   forceCompactions(): Promise<void> {
     return this.#compactor.force();

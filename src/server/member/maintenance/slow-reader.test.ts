@@ -5,9 +5,10 @@ import { settle, SimDisk } from "../../../../sim/index.js";
 import { AlarmRequest_AlarmAction, AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { MessageInParts, UnaryCall } from "../../../net/grpc/handler.js";
 import { OutgoingParts } from "../../../net/grpc/outgoing-parts.js";
-import { sendRange, sendReadTxn } from "../../api/kv-responses.js";
-import type { Member } from "../index.js";
+import { sendDeleteRange, sendRange, sendReadTxn, sendWriteTxn } from "../../api/kv-responses.js";
+import type { ServiceDependencies } from "../../api/request-handling.js";
 import {
+  deleteRequest,
   machineOf,
   putRequest,
   rangeRequest,
@@ -22,13 +23,29 @@ const VALUE_BYTES = 200_000;
 const LIST = rangeRequest("k", { rangeEnd: Uint8Array.of(0x6c) });
 const LIST_OPERATION = { request: { $case: "requestRange", value: LIST } } as const;
 
-const oneList = (member: Member, call: UnaryCall) => sendRange(member, call, LIST);
-const twoLists = (member: Member, call: UnaryCall) =>
+const DELETION = deleteRequest("k", { rangeEnd: LIST.rangeEnd, prevKv: true });
+
+type Ask = (service: ServiceDependencies, call: UnaryCall) => unknown;
+
+const oneList: Ask = ({ member }, call) => sendRange(member, call, LIST);
+const twoLists: Ask = ({ member }, call) =>
   sendReadTxn(member, call, txnRequest({ success: [LIST_OPERATION, LIST_OPERATION] }));
+const deletion: Ask = (service, call) => sendDeleteRange(service, call, service.member.writes.deleteRange(DELETION));
+const listAndDeletion: Ask = async (service, call) => {
+  const success = [
+    LIST_OPERATION,
+    { request: { $case: "requestDeleteRange", value: { ...DELETION, prevKv: false } } } as const,
+  ];
+  sendWriteTxn(service, call, await service.member.writes.txn(txnRequest({ success })));
+};
 
 /** A member with the keys of the list, as many other keys, and a client that has been sent nothing of its response yet. */
-async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k" } = {}) {
-  const running = await startMember(machineOf(new SimDisk()), { workBytes: 8 << 20, segmentBytes: 1 << 20 });
+async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k", quotaBytes = 0 } = {}) {
+  const running = await startMember(machineOf(new SimDisk()), {
+    workBytes: 8 << 20,
+    segmentBytes: 1 << 20,
+    quotaBytes,
+  });
   const { member, clock } = running;
   const put = (key: string, bytes: number) =>
     timePassesUntil(running, member.writes.put(putRequest(key, "v".repeat(bytes))));
@@ -38,7 +55,7 @@ async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k
   for (const prefix of new Set(["k", replaced])) await putAll(prefix, VALUE_BYTES);
   const answered = new Promise<MessageInParts>((answerInParts, fail) => {
     const call = { peer: "10.0.0.1:1", metadata: () => undefined, answerInParts, fail };
-    ask(member, call as unknown as UnaryCall);
+    ask({ member, clock } as unknown as ServiceDependencies, call as unknown as UnaryCall);
   });
   const message = await timePassesUntil(running, answered);
   await putAll(replaced, 1);
@@ -70,6 +87,12 @@ async function besideSlowReader({ hasAlarm = false, ask = oneList, replaced = "k
     put,
     compact,
     valuesInFile: () => Math.floor(member.maintenance.status().dbSize / VALUE_BYTES),
+    pauseFor: async (ms: number) => {
+      for (let passedMs = 0; passedMs < ms; passedMs += 50) {
+        await settle();
+        clock.advance(50);
+      }
+    },
     readFor: (ms: number) => readWhile((passedMs) => passedMs < ms),
     /** Fails if the work does not end before the list. */
     whileReading: async (work: Promise<unknown>) => {
@@ -126,6 +149,46 @@ test("a person's defragmentation frees the history that a slow list still needs,
   await stopMember(running);
 });
 
+for (const [write, ask] of [
+  ["a deletion", deletion],
+  ["a writing transaction", listAndDeletion],
+] as const) {
+  test(`the response of ${write} outlasts a defragmentation, a pause of its client, and a compaction's minute`, async () => {
+    const { member, running, compact, whileReading, pauseFor, readFor, readRest, valuesInFile } =
+      await besideSlowReader({ ask });
+    await whileReading(compact(false));
+    const defragmented = member.maintenance.defragment();
+    await pauseFor(20_000);
+    await readFor(60_000);
+    readRest();
+    await timePassesUntil(running, defragmented);
+    assert.equal(valuesInFile(), 0);
+    await stopMember(running);
+  });
+}
+
+test("a nearly full database waits a minute for the response of a write, and then frees the history", async () => {
+  const quotaBytes = 1.25 * KEYS * VALUE_BYTES;
+  const { member, running, compact, whileReading, readRest, valuesInFile } = await besideSlowReader({
+    ask: deletion,
+    quotaBytes,
+  });
+  const began = running.clock.now();
+  await whileReading(compact(false));
+  await whileReading(member.maintenance.defragment());
+  assert.ok(running.clock.now() - began >= 60_000);
+  assert.equal(valuesInFile(), 0);
+  assert.throws(readRest, { code: "MVCC_COMPACTED" });
+  await stopMember(running);
+});
+
+test("a client that never reads the response of its write delays a compaction only for a minute", async () => {
+  const { running, pauseFor, compactionMs } = await besideSlowReader({ ask: deletion });
+  await pauseFor(60_000);
+  assert.ok((await compactionMs()) < 2_000);
+  await stopMember(running);
+});
+
 test("an automatic defragmentation waits for a slow list, and then frees its history", async () => {
   const { member, running, compact, whileReading, readFor, readRest, valuesInFile } = await besideSlowReader();
   await whileReading(compact(false));
@@ -170,6 +233,8 @@ for (const [when, ask, readMs] of [
   ["before the first byte of a list", oneList, 0],
   ["during a list", oneList, 50],
   ["during the first of a transaction's two lists", twoLists, 50],
+  ["before the first byte of a deletion's response", deletion, 0],
+  ["during the response of a writing transaction", listAndDeletion, 50],
 ] as const) {
   test(`a client that leaves ${when} delays no compaction`, async () => {
     const { running, readFor, disconnect, compactionMs } = await besideSlowReader({ ask });

@@ -19,7 +19,7 @@ import {
 import type { Platform } from "../../../base/platform/index.js";
 import { runInSlices } from "../../../base/platform/slices.js";
 import { clusterBehaviour } from "../../../base/versions/index.js";
-import type { MemberOptions } from "../options.js";
+import { effectiveQuota, type MemberOptions } from "../options.js";
 
 /** Buckets that etcd creates when it opens `db`, even if they stay empty. */
 const BUCKETS_OF_ETCD = [
@@ -32,6 +32,9 @@ const BUCKETS_OF_ETCD = [
   AUTH_USERS_BUCKET,
   AUTH_ROLES_BUCKET,
 ];
+
+/** The share of the quota from which on space comes before a slow client. The rest is left for the writes during the compaction. */
+const NEARLY_FULL = 0.75;
 
 export interface Tables {
   readonly backend: Backend;
@@ -46,7 +49,7 @@ export type TableOptions = Pick<
   MemberOptions,
   "electionMs" | "leaseCheckpointPersist" | "compactionBatchMax" | "compactionPauseMs"
 > &
-  Partial<Pick<MemberOptions, "workBytes">> &
+  Partial<Pick<MemberOptions, "workBytes" | "quotaBytes">> &
   Pick<StoreOptions, "allocate" | "unsortedKeysMax">;
 
 /** @throws MvccError and other errors for a damaged `db`; the backend stays open then */
@@ -73,7 +76,8 @@ export async function openTables(
   );
   await runInSlices(restoring, platform.clock);
   const { compactionBatchMax, compactionPauseMs, allocate, unsortedKeysMax = 0 } = options;
-  const compaction = { compactionBatchMax, compactionPauseMs, onCompacted };
+  const nearlyFullBytes = NEARLY_FULL * (effectiveQuota({ quotaBytes: options.quotaBytes ?? 0 }) ?? Infinity);
+  const compaction = { compactionBatchMax, compactionPauseMs, nearlyFullBytes, onCompacted };
   const index = { unsortedKeysMax, ...(allocate === undefined ? {} : { allocate }) };
   const savesMemory = options.workBytes !== undefined;
   const store = await Store.open(platform, backend, {

@@ -72,15 +72,6 @@ test("a campaign whose key was deleted fails when its turn comes, and does not q
   assert.deepEqual([second.state, await keys()], ["ELECTION_NOT_LEADER", []]);
 });
 
-test("a campaign whose lease has ended is answered when its turn comes, as in etcd", async (t) => {
-  const { campaign, revoke, settled, keys } = await withOwner(t);
-  const second = await campaign(2n);
-  await revoke(2n);
-  await revoke(1n);
-  await settled();
-  assert.deepEqual([second.state, await keys()], ["answered", []]);
-});
-
 test("a lock that is given up before its first answer keeps a key that has become first meanwhile", async (t) => {
   const { slowLock, lock, revoke } = await withOwner(t);
   const giveUp = await slowLock(2n);

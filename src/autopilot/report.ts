@@ -8,6 +8,7 @@ import { type Fork } from "../storage/membership/forks.js";
 import { malformed } from "./errors.js";
 import { memberIdText, type Member } from "../storage/membership/member.js";
 import type { LogPoint } from "../storage/membership/forks.js";
+import { raiseList, type Raise } from "../storage/data-directory/index.js";
 import type { History } from "../backup/service/index.js";
 import { count, flag, id, idText, list, object, optional, text, type Reader, readJson } from "../base/input/json.js";
 
@@ -107,6 +108,8 @@ export interface MemberHistory extends History {
   readonly last: LogPoint;
   /** 0 if `db` cannot be read. */
   readonly revision: number;
+  /** The raises of the revision in this history. Releases before 0.8.0 omit them. */
+  readonly raises?: readonly Raise[] | undefined;
   /** See `Ownership.conflict` and `SourceStatus.takesOver`. All members keep both, because any majority may be the one that starts next. */
   readonly conflict?: string | undefined;
   readonly takesOver?: readonly string[] | undefined;
@@ -234,6 +237,7 @@ const report = object<Report>({
       index: count,
       last: object<LogPoint>({ index: count, term: count }),
       revision: count,
+      raises: optional(raiseList),
       forks: optional(list(fork)),
       replaced: optional(list(text)),
       historyName: optional(idText),

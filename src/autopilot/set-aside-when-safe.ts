@@ -36,7 +36,7 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
   const { dataDir } = options;
   const layout = layoutOf(dataDir, options.walDir);
   const own = await historyOfFiles(platform, options);
-  const countWrites = countInFiles(platform, layout.walDir);
+  const countWrites = countInFiles(platform, layout.walDir, own.raises);
   const forkedNames = new Set<string>();
   const known = { ...unusable, dataDir, own, forkedNames, backupUrl: backup?.url, quorumTimeoutMs: timing.givenUpMs };
   for (const began = clock.now(); ;) {

@@ -12,6 +12,7 @@ import {
   type MemberOptions,
   type PeerTransport,
 } from "../../../src/server/member/index.js";
+import { raiseAtStart } from "../../../src/autopilot/raise-at-start.js";
 import { autopilotDoctor } from "../../../src/autopilot/repair/examine.js";
 import type { CrashMode, DiskOperation } from "../../disk-state.js";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
@@ -195,8 +196,9 @@ export class Host {
         fetchVersions: (urls) => peers.fetchVersions(urls),
         fetchHashKv: (...request) => peers.fetchHashKv(...request),
       },
-      startMember: (options, hooks: MemberHooks) => {
+      startMember: async (options, hooks: MemberHooks) => {
         const { identify } = hooks;
+        await raiseAtStart(platform, options);
         return Member.start({ platform, peers: observed, credentials }, options, {
           ...hooks,
           identify: identify && (() => identify().finally(() => (isNew = true))),

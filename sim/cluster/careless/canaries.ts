@@ -40,6 +40,11 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "|| !isListOfMajority(facts)",
     "",
   ]),
+  canary("revisions-repeat", "`continue` does not raise the revision", "small-side-continues", [
+    `${MEMBERS}/returns`,
+    "await noteLoss(disk, layout);",
+    "",
+  ]),
   canary("existing-founds", "an empty member founds a cluster despite the state existing", "wiped-with-own-list", [
     `${MEMBERS}/decide-arrival`,
     "if (!mayFound)",

@@ -49,6 +49,7 @@ export class Clients {
       const keys = new Set(kvs.map((each) => textFromUtf8(each.key)));
       if (key !== undefined && member.observe().term === term) this.#oracle.lineage.onWritten(key, keys);
       counts.add("operations");
+      for (const each of kvs) this.#oracle.revisions.onSeen(host, each.modRevision, textFromUtf8(each.key));
       this.#oracle.onView({ host, calledAt, revision: header!.revision, keys });
       return true;
     } catch (error) {

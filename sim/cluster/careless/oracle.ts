@@ -6,6 +6,7 @@ import type { DiskOperation } from "../../disk-state.js";
 import type { Host } from "../autopilot/host.js";
 import { Excused } from "../backup/world.js";
 import { Lineage } from "./lineage.js";
+import { Revisions } from "./revisions.js";
 import type { Site, Stage } from "./site.js";
 import { foldersOf, writesInFiles, writesInBackup, writesOn } from "./traces.js";
 
@@ -24,6 +25,7 @@ export class Oracle {
   /** The keys of the newest view. */
   keys: ReadonlySet<string> = new Set();
   readonly lineage: Lineage;
+  readonly revisions: Revisions;
   /** Whether two histories may serve. Lost writes are then looked for only when one is left. */
   isSplit = false;
   /** Set once a person has chosen a side whatever it loses. Later choices must agree with that one. */
@@ -52,6 +54,7 @@ export class Oracle {
     this.#stage = stage;
     this.#site = site;
     this.lineage = new Lineage(stage.world);
+    this.revisions = new Revisions(stage.world);
   }
 
   /** What a backup must restore: all that the cluster shows, and each acknowledged write that was not released. */
@@ -71,6 +74,7 @@ export class Oracle {
     this.#checkChoices();
     this.hasOwnPreference = false;
     this.lineage.checkLogs(this.#site.hosts);
+    this.revisions.onSettled(this.keys);
     this.#weighty = new Set(this.keys);
     for (const key of this.keys) this.#released.delete(key);
     for (const host of this.#site.hosts) this.#voters.set(host, host.member!.memberId);
@@ -117,6 +121,7 @@ export class Oracle {
       this.#abandoned.delete(host);
       if (files === "earlier") this.#outdated.add(host);
     }
+    if (files === "earlier") this.revisions.allowReuse("old copies");
     this.#releaseUnreachable();
   }
 
@@ -136,6 +141,7 @@ export class Oracle {
 
   /** A person prefers this host's files to the history that has replaced them. */
   onOldSideKept(host: Host): void {
+    if (this.#site.hosts.length > 1) this.revisions.allowReuse("several voters continue");
     this.#goOnFrom([writesOn(host)]);
   }
 

@@ -2,14 +2,14 @@
 import { fork, type MemberHistory } from "../report.js";
 import { CodedError } from "../../base/errors.js";
 import { joinPath, type Platform } from "../../base/platform/index.js";
-import { layoutOf } from "../../storage/data-directory/index.js";
+import { layoutOf, raiseList, readRaises } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
 import { count, flag, idText, list, object, optional, text } from "../../base/input/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 
 const NOTES_FILE = "autopilot.json";
 
-export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver"> {
+export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver" | "raises"> {
   /** The forced starts. They are kept here because a purge removes them from the log, and the log of a new member never has them. */
   readonly forks: readonly Fork[];
   /** See `History`. */
@@ -41,6 +41,7 @@ const notesContent = object<NotesContent>({
   name: optional(text),
   conflict: optional(text),
   takesOver: optional(list(text)),
+  raises: optional(raiseList),
 });
 
 /** Reads and writes the notes. A failure is logged, and does not stop the member. */
@@ -61,6 +62,7 @@ export class Notes {
     try {
       notes.#content = (await maybeReadJson(platform.disk, notes.#path, notesContent)) ?? NONE;
       notes.#stored = JSON.stringify(notes.#content);
+      notes.learn({ raises: await readRaises(platform.disk, layoutOf(dataDir)) });
     } catch (error) {
       notes.#onFailure(error);
       notes.#content = { ...NONE, isForceFlagSpent: true };
@@ -88,14 +90,17 @@ export class Notes {
     this.#content = { ...this.#content, history: { name, memberId } };
   }
 
-  /** Adds the forks, replaced histories and orders that another member of the same history reports. `save` stores them. */
-  learn({ forks = [], replaced = [], takesOver }: Pick<MemberHistory, "forks" | "replaced" | "takesOver">): void {
+  /** Adds the forks, raises, replaced histories and orders that another member of the same history reports. `save` stores them. */
+  learn(history: Pick<MemberHistory, "forks" | "raises" | "replaced" | "takesOver">): void {
+    const { forks = [], raises = [], replaced = [], takesOver } = history;
     const known = this.#content;
+    const raisesByIndex = new Map([...(known.raises ?? []), ...raises].map((raise) => [raise.index, raise]));
     const added = forks.filter((each) => !known.forks.some((other) => isSameFork(each, other)));
     this.#content = {
       ...known,
       forks: [...known.forks, ...added].sort((a, b) => a.index - b.index),
       replaced: [...new Set([...known.replaced, ...replaced])],
+      ...(raises.length > 0 && { raises: [...raisesByIndex.values()].sort((a, b) => a.index - b.index) }),
       ...(takesOver && { takesOver: [...new Set([...(known.takesOver ?? []), ...takesOver])] }),
     };
   }

@@ -60,8 +60,9 @@ export async function consistentIndexOfFiles(
   return (await point.catch(ignoreFailure))?.consistentIndex ?? 0;
 }
 
-function originOf({ content: { forks, replaced, history, conflict, takesOver } }: Notes): Partial<MemberHistory> {
-  return { forks, replaced, historyName: history?.name, conflict, takesOver };
+function originOf({ content }: Notes): Partial<MemberHistory> {
+  const { forks, raises, replaced, history, conflict, takesOver } = content;
+  return { forks, raises, replaced, historyName: history?.name, conflict, takesOver };
 }
 
 /** Takes the name of the cluster's history, if this member has none. `Notes.save` stores it. */

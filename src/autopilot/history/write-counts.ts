@@ -1,10 +1,12 @@
 /** Counts the clients' writes in a member's own log, to compare its history with another one. */
 import type { Clock, Platform } from "../../base/platform/index.js";
 import type { Entry } from "../../base/proto/raft.js";
+import { layoutOf, type Raise } from "../../storage/data-directory/index.js";
 import { scanWal } from "../../storage/wal/index.js";
 import { isClientWrite } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import { ignoreFailure } from "../errors.js";
+import type { PilotContext } from "../part.js";
 
 /**
  * The writes after an entry; undefined if the log does not reach back to it.
@@ -15,6 +17,25 @@ import { ignoreFailure } from "../errors.js";
 export type CountWrites = (afterIndex: number, forkTerm?: number) => Promise<number | undefined>;
 
 const ENTRIES_BETWEEN_YIELDS = 500;
+/** Limits the caches, because any process can ask. A cluster has only a few forks. */
+const COUNTS_MAX = 8;
+
+/** As `countInLog`. The log of a booted member begins at its last raise of the revision, so the writes before that are counted in its files. */
+export function countInMember(
+  { platform, options }: Pick<PilotContext, "platform" | "options">,
+  log: Member["log"],
+  raises: readonly Raise[] = [],
+  lastIndex?: number,
+): CountWrites {
+  const raisedAt = raises.at(-1)?.index ?? 0;
+  const countEarlier = countInFiles(platform, layoutOf(options.dataDir, options.walDir).walDir, raises, raisedAt);
+  const countLater = countInLog(platform.clock, log, lastIndex);
+  return async (afterIndex, forkTerm) => {
+    if (afterIndex >= raisedAt) return countLater(afterIndex, forkTerm);
+    const [earlier, later] = [await countEarlier(afterIndex, forkTerm), await countLater(raisedAt)];
+    return earlier === undefined || later === undefined ? undefined : earlier + later;
+  };
+}
 
 /**
  * Counts in the log of a booted member. It continues from its last count, so the count survives a purge of the log.
@@ -35,8 +56,7 @@ export function countInLog(
   return async (afterIndex, forkTerm = Infinity) => {
     const key = `${afterIndex} ${forkTerm}`;
     const last = lastIndex ?? log.committed.index;
-    // Limit the cache, because any process can ask. A cluster has only a few forks.
-    if (!counts.has(key) && counts.size >= 8) counts.clear();
+    if (!counts.has(key) && counts.size >= COUNTS_MAX) counts.clear();
     const counted = counts.get(key) ?? { index: lastShared(Math.min(afterIndex, last), forkTerm), count: 0 };
     counts.set(key, counted);
     while (counted.index < last) {
@@ -49,15 +69,29 @@ export function countInLog(
   };
 }
 
-/** Counts in the files of a stopped member. Entries that are not known to be committed count too: they may have been acknowledged. */
-export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, walDir: string): CountWrites {
+/**
+ * Counts in the files of a member. Entries that are not known to be committed count too: they may have been acknowledged.
+ *
+ * @param raisedAt the raise at which to stop; by default the count goes to the end of the log, and the member must not run
+ */
+export function countInFiles(
+  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  walDir: string,
+  raises: readonly Raise[] = [],
+  raisedAt?: number,
+): CountWrites {
   const counts = new Map<string, number | undefined>();
   const count = async (afterIndex: number, forkTerm: number): Promise<number | undefined> => {
     const writes: number[] = [];
     let last = afterIndex;
     for await (const record of scanWal({ disk, clock }, walDir, { fromIndex: afterIndex })) {
       if (record.kind === "damage" && record.verdict === "corrupt") return undefined;
-      if (record.kind === "snapshot" && record.snapshot.index > last) return undefined;
+      if (record.kind === "snapshot" && record.snapshot.index > last) {
+        const { index } = record.snapshot;
+        if (index !== last + 1 || !raises.some((raise) => raise.index === index)) return undefined;
+        if (index === raisedAt) return writes.length;
+        last = index;
+      }
       if (record.kind !== "entry") continue;
       const { index } = record.entry;
       if (index > last + 1) return undefined;
@@ -65,10 +99,11 @@ export function countInFiles({ disk, clock }: Pick<Platform, "disk" | "clock">, 
       last = Math.max(index, afterIndex);
       if (isOwnWrite(record.entry, afterIndex, forkTerm)) writes.push(index);
     }
-    return writes.length;
+    return raisedAt === undefined ? writes.length : undefined;
   };
   return async (afterIndex, forkTerm = Infinity) => {
     const key = `${afterIndex} ${forkTerm}`;
+    if (!counts.has(key) && counts.size >= COUNTS_MAX) counts.clear();
     if (!counts.has(key)) counts.set(key, await count(afterIndex, forkTerm).catch(ignoreFailure));
     return counts.get(key);
   };

@@ -5,6 +5,7 @@
 import { majorityOf } from "../../base/majority.js";
 import { shellWord } from "../../base/display/shell-word.js";
 import { timeText, type WaitBrief } from "../../base/wait-brief.js";
+import { revisionWithout } from "../../storage/data-directory/index.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { sharesNoAddress } from "../../backup/service/index.js";
 import type { BackupFacts } from "../history/backup-check.js";
@@ -82,8 +83,9 @@ const RESTORED_AGAIN = {
     "Patroni reject a lower term, restore all members again with a new --initial-cluster-token instead",
 } as const;
 
-const BEFORE_CONTINUE =
-  "First stop any members that have the backup's data. The revision may go back, so restart the clients";
+const BEFORE_CONTINUE = "First stop any members that have the backup's data";
+/** Only a member that is the only voter can raise the revision. */
+const UNRAISED = "Several voters go on without a raise of the revision, so restart the clients";
 const HAND_OVER_AGAIN =
   "If the leader then reports that the cluster is not backed up, run the hand-over that it prints";
 
@@ -120,6 +122,7 @@ export function offerBesideBackup(
   // If this log is too short to find the fork, the two may be one history after all. `continue` still reserves the backup for a different
   // history. A leader whose longer log matches the backup is then rejected, and needs a second hand-over.
   const mayNeedHandOver = cause === "forked" && facts.members.length > 1 && counts?.backup === undefined;
+  const raises = facts.members.filter(({ isLearner }) => !isLearner).length <= 1;
   const keep = continueChoice({
     condition: question.continue,
     backup: "continued",
@@ -130,11 +133,12 @@ export function offerBesideBackup(
       counts?.backup === 0
         ? "any writes that the backup's cluster has not uploaded"
         : lossText(counts?.backup, "the backup has"),
-    more: mayNeedHandOver ? `${BEFORE_CONTINUE}. ${HAND_OVER_AGAIN}` : BEFORE_CONTINUE,
+    more: [BEFORE_CONTINUE, ...(raises ? [] : [UNRAISED]), ...(mayNeedHandOver ? [HAND_OVER_AGAIN] : [])].join(". "),
   });
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
   // A log that seems to be behind may end with a write of its own. Unapplied writes are only an estimate, so they count only after a known fork.
-  const revision = own.revision + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
+  const ownRaises = (own.raises ?? []).filter(({ to }) => to > (end.revision ?? 0));
+  const revision = revisionWithout(ownRaises, own.revision) + (cause === "forked" ? (facts.unappliedWrites ?? 0) : 0);
   const isLonger = end.clusterId === own.clusterId && revision > (end.revision ?? Infinity);
   const ranked = byLoss(isLonger || counts?.damage ? [keep, giveUp] : [giveUp, keep]);
   const first = mayBeColdClone || wrongId ? "continue" : decided?.kind;

@@ -2,6 +2,7 @@
  * Two histories of one cluster, as after a forced start during a partition. A person chooses between them with one command on any member of
  * either side. That member tells its decision, and the members of the side that loses move their files aside.
  */
+import { revisionWithout } from "../../storage/data-directory/index.js";
 import { maybeForkBetween, maybeGivenUpOn, sideOf } from "../history/other-history.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import type { CountWrites } from "../history/write-counts.js";
@@ -68,8 +69,9 @@ export function conflictWait(facts: ConflictFacts, peer: Answer, { ownWrites, ot
     ...(other ? [keep] : []),
   ];
   // If the write counts do not decide, compare the revisions, then which side serves, and last a value that both sides see alike.
-  const revision = own.revision + (facts.unappliedWrites ?? 0);
-  const lead = revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
+  const revision = revisionWithout(own.raises ?? [], own.revision) + (facts.unappliedWrites ?? 0);
+  const otherRevision = revisionWithout(history.raises ?? [], history.revision);
+  const lead = revision - otherRevision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
   // A member that serves gets new entries all the time, so its offer is bound to the fork.
   const atFork = { ...own, last: { ...own.last, index: maybeForkBetween(own, history)?.index ?? 0 } };
   const ranked = byLoss(lead > 0 ? choices.toReversed() : choices);

@@ -4,7 +4,7 @@ import type { Member } from "../../server/member/index.js";
 import type { Notes } from "../history/notes.js";
 import { adoptName, historyOfMember } from "../history/own-history.js";
 import { maybeOtherHistory } from "../history/other-history.js";
-import { countInLog, type CountWrites } from "../history/write-counts.js";
+import { countInMember, type CountWrites } from "../history/write-counts.js";
 import { askFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { PilotContext, RunningPart } from "../part.js";
@@ -44,7 +44,7 @@ export class MembersPart implements RunningPart {
     this.#notes = notes;
     this.#admissions = admissions;
     this.#leaderless = new Leaderless(run, member, notes);
-    this.#countWrites = run.responder.countWrites = countInLog(context.platform.clock, member.log);
+    this.#countWrites = run.responder.countWrites = countInMember(context, member.log, notes.content.raises);
     this.#times = new FollowerTimes(context.timing);
     this.#ledAt = context.platform.clock.now();
   }

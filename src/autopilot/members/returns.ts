@@ -1,13 +1,14 @@
 /** Asks the other members and the backup until a member with data may start: carries out `decideReturn`. One object for the whole process. */
 import { AT_START, BackupError, step } from "../../backup/service/index.js";
 import { MemberError, type Member } from "../../server/member/index.js";
+import { isLossNoted, layoutOf, maybeLackOfRoom, noteLoss } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
 import { BackupCheck, maybeAwaitedIndex, STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { isApart, maybeOtherHistory } from "../history/other-history.js";
 import { backupSide, sideText } from "../history/sides.js";
-import { countInLog } from "../history/write-counts.js";
+import { countInMember } from "../history/write-counts.js";
 import { waitFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
@@ -41,7 +42,7 @@ export class Returns {
     const { own, members, isOnlyVoter } = files;
     // A crash can lose the newest commit index. But nobody can replace the entries of the only voter, so all of them count.
     const final = isOnlyVoter ? member.log.last : member.log.committed;
-    const countWrites = countInLog(platform.clock, member.log, final.index);
+    const countWrites = countInMember(run.context, member.log, own.raises, final.index);
     const unappliedWrites = await countWrites(member.observe().consistentIndex);
     const known = { ...files, caughtUpTo: this.#caughtUpTo, unappliedWrites };
     const check = service && new BackupCheck(run, service, member, notes);
@@ -99,9 +100,10 @@ export class Returns {
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue") {
             const objection = check && asksOwner(cause) ? await this.#maybeObjection(check, cause, seen) : undefined;
-            if (cause === BACKUP_UNREAD) usesBackup = false;
-            else if (cause === NO_QUORUM) orders.force = "order";
+            if (cause === NO_QUORUM) orders.force = "order";
             else if (objection !== undefined) journal.onAction("members", "drop-order", objection);
+            else if (isOnlyVoter && !(await prepareRaise(run))) break;
+            else if (cause === BACKUP_UNREAD) usesBackup = false;
             else if (cause === "no-answer") mayServeAlone = true;
             else await handOver(run, notes, own.clusterId, seen);
           }
@@ -110,8 +112,16 @@ export class Returns {
         }
         case "start":
           await noteBackup(run, notes, seen, isOnlyVoter ? own.last.index : undefined);
-          return journal.onWait("members", undefined);
+          journal.onWait("members", undefined);
+          // That start raises the revision, and does not ask again.
+          if (isOnlyVoter && (await isLossNoted(platform.disk, layoutOf(options.dataDir))))
+            run.startAgain({ kind: "force" });
+          return;
         case "force":
+          if (orders.force === "order" && !(await prepareRaise(run))) {
+            orders.force = undefined;
+            break;
+          }
           await noteBackup(run, notes, seen, own.last.index);
           journal.onAction(
             "members",
@@ -146,6 +156,19 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
   const formerName = notes.content.name ?? members.find(({ id }) => id === member.memberId)?.name;
   const { options, timing } = context;
   return { self, formerName, dataDir: options.dataDir, timing, own, members, hasRemovedAny, isOnlyVoter };
+}
+
+/** Notes that the member goes on alone without writes that clients may have seen. @returns false if the order is dropped instead */
+async function prepareRaise({ context: { platform, options, journal } }: Run): Promise<boolean> {
+  const { disk } = platform;
+  const layout = layoutOf(options.dataDir, options.walDir);
+  const lack = await maybeLackOfRoom(disk, layout);
+  if (lack !== undefined) {
+    journal.onAction("members", "drop-order", `this member does not continue, because ${lack}`);
+    return false;
+  }
+  await noteLoss(disk, layout);
+  return true;
 }
 
 /** @param aloneAfter the last log entry, if the member can commit without any other member */

@@ -1,7 +1,7 @@
 /** Finds out, for a person's command, what an order would do to the member of a data directory. */
 import type { Disk, Platform } from "../../base/platform/index.js";
 import type { WaitBrief } from "../../base/wait-brief.js";
-import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
+import { layoutOf, maybeLackOfRoom, type Layout } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
 import { noteGivenUp } from "../history/given-up.js";
 import type { MemberHistory } from "../report.js";
@@ -45,6 +45,7 @@ export async function planOrder(
   const offered = await maybeReadOffer(d.disk, dataDir);
   const choice = offered?.choices?.find((each) => each.kind === kind);
   if (choice !== undefined) {
+    if (kind === "continue" && choice.state.startsWith(NO_QUORUM)) await mustHaveRoom(d.disk, layout);
     const brief = offered!.brief ?? { finding: offered!.situation ?? offered!.reason, sides: [] };
     return {
       brief: { ...brief, finding: `The member waits: ${brief.finding}` },
@@ -77,6 +78,7 @@ export async function planOrder(
     refuse(
       `there is no readable log in ${layout.walDir}. Add --wal-dir if the member has that flag; otherwise run \`walnut doctor\` on the directory`,
     );
+  await mustHaveRoom(d.disk, layout);
   return {
     ...shown,
     carryOut: () => giveOrder(d.disk, dataDir, { ...order, at: Math.floor(d.clock.wallNow()) }).then(() => LEFT),
@@ -85,6 +87,12 @@ export async function planOrder(
 
 function refuse(detail: string): never {
   throw new AutopilotError("AUTOPILOT_NO_CHOICE", detail);
+}
+
+/** The member checks that, too, but could say it only in its log. */
+async function mustHaveRoom(disk: Disk, layout: Layout): Promise<void> {
+  const lack = await maybeLackOfRoom(disk, layout);
+  if (lack !== undefined) refuse(`nothing was done, because ${lack}`);
 }
 
 async function mustBeStopped(disk: Disk, { dbPath }: Layout, kind: OrderKind, waitsFor?: string): Promise<void> {

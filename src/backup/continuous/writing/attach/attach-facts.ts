@@ -1,6 +1,8 @@
 /** Gathers the facts for `viewOf`. */
 import { joinPath, publishFile, type Disk } from "../../../../base/platform/index.js";
-import type { Entry } from "../../../../base/proto/raft.js";
+import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
+import { EntryType, type Entry } from "../../../../base/proto/raft.js";
+import { readRaises, type Raise } from "../../../../storage/data-directory/index.js";
 import { BackupError, isUnreadable, type BackupSource, type SourceStatus } from "../../../service/index.js";
 import { utf8FromText } from "../../../../base/binary/text.js";
 import { maybeReadText } from "../../../archive/layout.js";
@@ -34,14 +36,15 @@ export async function maybeNewest(d: BackupDependencies): Promise<Newest | undef
 /** Undefined for the timeline of another cluster. @throws DiskError, BackupError */
 export async function compareWithNewest(
   d: BackupDependencies,
-  walDir: string,
+  files: Pick<BackupSource, "walDir" | "memberDir">,
   status: Applied & Pick<SourceStatus, "clusterId" | "uncheckedAfter">,
   newest: Newest,
 ): Promise<Comparison | undefined> {
   const { record, number } = newest.timeline;
   if (record.clusterId !== status.clusterId && record.clusterId !== UNKNOWN_CLUSTER) return undefined;
   const position = await knownPosition(newest);
-  const comparison = await compareLog(d.disk, walDir, status, position, record.start.index);
+  const raises = await readRaises(d.disk, files);
+  const comparison = await compareLog(d.disk, files.walDir, status, position, record.start.index, raises);
   if (record.clusterId === UNKNOWN_CLUSTER) return comparison === "proven" ? comparison : undefined;
   if (comparison !== "missing" && !(continues(comparison) && newest.head === undefined)) return comparison;
   // The log no longer shows whether it has the backup's entries, so a recorded dispute decides.
@@ -67,15 +70,32 @@ export async function compareLog(
   status: Applied,
   position: Proof & Pick<Position, "index">,
   startIndex: number,
+  raises: readonly Raise[] = [],
 ): Promise<Comparison> {
   const { index, mark, tailCrc } = position;
   const first = mark?.index ?? startIndex + 1;
-  const own = (mark ?? tailCrc) === undefined ? undefined : await maybeEntries(disk, walDir, status, first, index);
+  const read = async (low: number, high: number): Promise<Entry[] | undefined> => {
+    const entries = await maybeEntries(disk, walDir, status, low, high);
+    const raise = raises.findLast((each) => low <= each.index && each.index <= high);
+    if (entries !== undefined || raise === undefined) return entries;
+    const [before, after] = [await read(low, raise.index - 1), await read(raise.index + 1, high)];
+    return before && after && [...before, entryInPlaceOf(raise), ...after];
+  };
+  const own = (mark ?? tailCrc) === undefined ? undefined : await read(first, index);
   const match = own === undefined ? "missing" : own.length === 0 && first <= index ? "behind" : matchOf(position, own);
   if (match === "missing") return index > status.appliedIndex ? "behind" : match;
-  // A log with the mark may still lack the next entry, if a leader's snapshot has followed.
-  return continues(match) && !(await hasEntryAfter(disk, walDir, status, index)) ? "missing" : match;
+  if (!continues(match) || (await hasEntryAfter(disk, walDir, status, index))) return match;
+  // A log with the mark may still lack the next entry. A leader's snapshot may hide another history there, and a raise does not.
+  return raises.some((raise) => raise.index === index + 1) ? "unproven" : "missing";
 }
+
+/** Stands for a raise where a log is compared or counted. It is no write, and equals no entry, because none has the term 0. */
+export const entryInPlaceOf = ({ index }: Raise): Entry => ({
+  type: EntryType.normal,
+  term: 0,
+  index,
+  data: EMPTY_BYTES,
+});
 
 /** Whether the log has the entry after `index`, or will have it. */
 export async function hasEntryAfter(disk: Disk, walDir: string, status: Applied, index: number): Promise<boolean> {

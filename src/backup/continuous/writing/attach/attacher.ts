@@ -94,7 +94,7 @@ export class Attacher {
     const succession = await maybeSuccession(d, d.source);
     const refusal = await maybeSuccession(d, d.source, REFUSAL_FILE);
     const status = await statusNow();
-    const comparison = newest && (await compareWithNewest(d, d.source.walDir, status, newest));
+    const comparison = newest && (await compareWithNewest(d, d.source, status, newest));
     if (comparison !== "behind" || status.appliedIndex >= (this.#behind?.index ?? Infinity)) this.#behind = undefined;
     const now = d.clock.now();
     if (comparison === "behind") this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: now };
@@ -173,8 +173,10 @@ export class Attacher {
         { url: store.url, "other-voters": positionOf(newest!).voters.join(" ") },
       );
     }
-    const { start: position } = timeline.record;
-    const isSeamless = comparison === "unproven" && position.revision === positionOf(newest!).revision;
+    const { start: position, earlyWrites } = timeline.record;
+    const isAfterRaise = cause === "gap" && earlyWrites !== undefined;
+    const isSeamless =
+      isAfterRaise || (comparison === "unproven" && position.revision === positionOf(newest!).revision);
     const chain = this.#chainOf(timeline, { sequence: 0, position, successor: undefined }, began);
     return { chain, began: { snapshotBytes, isGap: cause === "damage" || (cause === "gap" && !isSeamless) } };
   }

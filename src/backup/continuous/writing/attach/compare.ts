@@ -22,7 +22,7 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   if (newest === undefined) return { relation: "ahead", end: undefined, replaced: [] };
   const { clusterId, last, uncheckedAfter } = member;
   const status = { clusterId, appliedIndex: last.index, term: last.term, uncheckedAfter };
-  const comparison = await compareWithNewest(d, member.walDir, status, newest);
+  const comparison = await compareWithNewest(d, member, status, newest);
   const record = { ...newest.timeline.record, ancestors: await ancestorsOf(d, newest.timeline) };
   const succession = await maybeSuccession(d, member);
   const facts = { status, newest: { ...newest, timeline: { record } }, comparison, succession };

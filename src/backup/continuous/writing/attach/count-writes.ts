@@ -2,6 +2,7 @@
 import { equalBytes } from "../../../../base/binary/bytes.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
+import { readRaises } from "../../../../storage/data-directory/index.js";
 import { isClientWrite, UNCOUNTED, type BackupSource, type WriteCounts } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { maybeMarkOf } from "../../format/entries.js";
@@ -10,7 +11,7 @@ import { undefinedIfUnreadable } from "../../reading/objects.js";
 import { Timeline } from "../../reading/timeline.js";
 import { framesAfter } from "../../reading/walk.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
-import { compareLog, maybeSuccession, type Newest } from "./attach-facts.js";
+import { compareLog, entryInPlaceOf, maybeSuccession, type Newest } from "./attach-facts.js";
 import { continues } from "./finding.js";
 import { isAtSameUrls, hasMoved, type Addresses } from "./addresses.js";
 
@@ -49,7 +50,52 @@ export async function countOwn(d: BackupDependencies, own: OwnLog, index: number
   return count;
 }
 
+/** The last common entry, the last position before the fork, and the backup's writes since. */
+interface Parting extends Pick<WriteCounts, "backup" | "backupSpan"> {
+  readonly index: number;
+  readonly before: Position;
+}
+
 async function countSinceFork(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<WriteCounts | undefined> {
+  const parting = await maybeParting(d, own, newest);
+  if (parting === undefined) return undefined;
+  const { index, before, ...counts } = parting;
+  const isRightful = own.addresses === undefined || !hasMoved(own.addresses, before);
+  return {
+    own: await countOwn(d, own, index),
+    ...counts,
+    holder: !isRightful ? undefined : hasMoved(newest.head!.position, before) ? "elsewhere" : "copied-here",
+  };
+}
+
+async function maybeParting(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Parting | undefined> {
+  return (await maybePartingWithin(d, own, newest)) ?? maybePartingBeforeRaise(d, own, newest);
+}
+
+/** A raise begins a timeline right after the fork, which therefore lies in the timeline before. */
+async function maybePartingBeforeRaise(
+  d: BackupDependencies,
+  own: OwnLog,
+  newest: Newest,
+): Promise<Parting | undefined> {
+  const { cause, earlyWrites, number, start } = newest.timeline.record;
+  if (cause !== "gap" || earlyWrites === undefined) return undefined;
+  const timeline = await Timeline.open(d, number - 1);
+  const end = await timeline.end();
+  const head = await timeline.head(end);
+  const { position } = head;
+  const hasAll = continues(await compareLog(d.disk, own.walDir, own, position, timeline.record.start.index));
+  const parting: Parting | undefined = hasAll
+    ? { index: position.index, before: position, backup: 0 }
+    : await maybeParting(d, own, { timeline, end, head });
+  if (parting?.backup === undefined) return parting;
+  const { backup: later, backupSpan } = await countBackup(newest, start.index);
+  const earlier = parting.backup + earlyWrites;
+  const backup = later === undefined ? undefined : earlier + later;
+  return { index: parting.index, before: parting.before, backup, ...(earlier === 0 && backupSpan && { backupSpan }) };
+}
+
+async function maybePartingWithin(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Parting | undefined> {
   const { position } = newest.head!;
   const oldest = (await newest.timeline.snapshots())[0]?.index ?? Infinity;
   const top = Math.min(own.appliedIndex, position.index);
@@ -61,12 +107,7 @@ async function countSinceFork(d: BackupDependencies, own: OwnLog, newest: Newest
     const fork = await findFork(d, own, newest, from);
     if (fork === "earlier" && from > oldest) continue;
     if (typeof fork === "string") return undefined;
-    const isRightful = own.addresses === undefined || !hasMoved(own.addresses, fork.before);
-    return {
-      own: await countOwn(d, own, fork.index),
-      ...(await countBackup(newest, fork.index)),
-      holder: !isRightful ? undefined : hasMoved(position, fork.before) ? "elsewhere" : "copied-here",
-    };
+    return { ...fork, ...(await countBackup(newest, fork.index)) };
   }
 }
 
@@ -170,16 +211,24 @@ async function* ownEntries(
   own: OwnLog,
   index: number,
 ): AsyncGenerator<Entry | "missing", undefined> {
-  const log = new CommittedLog(disk, own.walDir, index + 1);
+  let log = new CommittedLog(disk, own.walDir, index + 1);
   try {
     for (let next = index + 1; next <= own.appliedIndex;) {
       const entries = await log.read(own, BATCH_BYTES);
-      if (entries === "missing" || entries.length === 0) {
+      if (entries !== "missing" && entries.length > 0) {
+        yield* entries;
+        next += entries.length;
+        continue;
+      }
+      const raise = (await readRaises(disk, own)).find((each) => each.index === next);
+      if (raise === undefined) {
         yield "missing";
         break;
       }
-      yield* entries;
-      next += entries.length;
+      yield entryInPlaceOf(raise);
+      await log.close();
+      next++;
+      log = new CommittedLog(disk, own.walDir, next);
     }
   } finally {
     await log.close();

@@ -1,4 +1,5 @@
 /** The snapshot with which a running member begins a timeline. After a failure, the next attempt continues from the step that has failed. */
+import { readRaises } from "../../../../storage/data-directory/index.js";
 import type { BackupSource, SourceStatus } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import type { TimelineRecord } from "../../format/records.js";
@@ -9,7 +10,7 @@ import type { Scratch } from "../scratch.js";
 import { commitSnapshot, copySource, FIRST_POSITION, uploadSnapshot } from "../snapshots.js";
 import type { DatabaseCopy, UploadedSnapshot } from "../snapshots.js";
 import { hasEntryAfter, proofAt, type Newest } from "./attach-facts.js";
-import { countOwn } from "./count-writes.js";
+import { countOwn, type OwnLog } from "./count-writes.js";
 import { positionOf } from "./finding.js";
 import { commitTimeline, nextRecord } from "./succession.js";
 
@@ -43,8 +44,7 @@ export class FirstSnapshot {
     const { clusterId, voters, memberIds, revision, movedTo } = now;
     const proof = await proofAt(d.disk, walDir, now, index);
     const start = { index, at, ...proof, voters, memberIds, revision, movedTo, logBytes: 0 };
-    const earlyWrites =
-      cause === "restore" ? await countOwn(d, { ...now, walDir, memberDir, appliedIndex: index }, 0) : undefined;
+    const earlyWrites = await this.#earlyWrites({ ...now, walDir, memberDir, appliedIndex: index }, previous, cause);
     const record = nextRecord(d, previous, { clusterId, cause, start, earlyWrites });
     this.#upload = { ...(await uploadSnapshot(d, record, copy, FIRST_POSITION, d.pacer.pace)), previousId };
     return this.#upload.manifest.bytes;
@@ -64,6 +64,19 @@ export class FirstSnapshot {
     const copy = this.#copy;
     [this.#copy, this.#upload] = [undefined, undefined];
     if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+  }
+
+  /** See `TimelineRecord.earlyWrites`. */
+  async #earlyWrites(
+    own: OwnLog,
+    previous: Newest | undefined,
+    cause: TimelineRecord["cause"],
+  ): Promise<number | undefined> {
+    if (cause === "restore") return countOwn(this.#d, own, 0);
+    if (cause !== "gap") return undefined;
+    const end = positionOf(previous!).index;
+    const raises = await readRaises(this.#d.disk, own);
+    return raises.some(({ index }) => index > end) ? countOwn(this.#d, own, end) : undefined;
   }
 
   /** An earlier copy is used again if it has the entry `indexMin`, and the log still continues it. */

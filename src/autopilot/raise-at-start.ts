@@ -1,0 +1,13 @@
+/** What every host does before it starts a member whose directory has the note of a loss, also without autopilot. */
+import type { Platform } from "../base/platform/index.js";
+import { raiseIfNoted } from "../recovery/verdict/raise.js";
+import type { MemberOptions } from "../server/member/index.js";
+import { layoutOf } from "../storage/data-directory/index.js";
+
+/** @throws as `raiseIfNoted` */
+export async function raiseAtStart(platform: Platform, options: MemberOptions): Promise<void> {
+  const { dataDir, walDir, forceNewCluster: isAboutToForce, segmentBytes } = options;
+  const raise = await raiseIfNoted(platform, layoutOf(dataDir, walDir), { isAboutToForce, segmentBytes });
+  if (raise === undefined) return;
+  platform.log.warn("raised the revision, because writes may be lost: watchers read their keys again", { ...raise });
+}

@@ -1,0 +1,95 @@
+/**
+ * The two files of a raise of the revision, which `recovery/verdict/raise.ts` carries out. etcd and earlier releases ignore both.
+ *
+ * - `member/raise-revision` is empty. It notes that the member goes on from a state that may lack acknowledged writes, until the raise is done.
+ * - `member/raises.json` lists the raises that were made here. Each leaves a gap in the log, which a reader could not tell from lost entries.
+ */
+import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
+import { humanBytes } from "../../base/display/human-bytes.js";
+import { count, fits, list, maybeJson, object } from "../../base/input/json.js";
+import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
+import type { Layout } from "./layout.js";
+
+type Folder = Pick<Layout, "memberDir">;
+
+export interface Raise {
+  /** The index that it has taken in the log. No entry has it. */
+  readonly index: number;
+  /** The revisions before and after it. */
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Reads a list of raises from JSON. */
+export const raiseList = list(object<Raise>({ index: count, from: count, to: count }));
+
+/** A copy of `db` may grow by this share while the rest of the log is applied to it. */
+const GROWTH = 0.25;
+
+const notePath = ({ memberDir }: Folder): string => joinPath(memberDir, "raise-revision");
+const listPath = ({ memberDir }: Folder): string => joinPath(memberDir, "raises.json");
+
+/** Call it before the step that gives the writes up, so that no crash separates the loss from the raise. @throws DiskError */
+export async function noteLoss(disk: Disk, layout: Layout): Promise<void> {
+  if (await disk.makeFolder(layout.memberDir)) await disk.syncFolder(layout.dataDir); // with --wal-dir, only the log may be left
+  await publishFile(disk, `${notePath(layout)}.tmp`, notePath(layout), () => Promise.resolve());
+}
+
+export async function isLossNoted(disk: Disk, folder: Folder): Promise<boolean> {
+  // The start itself reports a directory that cannot be used, with better advice.
+  return (await disk.stat(notePath(folder)).catch(() => undefined)) !== undefined;
+}
+
+/** @throws DiskError */
+export async function removeLossNote(disk: Disk, folder: Folder): Promise<void> {
+  await disk.removeFile(notePath(folder));
+  await disk.syncFolder(folder.memberDir);
+}
+
+/**
+ * Why the disk has no room for a raise, and what to do, as a clause; undefined if it has. Ask before `noteLoss`: after it, the member does
+ * not start until the raise is done.
+ *
+ * @param otherCopies how many copies of `db` are written before that of the raise
+ */
+export async function maybeLackOfRoom(
+  disk: Disk,
+  { dbPath, snapDir }: Layout,
+  otherCopies = 0,
+): Promise<string | undefined> {
+  const db = await disk.stat(dbPath);
+  if (db === undefined) return undefined;
+  const neededBytes = Math.ceil(db.size * (otherCopies + 1 + GROWTH));
+  const { freeBytes = Infinity } = (await disk.space?.(snapDir)) ?? {};
+  if (freeBytes >= neededBytes) return undefined;
+  return (
+    `the revision must be raised in a copy of db, which needs ${humanBytes(neededBytes)} in ${snapDir}, and ${humanBytes(freeBytes)} are free. ` +
+    "Make room there, and try again"
+  );
+}
+
+/** Oldest first. A damaged list counts as empty: it only serves to compare histories, and must not stop a member. @throws DiskError */
+export async function readRaises(disk: Disk, folder: Folder): Promise<readonly Raise[]> {
+  const found = await disk.stat(listPath(folder));
+  if (found === undefined) return [];
+  const file = await disk.open(listPath(folder), "read");
+  try {
+    const bytes = new Uint8Array(found.size);
+    const raises = maybeJson(textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))));
+    return fits(raiseList, raises) ? (raises as Raise[]) : [];
+  } finally {
+    await file.close();
+  }
+}
+
+/** Replaces the record of an attempt that a crash has kept from the log. @throws DiskError */
+export async function recordRaise(disk: Disk, folder: Folder, raise: Raise): Promise<void> {
+  const earlier = (await readRaises(disk, folder)).filter(({ index }) => index < raise.index);
+  const content = utf8FromText(`${JSON.stringify([...earlier, raise])}\n`);
+  await publishFile(disk, `${listPath(folder)}.tmp`, listPath(folder), (file) => file.write([content], 0));
+}
+
+/** The revision that a history would have without these raises. Only such revisions show which of two histories has had more writes. */
+export function revisionWithout(raises: readonly Raise[], revision: number): number {
+  return raises.reduce((rest, { from, to }) => (to <= revision ? rest - (to - from) : rest), revision);
+}

@@ -23,10 +23,12 @@ import { runWalnut } from "../support/recovered.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { assertAlertsFire } from "./alerts.js";
+import { testDefaults } from "./defaults.js";
 import { testUpgradesOfParents } from "./dependency.js";
-import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
+import { CHART, helm, mustFind, PROGRAMS, render, renderAsGiven, type Manifest, type PodSpec } from "./helm.js";
 import { hostOf, Members, type Secrets } from "./members.js";
 import { testUpgradesBesideDownPods } from "./down-pods.js";
+import { testUpgradesOfProtections } from "./protections.js";
 import { revokeAsInManual } from "./revocation.js";
 
 const PASSWORD = "sesame";
@@ -66,6 +68,7 @@ const MONITORED = {
   alerts: { enabled: true },
 };
 const ISSUED = { tls: { client: { issuerRef: { name: "clients" } }, peer: { issuerRef: { name: "peers" } } } };
+const PLAIN = { insecure: true, replicas: 5 };
 const MUTUAL = { tls: { mutual: true } };
 const OWN_AUTHORITIES = { tls: { authoritiesSecretName: "own", extraHosts: ["etcd.example.com"] } };
 
@@ -117,6 +120,8 @@ test("wrong values are rejected by name", async () => {
     [{ networkPolicy: { enabled: "no" } }, /networkPolicy\/enabled/],
     [{ networkPolicy: { enabled: false, clients: [{ podSelector: {} }] } }, /clients would have no effect/],
     [{ service: { nodePort: 31_379 } }, /nodePort needs the service.type/],
+    [{ tls: { ...SECURED.tls, authoritiesSecretName: "own" } }, /authoritiesSecretName would have no effect/],
+    [{ allowLossOf: ["tls"] }, /allowLossOf\/0/],
     [{ image: { digest: "latest" } }, /image\/digest/],
   ];
   await Promise.all(cases.map(([values, error]) => assert.rejects(render(values), error)));
@@ -225,7 +230,7 @@ test("null removes each default that is not required, whether or not Helm has re
       section[path.at(-1)!] = null;
     }
     const features = "--set=podMonitor.enabled=true,alerts.enabled=true,dashboard.enabled=true,backup.url=s3://a/b";
-    const flags = depth === 1 ? [] : [features];
+    const flags = depth === 1 ? [] : [features, "--set=backup.recipients={none}"];
     const manifests = await render(values, flags);
     assert.deepEqual(await render(values, flags, bare), manifests);
     assert.doesNotMatch(JSON.stringify(manifests), /<nil>|<no value>|":null/);
@@ -237,7 +242,7 @@ test("null removes each default that is not required, whether or not Helm has re
   }
 });
 
-test("a null section of TLS, authentication or the backup is rejected, with the values that switch it off", async (t) => {
+test("a null section of TLS, authentication or the backup is rejected, while its fields stay nullable", async (t) => {
   const client = "tls.client.secretName=null,tls.client.issuerRef=null,tls.client.clientCertAuth=null";
   const peer = "tls.peer.secretName=null,tls.peer.issuerRef=null";
   const cases = [
@@ -264,7 +269,7 @@ test("a null section of TLS, authentication or the backup is rejected, with the 
   const values = { ...SECURED, auth: { ...SECURED.auth, jwt: { ...SECURED.auth.jwt, ttl: "10m" } } };
   const secured = JSON.stringify(await render(values));
   for (const [section, off, flag] of cases) {
-    const error = new RegExp(`: ${section} is null, .* To switch it off, set ${off.split("=")[0]}\\b`);
+    const error = new RegExp(`: ${section} is null, or a heading without fields`);
     for (const chart of [CHART, bare]) await assert.rejects(render(values, [`--set=${section}=null`], chart), error);
     assert.match(secured, flag);
     assert.doesNotMatch(JSON.stringify(await render(values, [`--set=${off}`])), flag);
@@ -276,19 +281,19 @@ test("an empty networkPolicy in a second file is rejected, while its fields stay
   writeFileSync(first, JSON.stringify({ networkPolicy: { clients: [{ podSelector: {} }] } }));
   const hasPolicy = async (second: object): Promise<boolean> =>
     (await render(second, [`--values=${first}`])).some(({ kind }) => kind === "NetworkPolicy");
-  await assert.rejects(hasPolicy({ networkPolicy: null }), /: networkPolicy is null, .* To switch it off, set /);
+  await assert.rejects(hasPolicy({ networkPolicy: null }), /: networkPolicy is null, or a heading without fields/);
   assert.equal(await hasPolicy({ resources: null, podSecurityContext: null }), true);
   assert.equal(await hasPolicy({ networkPolicy: { enabled: null } }), true);
   assert.equal(await hasPolicy({ networkPolicy: { clients: null } }), false);
   assert.equal(await hasPolicy({ networkPolicy: { clients: null, enabled: false } }), false);
 });
 
-test("helm template generates no authority, and takes an existing Secret", async () => {
-  await assert.rejects(
-    render(MUTUAL),
-    /walnut init .*\n *kubectl create secret generic walnut-authorities --namespace shop/,
-  );
-  const manifests = await render(OWN_AUTHORITIES);
+test("helm template generates no Secret, and takes existing ones", async () => {
+  const authorities = /walnut init .*\n *kubectl create secret generic walnut-authorities --namespace shop/;
+  await assert.rejects(render(MUTUAL), authorities);
+  await assert.rejects(renderAsGiven({}), authorities);
+  await assert.rejects(renderAsGiven({}), /kubectl create secret generic walnut-root --namespace shop/);
+  const manifests = await renderAsGiven({ ...OWN_AUTHORITIES, auth: { rootPasswordSecretName: "root" } });
   assert.ok(manifests.every(({ kind }) => kind !== "Secret"));
   const { volumes, containers } = mustFind(manifests, "StatefulSet").spec.template.spec;
   assert.deepEqual(volumes.find(({ name }) => name === "authorities")?.secret, { secretName: "own" });
@@ -343,7 +348,8 @@ test("a real API server", async (t) => {
     });
     const access = ["--kubeconfig", join(folder, "kubeconfig.json")];
     const install = async (release: string, values: object, chart = CHART): Promise<string> => {
-      const { code, stdout, stderr } = await helm(["upgrade", "--install", release, chart, ...access], values);
+      const args = ["upgrade", "--install", release, chart, "--reset-values", ...access];
+      const { code, stdout, stderr } = await helm(args, values);
       assert.equal(code, 0, stderr);
       return stdout;
     };
@@ -373,7 +379,8 @@ test("a real API server", async (t) => {
       });
 
       await t.test("admits the pods of the chart under that level", async () => {
-        await Promise.all([install("plain", { replicas: 5 }), install("secured", SECURED)]);
+        await Promise.all([install("plain", PLAIN), install("secured", SECURED), install("default", {})]);
+        await pods("default", 3);
         await pods("plain", 5);
         await pods("secured", 3);
       });
@@ -399,10 +406,10 @@ test("a real API server", async (t) => {
           [{ storage: { className: "fast" } }, /set storage.className to ""/],
         ];
         await Promise.all(
-          cases.map(([values, error]) => assert.rejects(install("plain", { replicas: 5, ...values }), error)),
+          cases.map(([values, error]) => assert.rejects(install("plain", { ...PLAIN, ...values }), error)),
         );
         await markReady(0);
-        await install("plain", { replicas: 3, storage: { size: "8192Mi" } });
+        await install("plain", { ...PLAIN, replicas: 3, storage: { size: "8192Mi" } });
         await pods("plain", 3);
       });
 
@@ -428,6 +435,7 @@ test("a real API server", async (t) => {
       });
 
       await testUpgradesOfParents(t, plane, install);
+      await testUpgradesOfProtections(t, plane, access);
 
       await t.test("gets authorities once, which no command of Helm changes", async () => {
         const secret = "mutual-walnut-authorities";
@@ -453,7 +461,7 @@ test("a real API server", async (t) => {
         await install("mutual", MUTUAL);
         assert.deepEqual(await read(), replaced);
 
-        for (const values of [{ tls: { mutual: false } }, OWN_AUTHORITIES, { tls: SECURED.tls }])
+        for (const values of [OWN_AUTHORITIES, { tls: SECURED.tls }])
           await assert.rejects(install("mutual", values), /cannot change while the members run/);
         await patch({ "client-ca-key.pem": null });
         await assert.rejects(install("mutual", MUTUAL), /has no key client-ca-key.pem/);
@@ -461,17 +469,15 @@ test("a real API server", async (t) => {
         await assert.rejects(install("mutual", MUTUAL), /is missing.*Restore the Secret/);
       });
 
-      await t.test(
-        "gets a revocation from the manual's commands, which ends that certificate in each pod",
-        async (sub) => {
-          await install("walnut", MUTUAL);
-          await revokeAsInManual(sub, access[1]!);
-        },
+      await testDefaults(t, plane, (values) => install("walnut", values));
+
+      await t.test("gets a revocation from the manual's commands, which ends that certificate in each pod", (sub) =>
+        revokeAsInManual(sub, access[1]!),
       );
 
       await t.test("gets a NetworkPolicy only on request, and the notes say which ports are open", async () => {
         const after = async (values: object): Promise<string> => {
-          const notes = await install("policy", { replicas: 1, ...values });
+          const notes = await install("policy", { insecure: true, replicas: 1, ...values });
           const names = await plane.kubectl(["get", "networkpolicies", "-o=name"]);
           return `${names.includes("/policy-walnut-peers") ? "installed" : "absent"}: ${notes}`;
         };
@@ -482,9 +488,9 @@ test("a real API server", async (t) => {
           await after({ networkPolicy: { clients: [{ podSelector: {} }] } }),
           /^installed: .*all other ports/s,
         );
-        assert.match(await after({}), unprotected);
+        assert.match(await after({ allowLossOf: ["client-policy", "peer-policy"] }), unprotected);
         assert.match(await after({ networkPolicy: { enabled: true } }), openToClients);
-        assert.match(await after({}), openToClients);
+        await assert.rejects(after({}), /would lose these protections:\s+peer-policy /);
         assert.match(await after({ networkPolicy: { enabled: false } }), unprotected);
       });
     } finally {

@@ -7,10 +7,13 @@ import test, { type TestContext } from "node:test";
 import { parse } from "yaml";
 import { PROJECT } from "../support/binaries.js";
 import type { ControlPlane } from "../support/control-plane.js";
-import { CHART, mustFind, render } from "./helm.js";
+import { CHART, mustFind, renderAsGiven } from "./helm.js";
+import { Section } from "./pods/manual.js";
 
 /** Each real parent keeps values of its own under the alias. */
 const OF_PARENT = ["--set=etcd.prefix=/shop"];
+/** Without a cluster, the chart cannot generate Secrets. */
+const insecure = (...aliases: readonly string[]): string[] => aliases.map((alias) => `--set=${alias}.insecure=true`);
 
 /** Writes a chart that has `chart` under each alias, and returns its folder. */
 function makeParent(t: TestContext, aliases: readonly string[], chart = CHART): string {
@@ -27,7 +30,8 @@ function makeParent(t: TestContext, aliases: readonly string[], chart = CHART): 
 
 test("two aliases give two clusters, which may share no name or selector", async (t) => {
   const parent = makeParent(t, ["etcd", "events"]);
-  const manifests = await render({ etcd: { prefix: "/shop" }, global: { storageClass: "fast" } }, [], parent);
+  const flags = insecure("etcd", "events");
+  const manifests = await renderAsGiven({ etcd: { prefix: "/shop" }, global: { storageClass: "fast" } }, flags, parent);
   for (const alias of ["etcd", "events"]) {
     const labels = { "app.kubernetes.io/name": alias, "app.kubernetes.io/instance": "walnut" };
     assert.deepEqual(mustFind(manifests, "Service", `walnut-${alias}`).spec.selector, labels);
@@ -35,18 +39,29 @@ test("two aliases give two clusters, which may share no name or selector", async
     assert.equal(claim!.spec.storageClassName, "fast");
   }
   await assert.rejects(
-    render({ events: { nameOverride: "etcd" } }, OF_PARENT, parent),
+    renderAsGiven({ events: { nameOverride: "etcd" } }, [...OF_PARENT, ...flags], parent),
     /both have the name walnut-etcd/,
   );
   const named = { etcd: { fullnameOverride: "a" }, events: { fullnameOverride: "b" } };
-  await assert.rejects(render(named, [], parent), /both have the selector/);
+  await assert.rejects(renderAsGiven(named, flags, parent), /both have the selector/);
 });
 
 test("without a cluster, the chart does not guess the name of what chart 0.1.0 may have installed", async (t) => {
   const parent = makeParent(t, ["etcd"]);
-  await assert.rejects(render({}, [], parent), /set etcd.nameOverride to walnut if .* and otherwise to etcd/);
-  mustFind(await render({ etcd: { nameOverride: "walnut" } }, [], parent), "StatefulSet", "walnut");
-  mustFind(await render({}, [], makeParent(t, ["etcd", "events"])), "StatefulSet", "walnut-etcd");
+  await assert.rejects(
+    renderAsGiven({}, insecure("etcd"), parent),
+    /set etcd.nameOverride to walnut if .* and otherwise to etcd/,
+  );
+  mustFind(
+    await renderAsGiven({ etcd: { nameOverride: "walnut" } }, insecure("etcd"), parent),
+    "StatefulSet",
+    "walnut",
+  );
+  mustFind(
+    await renderAsGiven({}, insecure("etcd", "events"), makeParent(t, ["etcd", "events"])),
+    "StatefulSet",
+    "walnut-etcd",
+  );
 });
 
 test("a value for Bitnami's chart that protects the data is not ignored", async (t) => {
@@ -69,9 +84,33 @@ test("a value for Bitnami's chart that protects the data is not ignored", async 
     [{ extraEnvVars: [{ name: "ETCD_MAX_TXN_OPS" }] }, /sets ETCD_MAX_TXN_OPS/, { extraArgs: ["--max-txn-ops=9"] }],
   ];
   for (const [bitnami, error, own] of cases) {
-    await assert.rejects(render({ etcd: bitnami }, OF_PARENT, parent), error);
-    mustFind(await render({ etcd: { ...bitnami, ...own } }, OF_PARENT, parent), "StatefulSet", "walnut-etcd");
+    await assert.rejects(renderAsGiven({ etcd: { ...bitnami, insecure: true } }, OF_PARENT, parent), error);
+    mustFind(
+      await renderAsGiven({ etcd: { ...bitnami, ...own, insecure: true } }, OF_PARENT, parent),
+      "StatefulSet",
+      "walnut-etcd",
+    );
   }
+});
+
+test("a parent that connects without a password or TLS does not get a cluster that demands them", async (t) => {
+  const parent = makeParent(t, ["etcd"]);
+  for (const auth of [
+    { rbac: { create: false } },
+    { rbac: { enabled: false } },
+    { tls: { enabled: false } },
+    { client: { secureTransport: false } },
+  ]) {
+    await assert.rejects(renderAsGiven({ etcd: { auth } }, OF_PARENT, parent), /is false: set insecure to true/);
+    mustFind(await renderAsGiven({ etcd: { auth, insecure: true } }, OF_PARENT, parent), "StatefulSet", "walnut-etcd");
+  }
+});
+
+test("the recipe for leaving Bitnami's chart renders, and keeps the URLs without TLS", async () => {
+  const recipe = parse(new Section("Move to Walnut", "docs/operate/from-bitnami.md").values) as object;
+  const { args } = mustFind(await renderAsGiven(recipe), "StatefulSet", "etcd").spec.template.spec.containers[0]!;
+  assert.ok(args.includes("--initial-root-password-file=/etc/walnut/root/password"));
+  assert.doesNotMatch(args.join(), /https:/);
 });
 
 test("each recipe of the manual gives the Services that the parents address", async (t) => {
@@ -79,7 +118,7 @@ test("each recipe of the manual gives the Services that the parents address", as
   const recipes = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text]) => parse(text!) as object);
   assert.equal(recipes.length, 3);
   for (const recipe of recipes) {
-    const manifests = await render(recipe, OF_PARENT, makeParent(t, ["etcd"]));
+    const manifests = await renderAsGiven(recipe, OF_PARENT, makeParent(t, ["etcd"]));
     for (const name of ["walnut-etcd", "walnut-etcd-headless"]) mustFind(manifests, "Service", name);
   }
 });
@@ -100,16 +139,25 @@ export async function testUpgradesOfParents(
     const selectorLabels = Object.fromEntries(
       ["name", "instance", "component"].map((key) => [`app.kubernetes.io/${key}`, "etcd"]),
     );
-    const takeOver = (rootPasswordSecretName: string): Promise<unknown> =>
+    const takeOver = (rootPasswordSecretName: string, isInsecure = true): Promise<unknown> =>
       install(
         "etcd",
-        { store: { fullnameOverride: "etcd", selectorLabels, auth: { rootPasswordSecretName } } },
+        { store: { fullnameOverride: "etcd", selectorLabels, insecure: isInsecure, auth: { rootPasswordSecretName } } },
         parent,
       );
     await plane.kubectl(["set", "env", "statefulset/etcd", "ETCD_ROOT_PASSWORD=sesame"]);
     await assert.rejects(takeOver(""), /etcd has a root password/);
     await assert.rejects(takeOver("etcd"), /need the Secret etcd, which the upgrade deletes/);
     await plane.kubectl(["set", "env", "statefulset/etcd", "ETCD_ROOT_PASSWORD-"]);
+    await assert.rejects(takeOver("copy", false), /add store.insecure=true to its values/);
+    const guarded = ["ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379", "ETCD_DISASTER_RECOVERY=yes"];
+    const limit = (ingress: object): Promise<string> =>
+      plane.kubectl(["patch", "networkpolicy/etcd", `--patch=${JSON.stringify({ spec: { ingress: [ingress] } })}`]);
+    await plane.kubectl(["set", "env", "statefulset/etcd", ...guarded]);
+    await limit({ from: [{ podSelector: {} }] });
+    await assert.rejects(takeOver("copy"), /store.allowLossOf=\{client-tls,backup,client-policy,peer-policy\}/);
+    await plane.kubectl(["set", "env", "statefulset/etcd", ...guarded.map((each) => each.replace(/=.*/, "-"))]);
+    await limit({ ports: [{ port: 2379 }, { port: 2380 }] });
     await takeOver("copy");
     assert.equal(await namesOf("statefulsets", "etcd"), "etcd");
   });
@@ -123,7 +171,7 @@ export async function testUpgradesOfParents(
 
     await plane.until("old has volumes", async () => (await namesOf("pvc", "old")) !== "");
     await plane.kubectl(["delete", "statefulset/old-walnut", "configmap/old-walnut-members"]);
-    await install("old", { store: { replicas: 3 } }, parent); // without any value, Helm would repeat the last ones
+    await install("old", {}, parent);
     await assert.rejects(install("old", {}, makeParent(t, ["renamed"])), /old-renamed would start without its data/);
     await install("old", { events: { otherStatefulSets: ["old-walnut"] } }, makeParent(t, ["store", "events"]));
     assert.equal(await namesOf("statefulsets", "old"), "old-events old-walnut");

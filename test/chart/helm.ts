@@ -74,10 +74,15 @@ export function helm(args: readonly string[], values: object): Promise<Output> {
 }
 
 /** The objects of the release `walnut` in the namespace `shop`. @throws with helm's error */
-export async function render(values: object, flags: readonly string[] = [], chart = CHART): Promise<Manifest[]> {
+export async function renderAsGiven(values: object, flags: readonly string[] = [], chart = CHART): Promise<Manifest[]> {
   const { code, stdout, stderr } = await helm(["template", "walnut", chart, "--namespace", "shop", ...flags], values);
   assert.equal(code, 0, stderr);
   return parseAllDocuments(stdout).map((document) => document.toJS() as Manifest);
+}
+
+/** The same with `insecure`, which needs no Secret from a cluster, so that the objects have only what the values ask for. */
+export function render(values: object, flags: readonly string[] = [], chart = CHART): Promise<Manifest[]> {
+  return renderAsGiven(values, ["--set=insecure=true", ...flags], chart);
 }
 
 export function mustFind(manifests: readonly Manifest[], kind: string, name = "walnut"): Manifest {

@@ -112,7 +112,7 @@ export class Members {
 
   #onLoopback(text: string): string {
     return text
-      .replaceAll(/walnut-(\d)\.walnut-headless\.shop\.svc\.cluster\.local/g, (_, ordinal: string) =>
+      .replaceAll(/walnut-(\d)\.walnut-headless\.\w+\.svc\.cluster\.local/g, (_, ordinal: string) =>
         hostOf(Number(ordinal)),
       )
       .replaceAll(/:(23\d\d)\b/g, (_, port: string) => `:${this.#ports.get(Number(port))}`);

@@ -114,7 +114,10 @@ test("awaitRestore forbids a new cluster, and mounts the key of another cluster'
 
 test("the rules have each alert that the backup's page recommends", async () => {
   const rulesWith = async (rehearsalInterval: string): Promise<string> => {
-    const manifests = await render({ alerts: { enabled: true }, backup: { url: "s3://bucket", rehearsalInterval } });
+    const manifests = await render({
+      alerts: { enabled: true },
+      backup: { url: "s3://bucket", recipients: ["none"], rehearsalInterval },
+    });
     return mustFind(manifests, "PrometheusRule")
       .spec.groups.flatMap(({ rules }) => rules.map(({ expr }) => expr))
       .join("\n");

@@ -8,6 +8,10 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
+# By default, the chart enables authentication, and mutual TLS on each port that has no certificate of yours. With `true`, the release has only
+# what `tls` and `auth` ask for. If they ask for nothing, every pod can read and write all keys.
+insecure: false
+
 replicas: 3
 clusterDomain: cluster.local
 
@@ -47,7 +51,7 @@ podDisruptionBudget:
 #   clients: [] # who may reach the client port, as in `from` of a NetworkPolicy; everybody if empty
 
 tls:
-  mutual: false # TLS with client certificates on both ports, from authorities that the chart generates
+  mutual: auto # TLS with client certificates, from authorities that the chart generates; `true` also applies with `insecure`
   authoritiesSecretName: "" # the same, from a Secret with peer-ca.pem, peer-ca-key.pem, client-ca.pem and client-ca-key.pem
   extraHosts: []
   # Instead, each kind takes either a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager.
@@ -60,7 +64,7 @@ tls:
     issuerRef: {}
 
 auth:
-  rootPasswordSecretName: "" # a Secret with the key `password`
+  rootPasswordSecretName: "" # a Secret with the key `password`, instead of the generated one
   jwt:
     secretName: "" # a Secret with the key `private-key`
     signMethod: RS256
@@ -69,8 +73,9 @@ auth:
 backup:
   url: ""
   credentialsSecretName: ""
-  recipients: []
-  identitySecretName: ""
+  # A backup needs one of these two.
+  recipients: [] # public keys of age, or [none] for a backup that is not encrypted
+  identitySecretName: "" # a Secret with the key `identity`, from age-keygen
   retention: 7d
   rehearsalInterval: "" # the server's default, 24h
 
@@ -79,6 +84,9 @@ awaitRestore: false
 
 # Lets one upgrade, the one that gets this revision, restart the pods although one is down. The error of a rejected upgrade has the number.
 allowDownPodsInRevision: 0
+
+# The protections that an upgrade may remove, such as [backup]. The error of a rejected upgrade has their names.
+allowLossOf: []
 
 podMonitor:
   enabled: false

@@ -7,15 +7,23 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- $new := last . -}}
 {{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace $new.metadata.name -}}
 {{- include "walnut.checkFixedFields" (list . $new) -}}
-{{- include "walnut.checkAuthorities" (list $root .) -}}
-{{- include "walnut.checkMembers" (list $root . $new) -}}
-{{- if not (dig "annotations" "walnut/pod-template" "" .metadata) -}}
+{{- if include "walnut.isOfOtherChart" . -}}
 {{- include "walnut.checkTakeover" (list $root . $new) -}}
 {{- end -}}
+{{- include "walnut.checkProtections" (list $root . $new) -}}
+{{- include "walnut.checkAuthorities" (list $root . $new) -}}
+{{- include "walnut.checkPassword" (list $root .) -}}
+{{- include "walnut.checkMembers" (list $root . $new) -}}
 {{- include "walnut.checkNoPodIsDown" (list $root . $new) -}}
 {{- else -}}
 {{- include "walnut.checkName" (list $root $new) -}}
+{{- include "walnut.checkProtections" (list $root dict $new) -}}
 {{- end -}}
+{{- end -}}
+
+{{/* Takes a StatefulSet. Not empty if this chart has not made it. */}}
+{{- define "walnut.isOfOtherChart" -}}
+{{- if not (dig "annotations" "walnut/pod-template" "" .metadata) }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -47,14 +55,9 @@ So until it is installed, it takes each one that looks like etcd or Walnut for i
 {{- if contains "prestop.sh" (toJson $container.lifecycle) -}}
 {{- fail (printf "each pod of %s removes its member from the cluster when it stops: first upgrade with the former chart and removeMemberOnContainerTermination=false" $old.metadata.name) -}}
 {{- end -}}
-{{- $checksClients := regexMatch `"(--trusted-ca-file|ETCD_TRUSTED_CA_FILE)` (toJson (index . 2).spec.template.spec.containers) -}}
 {{- range $container.env -}}
 {{- if and (hasPrefix "ETCD_ROOT_PASSWORD" .name) (not $root.Values.auth.rootPasswordSecretName) -}}
 {{- fail (printf "%s has a root password, and the upgrade deletes the Secrets of the former chart: copy the password to a Secret of your own, and set auth.rootPasswordSecretName" $old.metadata.name) -}}
-{{- else if and (eq .name "ETCD_LISTEN_CLIENT_URLS") (hasPrefix "https:" (toString .value)) (eq (include "walnut.scheme" (list $root "client")) "http") -}}
-{{- fail (printf "%s serves its clients with TLS, and the new pods would not: set tls.client" $old.metadata.name) -}}
-{{- else if and (eq .name "ETCD_TRUSTED_CA_FILE") .value (not $checksClients) -}}
-{{- fail (printf "%s requires certificates from its clients, and the new pods would not: set tls.client.clientCertAuth" $old.metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- range (index . 2).spec.template.spec.volumes -}}
@@ -100,13 +103,46 @@ So until it is installed, it takes each one that looks like etcd or Walnut for i
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) | floor | int64 -}}
 {{- end -}}
 
-{{/* The first pod of a rolling upgrade and the remaining pods would not trust each other. */}}
+{{/* Takes a StatefulSet. Says from which Secret its members issue certificates, and for which ports. */}}
+{{- define "walnut.authoritiesOf" -}}
+{{- with dig "annotations" "walnut/authorities" "" .metadata -}}
+{{- $ports := list -}}
+{{- $settings := include "walnut.settingsOf" $.spec.template | fromJson -}}
+{{- if get $settings "ca-key-file" }}{{ $ports = append $ports "clients" }}{{ end -}}
+{{- if get $settings "peer-ca-key-file" }}{{ $ports = append $ports "peers" }}{{ end -}}
+{{ . }} for {{ join " and " $ports }}
+{{- else -}}
+none
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the root, the installed StatefulSet and the new one. The first new pod would not be trusted by the other pods, or by the clients. */}}
 {{- define "walnut.checkAuthorities" -}}
-{{- $root := first . -}}
-{{- $old := dig "annotations" "walnut/authorities" "" (last .).metadata -}}
-{{- $new := include "walnut.authoritiesSecret" $root -}}
+{{- $root := index . 0 -}}
+{{- $old := include "walnut.authoritiesOf" (index . 1) -}}
+{{- $new := include "walnut.authoritiesOf" (index . 2) -}}
 {{- if ne $old $new -}}
-{{- fail (printf "tls.mutual and tls.authoritiesSecretName cannot change while the members run (the Secret of the authorities would change from %s to %s). Keep these values as they were installed, or %s" ($old | default "none") ($new | default "none") (include "walnut.stopAdvice" $root)) -}}
+{{- $keep := "give the values tls and insecure as they were installed" -}}
+{{- if and (eq $old "none") (not (include "walnut.asksForAuthorities" $root)) -}}
+{{- $keep = printf "add %s=true to its values" (include "walnut.valueName" (list $root "insecure")) -}}
+{{- end -}}
+{{- fail (printf "the authorities of mutual TLS cannot change while the members run, from %s to %s. To keep the release as it is, %s. %s If you want the change, %s" $old $new $keep (include "walnut.reuseAdvice" .) (include "walnut.stopAdvice" $root)) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the root and the installed StatefulSet. A generated password would lock out the clients of an open cluster, or not be that of root. */}}
+{{- define "walnut.checkPassword" -}}
+{{- $root := first . -}}
+{{- $old := "" -}}
+{{- range (last .).spec.template.spec.volumes -}}
+{{- if eq .name "root" }}{{ $old = (.secret).secretName }}{{ end -}}
+{{- end -}}
+{{- $value := include "walnut.valueName" (list $root "auth.rootPasswordSecretName") -}}
+{{- if not (include "walnut.generatesPassword" $root) -}}
+{{- else if not $old -}}
+{{- fail (printf "this upgrade would enable authentication, which locks out each client that has no user. To keep the release as it is, add %s=true to its values. %s If you want the change, put a password for root in the key password of a Secret, and set %s" (include "walnut.valueName" (list $root "insecure")) (include "walnut.reuseAdvice" .) $value) -}}
+{{- else if ne $old (include "walnut.rootSecret" $root) -}}
+{{- fail (printf "the password of root is in the Secret %[1]s: set %[2]s to %[1]s. %[3]s" $old $value (include "walnut.reuseAdvice" .)) -}}
 {{- end -}}
 {{- end -}}
 
@@ -184,8 +220,8 @@ that permission. The override names a revision, so that it does not stay on with
 {{- if not (include "walnut.isPodReady" (list $root $pod)) }}{{ $down = append $down $pod }}{{ end -}}
 {{- end -}}
 {{- if without $down (printf "%s-%d" $old.metadata.name (sub $count 1)) -}}
-{{- $value := printf "%sallowDownPodsInRevision" (ternary "" (print $root.Chart.Name ".") $root.Chart.IsRoot) -}}
-{{- fail (printf "%s %s not ready, and this upgrade would stop a ready pod, too, which can interrupt the quorum. Wait until all pods are ready. If the upgrade is the cure, repeat it with --set %s=%d, which applies to this upgrade only. If your command gives no values, add --reset-then-reuse-values, too: with any --set, Helm otherwise drops the installed values, such as those for TLS and the backup" (join " and " $down) (ternary "is" "are" (eq (len $down) 1)) $value $root.Release.Revision) -}}
+{{- $value := include "walnut.valueName" (list $root "allowDownPodsInRevision") -}}
+{{- fail (printf "%s %s not ready, and this upgrade would stop a ready pod, too, which can interrupt the quorum. Wait until all pods are ready. If the upgrade is the cure, repeat it with --set %s=%d, which applies to this upgrade only. %s" (join " and " $down) (ternary "is" "are" (eq (len $down) 1)) $value $root.Release.Revision (include "walnut.reuseAdvice" .)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

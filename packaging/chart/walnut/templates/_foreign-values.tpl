@@ -12,7 +12,7 @@
   "backup" "awaitRestore" "prefixQuotas" "podMonitor" "alerts" "dashboard" "nameOverride" "fullnameOverride" "selectorLabels" "otherStatefulSets"
   "antiAffinity" "affinity" "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" "commonLabels"
   "podLabels" "podAnnotations" "podSecurityContext" "openShift" "extraArgs" "extraEnv" "extraVolumes" "extraVolumeMounts"
-  "allowDownPodsInRevision"
+  "allowDownPodsInRevision" "allowLossOf" "insecure"
 | toJson -}}
 {{- end -}}
 
@@ -54,7 +54,7 @@
   (list "auth.rbac" (or ($v.auth.rbac).create ($v.auth.rbac).enabled $hasPassword) "auth.rootPasswordSecretName" $v.auth.rootPasswordSecretName)
   (list "auth.tls.enabled" ($v.auth.tls).enabled "tls.client" $hasClientTls)
   (list "auth.client.secureTransport" ($v.auth.client).secureTransport "tls.client" $hasClientTls)
-  (list "auth.client.enableAuthentication" ($v.auth.client).enableAuthentication "tls.client.clientCertAuth" (or $v.tls.client.clientCertAuth (include "walnut.authoritiesSecret" .)))
+  (list "auth.client.enableAuthentication" ($v.auth.client).enableAuthentication "tls.client.clientCertAuth" (or $v.tls.client.clientCertAuth (include "walnut.issuesCertificates" (list . "client"))))
   (list "auth.peer.secureTransport" ($v.auth.peer).secureTransport "tls.peer" (eq (include "walnut.scheme" (list . "peer")) "https"))
   (list "disasterRecovery.enabled" ($v.disasterRecovery).enabled "backup.url" $v.backup.url)
   (list "startFromSnapshot.enabled" ($v.startFromSnapshot).enabled "awaitRestore" $v.awaitRestore)
@@ -63,6 +63,20 @@
 -}}
 {{- if and (index . 1) (not (index . 3)) -}}
 {{- $faults = append $faults (printf "%s is set: set %s, too" (index . 0) (index . 2)) -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* A parent that has turned these off connects without a password or a certificate, and Helm shows no notes of a dependency. */ -}}
+{{- $addsPassword := include "walnut.generatesPassword" . -}}
+{{- $addsTls := and (include "walnut.issuesCertificates" (list . "client")) (not (include "walnut.asksForAuthorities" .)) -}}
+{{- range list
+  (list "auth.rbac.create" $rbac.create $addsPassword)
+  (list "auth.rbac.enabled" $rbac.enabled $addsPassword)
+  (list "auth.tls.enabled" ($v.auth.tls).enabled $addsTls)
+  (list "auth.client.secureTransport" ($v.auth.client).secureTransport $addsTls)
+-}}
+{{- if and (eq (toString (index . 1)) "false") (index . 2) -}}
+{{- $faults = append $faults (printf "%s is false: set insecure to true, or the parent cannot connect" (index . 0)) -}}
 {{- end -}}
 {{- end -}}
 

@@ -57,10 +57,46 @@
 {{ .Release.Namespace }}/{{ include "walnut.name" . }}
 {{- end -}}
 
-{{/* The name of the Secret with the authorities from which the members issue their own certificates; empty if they do not. */}}
+{{/* Takes the root and the path of a value. Returns the path as the user writes it, which for a dependency begins with its alias. */}}
+{{- define "walnut.valueName" -}}
+{{ if not (first .).Chart.IsRoot }}{{ (first .).Chart.Name }}.{{ end }}{{ last . }}
+{{- end -}}
+
+{{/* Not empty if root's password comes from the chart's hook. */}}
+{{- define "walnut.generatesPassword" -}}
+{{ if not (or .Values.insecure .Values.auth.rootPasswordSecretName) }}true{{ end }}
+{{- end -}}
+
+{{/* The name of the Secret with root's password; empty if the chart does not enable authentication. */}}
+{{- define "walnut.rootSecret" -}}
+{{ if include "walnut.generatesPassword" . }}{{ include "walnut.name" . }}-root{{ else }}{{ .Values.auth.rootPasswordSecretName | default "" }}{{ end }}
+{{- end -}}
+
+{{/* Not empty if the values ask for authorities, so that `insecure` has no say. */}}
+{{- define "walnut.asksForAuthorities" -}}
+{{ if or (eq (toString .Values.tls.mutual) "true") .Values.tls.authoritiesSecretName }}true{{ end }}
+{{- end -}}
+
+{{/* Takes the root and "client" or "peer". Not empty if the members issue their own certificates for that port. */}}
+{{- define "walnut.issuesCertificates" -}}
+{{- $root := first . -}}
+{{- if include "walnut.tlsSecret" . -}}
+{{- else if include "walnut.asksForAuthorities" $root -}}
+true
+{{- else if $root.Values.insecure -}}
+{{- else if eq (toString $root.Values.tls.mutual) "false" -}}
+{{- fail (printf "the %s port would have no TLS, because tls.mutual is false (--reuse-values takes that from an older chart). To run without TLS, set %s to true. Otherwise set tls.mutual to auto" (last .) (include "walnut.valueName" (list $root "insecure"))) -}}
+{{- else -}}
+true
+{{- end -}}
+{{- end -}}
+
+{{/* The name of the Secret with the authorities from which the members issue their own certificates; empty if they do so for no port. */}}
 {{- define "walnut.authoritiesSecret" -}}
-{{- if or .Values.tls.mutual .Values.tls.authoritiesSecretName -}}
+{{- if or (include "walnut.issuesCertificates" (list . "client")) (include "walnut.issuesCertificates" (list . "peer")) -}}
 {{ .Values.tls.authoritiesSecretName | default (printf "%s-authorities" (include "walnut.name" .)) }}
+{{- else if .Values.tls.authoritiesSecretName -}}
+{{- fail "tls.authoritiesSecretName would have no effect, because tls.client and tls.peer both have certificates: remove it" -}}
 {{- end -}}
 {{- end -}}
 
@@ -76,8 +112,8 @@
 {{- $tls := get $root.Values.tls $kind -}}
 {{- if and $tls.secretName $tls.issuerRef -}}
 {{- fail (printf "tls.%s has both secretName and issuerRef: remove one of them" $kind) -}}
-{{- else if and (or $tls.secretName $tls.issuerRef) (include "walnut.authoritiesSecret" $root) -}}
-{{- fail (printf "with tls.mutual or tls.authoritiesSecretName, the members issue their own certificates: remove secretName and issuerRef from tls.%s" $kind) -}}
+{{- else if and (or $tls.secretName $tls.issuerRef) (eq (toString $root.Values.tls.mutual) "true") -}}
+{{- fail (printf "with tls.mutual, the members issue their own certificates: remove secretName and issuerRef from tls.%s" $kind) -}}
 {{- else if $tls.issuerRef -}}
 {{ include "walnut.name" $root }}-{{ $kind }}-tls
 {{- else -}}
@@ -87,13 +123,12 @@
 
 {{/* Takes the same. Returns the scheme of those URLs. */}}
 {{- define "walnut.scheme" -}}
-{{ if or (include "walnut.tlsSecret" .) (include "walnut.authoritiesSecret" (first .)) }}https{{ else }}http{{ end }}
+{{ if or (include "walnut.tlsSecret" .) (include "walnut.issuesCertificates" .) }}https{{ else }}http{{ end }}
 {{- end -}}
 
 {{/*
 Not empty if the release has a NetworkPolicy. Kubernetes admits what any policy admits, so each policy may open a port that another one closes,
-now or later. `auto` therefore adds none unless the values list the clients. It keeps an installed one that admits all clients: without it, the peer
-port would be open, or closed to the members.
+now or later. `auto` therefore adds none unless the values list the clients.
 */}}
 {{- define "walnut.hasNetworkPolicy" -}}
 {{- /* values.yaml has no default for this section. */}}
@@ -103,15 +138,6 @@ port would be open, or closed to the members.
 {{- fail "networkPolicy.clients would have no effect: remove it, or remove networkPolicy.enabled=false" -}}
 {{- else if or $clients (eq $enabled "true") -}}
 true
-{{- else if and (eq $enabled "auto") .Release.IsUpgrade -}}
-{{- $installed := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace (printf "%s-peers" (include "walnut.name" .)) -}}
-{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $installed) .Release.Name -}}
-{{- range $rule := $installed.spec.ingress -}}
-{{- range $rule.ports -}}
-{{- if and (not $rule.from) (eq (toString .port) "2379") }}true{{ end -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
 {{- end -}}
 {{- end -}}
 

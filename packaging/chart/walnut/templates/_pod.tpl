@@ -8,22 +8,27 @@
 {{- $clientSecret := include "walnut.tlsSecret" (list . "client") }}
 {{- $peerSecret := include "walnut.tlsSecret" (list . "peer") }}
 {{- $authorities := include "walnut.authoritiesSecret" . }}
+{{- $issuesForClients := include "walnut.issuesCertificates" (list . "client") }}
+{{- $rootSecret := include "walnut.rootSecret" . }}
 {{- $auth := .Values.auth }}
 {{- $backup := .Values.backup }}
 {{- include "walnut.checkNotForced" . }}
 {{- include "walnut.checkOnVolume" . }}
-{{- if and .Values.tls.client.clientCertAuth (not $clientSecret) (not $authorities) }}
+{{- if and .Values.tls.client.clientCertAuth (eq $clientScheme "http") }}
 {{- fail "tls.client.clientCertAuth needs tls.client.secretName or tls.client.issuerRef" }}
 {{- end }}
-{{- if and .Values.tls.extraHosts (not $authorities) }}
-{{- fail "tls.extraHosts needs tls.mutual or tls.authoritiesSecretName" }}
+{{- if and .Values.tls.extraHosts (not $issuesForClients) }}
+{{- fail "tls.extraHosts needs tls.mutual: it applies only to the certificates that the members issue for the client port" }}
 {{- end }}
 {{- /* A restore from another cluster's backup needs credentials and the identity, too. */}}
 {{- if and (not $backup.url) (or $backup.recipients (and (not .Values.awaitRestore) (or $backup.credentialsSecretName $backup.identitySecretName))) }}
 {{- fail "backup has credentials or keys, but no url: nothing would be backed up" }}
 {{- end }}
+{{- if and (has "none" ($backup.recipients | default list)) (without $backup.recipients "none") }}
+{{- fail "backup.recipients has both none and a key: remove one of them" }}
+{{- end }}
 {{- /* Secrets by their folder in /etc/walnut. They are mounted whole: a file mounted with subPath is never renewed. */}}
-{{- $secrets := dict "authorities" $authorities "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $auth.rootPasswordSecretName "jwt" $auth.jwt.secretName }}
+{{- $secrets := dict "authorities" $authorities "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $rootSecret "jwt" $auth.jwt.secretName }}
 metadata:
   labels: {{- merge dict $selector (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toYaml | nindent 4 }}
   {{- with .Values.podAnnotations }}
@@ -84,13 +89,17 @@ spec:
         - --initial-advertise-peer-urls={{ $peerScheme }}://$(POD_NAME).{{ $domain }}:2380
         # For the probes and Prometheus, which have no client certificate.
         - --listen-metrics-urls=http://0.0.0.0:2381
-        {{- if $authorities }}
+        {{- if $issuesForClients }}
         - --trusted-ca-file=/etc/walnut/authorities/client-ca.pem
         - --ca-key-file=/etc/walnut/authorities/client-ca-key.pem
         - --client-cert-auth
+        {{- end }}
+        {{- if include "walnut.issuesCertificates" (list . "peer") }}
         - --peer-trusted-ca-file=/etc/walnut/authorities/peer-ca.pem
         - --peer-ca-key-file=/etc/walnut/authorities/peer-ca-key.pem
         - --peer-client-cert-auth
+        {{- end }}
+        {{- if $issuesForClients }}
         - {{ prepend (.Values.tls.extraHosts | default list) (include "walnut.serviceHosts" .) | join "," | printf "--certificate-hosts=%s" | quote }}
         {{- end }}
         {{- if $clientSecret }}
@@ -110,7 +119,7 @@ spec:
         - --peer-skip-client-san-verification
         - --peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
         {{- end }}
-        {{- if $auth.rootPasswordSecretName }}
+        {{- if $rootSecret }}
         - --initial-root-password-file=/etc/walnut/root/password
         - --autopilot-root-password-file=/etc/walnut/root/password
         {{- end }}
@@ -139,7 +148,7 @@ spec:
         - name: POD_NAME
           valueFrom:
             fieldRef: { fieldPath: metadata.name }
-        {{- if $authorities }}
+        {{- if $issuesForClients }}
         # With this, a command in `kubectl exec` connects as root.
         - { name: ETCDCTL_CLUSTER_DIR, value: /etc/walnut/authorities }
         {{- end }}

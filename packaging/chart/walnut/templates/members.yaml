@@ -11,6 +11,8 @@ metadata:
   annotations:
     # Tells the next upgrade which alias these objects belong to.
     walnut/chart: {{ .Chart.Name | quote }}
+    # Tells it what the pods had, if their StatefulSet was deleted.
+    walnut/protections: {{ include "walnut.pod" . | fromYaml | include "walnut.protectionsOfPod" | trim | quote }}
 data:
   members: | {{- include "walnut.members" . | trim | nindent 4 }}
   {{- with .Values.prefixQuotas }}

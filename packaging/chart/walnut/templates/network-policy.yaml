@@ -1,3 +1,4 @@
+{{- define "walnut.networkPolicy" }}
 {{- $name := include "walnut.name" . }}
 {{- $selector := include "walnut.selector" . | fromYaml }}
 {{- $clients := (.Values.networkPolicy).clients }}
@@ -35,3 +36,6 @@ spec:
         - { protocol: UDP }
         - { protocol: SCTP }
 {{- end }}
+{{- end }}
+
+{{- include "walnut.networkPolicy" . }}

@@ -41,5 +41,6 @@ spec:
 {{- include "walnut.checkBitnamiValues" . }}
 {{- include "walnut.checkDistinct" . }}
 {{- $statefulSet := include "walnut.statefulSet" . }}
+{{- include "walnut.checkBackupKey" (fromYaml $statefulSet).spec.template }}
 {{- include "walnut.checkUpgrade" (list . (fromYaml $statefulSet)) }}
 {{- $statefulSet }}

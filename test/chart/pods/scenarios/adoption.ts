@@ -100,12 +100,13 @@ async function prepareTls(site: Site): Promise<void> {
 async function assertTlsIsKept(site: Site): Promise<void> {
   const upgrade = (values: string): Promise<string> =>
     site.shell(`helm upgrade etcd packaging/chart/walnut --values walnut.yaml --set ${values}`);
-  await assert.rejects(upgrade("tls.client.clientCertAuth=false"), /requires certificates from its clients/);
+  await assert.rejects(upgrade("tls.client.clientCertAuth=false"), /allowLossOf=\{client-certificates\}/);
   await assert.rejects(
     upgrade("tls.client.clientCertAuth=false,tls.client.secretName="),
-    /serves its clients with TLS/,
+    /allowLossOf=\{client-tls,client-certificates\}/,
   );
-  await assert.rejects(upgrade("tls.peer.secretName="), /the peer URLs cannot change/);
+  await assert.rejects(upgrade("tls.peer.secretName="), /allowLossOf=\{peer-tls\}/);
+  await assert.rejects(upgrade("tls.peer.secretName=,allowLossOf={peer-tls}"), /the peer URLs cannot change/);
 }
 
 /** @param chart `ETCD_CHART`, or a parent of it @returns what a client needs besides a login */

@@ -63,18 +63,22 @@ export async function commands(site: Site, protection: Protection): Promise<void
 async function install(site: Site, protection: Protection): Promise<Access> {
   switch (protection) {
     case "open":
-      await site.shell(manual("Install"));
+      await site.shell(manual("An insecure release"), ROLLOUT);
       return {};
     case "password":
-      await site.shell(new Section("Authentication").blocks[0]!, ROLLOUT);
+      await site.shell(
+        'kubectl create secret generic walnut-root --from-literal=password="$(openssl rand -hex 16)"',
+        `${manual("An insecure release").trim()} --set auth.rootPasswordSecretName=walnut-root`,
+        ROLLOUT,
+      );
       return { user: await rootOf(site) };
     case "mutual-tls":
-      await site.shell(manual("Mutual TLS"), ROLLOUT);
+      await site.shell(manual("Install"));
       return { user: await rootOf(site), tls: await issueForShop(site) };
     case "tls": {
       const { client } = await issueCertificates(site, true);
       const tls = { ...OWN_TLS, client: { ...OWN_TLS.client, clientCertAuth: true } };
-      site.write("values.json", { image: { repository: REPOSITORY }, tls });
+      site.write("values.json", { insecure: true, image: { repository: REPOSITORY }, tls });
       await site.shell("helm install walnut packaging/chart/walnut --values values.json", ROLLOUT);
       return { tls: client.issueForClient() };
     }

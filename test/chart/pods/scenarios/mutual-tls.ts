@@ -13,7 +13,7 @@ const INSTALL = `helm install walnut packaging/chart/walnut --set image.reposito
 export async function mutualTls(site: Site): Promise<void> {
   await site.shell(`kubectl create secret generic password --from-literal=password=${ROOT.password}`);
   const load = new Workload(site, "walnut", { user: ROOT });
-  const founders = await load.step("install without TLS", 3, () => site.shell(`${INSTALL}\n${ROLLOUT}`));
+  const founders = await load.step("install without TLS", 3, () => site.shell(`${INSTALL},insecure=true\n${ROLLOUT}`));
 
   const secured = await load.step("turn mutual TLS on", 3, async () => {
     await site.shell(manual("Turn it on for a running release"));
@@ -54,9 +54,7 @@ export async function mutualTls(site: Site): Promise<void> {
   );
   assert.notEqual(repaired["walnut-1"], founders["walnut-1"]);
 
-  await load.step("uninstall, and install again", 3, () =>
-    site.shell(`${UNINSTALL}\n${INSTALL},tls.mutual=true\n${ROLLOUT}`),
-  );
+  await load.step("uninstall, and install again", 3, () => site.shell(`${UNINSTALL}\n${INSTALL}\n${ROLLOUT}`));
   await put(load, { tls: second }, "/shop/a");
 
   await load.step("install with authorities from walnut init", 3, async () => {

@@ -13,11 +13,11 @@ const LOGS = "kubectl logs statefulset/walnut --all-pods --tail=-1";
 const INSTALL = `helm install walnut ${RELEASED.chart} --values values.json`;
 const UPGRADE = "helm upgrade walnut packaging/chart/walnut";
 
-/** With the default values, and back. `--reuse-values` hides the defaults of all new values from the chart. */
+/** With the released defaults, which are open, and back. `--reuse-values` hides the defaults of all new values from the chart. */
 export async function upgrade(site: Site): Promise<void> {
   site.write("values.json", { image: { repository: REPOSITORY } });
   const load = new Workload(site, "walnut", {});
-  const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --reuse-values`);
+  const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --reuse-values --set insecure=true`);
   assert.deepEqual(await load.step("roll back", 3, () => site.shell("helm rollback walnut 1", ROLLOUT)), founders);
   assertAllRun(site, RELEASED.version);
 }
@@ -45,7 +45,7 @@ helm upgrade --install walnut parent --values values.json`;
     site,
     new Workload(site, "walnut", {}),
     deploy(RELEASED.chart),
-    deploy("packaging/chart/walnut"),
+    `${deploy("packaging/chart/walnut")} --set etcd.insecure=true`,
   );
 }
 

@@ -13,6 +13,7 @@ export async function values(site: Site): Promise<void> {
   const [digest] = /sha256:\w+/.exec(await site.shell(`${IMAGES} list name==${IMAGE_NAME}`))!;
   await site.shell(`${IMAGES} tag ${IMAGE_NAME} ${REPOSITORY}@${digest}`);
   site.write("values.json", {
+    insecure: true,
     image: { repository: REPOSITORY, tag: "absent", digest },
     service: SERVICE,
     podSecurityContext: { runAsUser: USER, runAsGroup: 0, fsGroup: USER },

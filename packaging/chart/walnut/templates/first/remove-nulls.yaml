@@ -15,7 +15,7 @@ Renders nothing, and runs before the templates of the folder above. Helm removes
 
 {{- /* Like the sections below, but it may be missing, as in the values of an older release. It has no default, so Helm passes its null on. */ -}}
 {{- if and (hasKey .Values "networkPolicy") (kindIs "invalid" .Values.networkPolicy) -}}
-{{- fail "networkPolicy is null, or a heading without fields: remove it from your values. To switch it off, set networkPolicy.clients to null and networkPolicy.enabled to false" -}}
+{{- fail "networkPolicy is null, or a heading without fields: remove it from your values" -}}
 {{- end -}}
 
 {{- /* The global values, and those that the chart does not know, belong to a parent. */ -}}
@@ -30,20 +30,13 @@ Renders nothing, and runs before the templates of the folder above. Helm removes
 
 {{- /*
 YAML reads a heading without fields as null, which would silently undo what an earlier file of values has set to protect the data.
-Each row has such a section, and the values that switch it off.
+A first installation and `helm template` have nothing installed that walnut.checkProtections could compare.
 */ -}}
-{{- range list
-  (list "tls" `tls.mutual, tls.authoritiesSecretName, tls.extraHosts and each field of tls.client and tls.peer to null`)
-  (list "tls.client" `tls.client.secretName, tls.client.issuerRef and tls.client.clientCertAuth to null`)
-  (list "tls.peer" `tls.peer.secretName and tls.peer.issuerRef to null`)
-  (list "auth" `auth.rootPasswordSecretName and auth.jwt.secretName to null (a cluster that has authentication keeps it until "walnut auth disable")`)
-  (list "auth.jwt" `auth.jwt.secretName to null`)
-  (list "backup" `backup.url, backup.credentialsSecretName, backup.recipients and backup.identitySecretName to null`)
--}}
+{{- range $path := list "tls" "tls.client" "tls.peer" "auth" "auth.jwt" "backup" -}}
 {{- $section := $.Values -}}
-{{- range $key := splitList "." (first .) }}{{ $section = get $section $key }}{{ end -}}
+{{- range $key := splitList "." $path }}{{ $section = get $section $key }}{{ end -}}
 {{- if not (kindIs "map" $section) -}}
-{{- fail (printf "%s is null, or a heading without fields: remove it from your values. To switch it off, set %s" (first .) (last .)) -}}
+{{- fail (printf "%s is null, or a heading without fields: remove it from your values" $path) -}}
 {{- end -}}
 {{- end -}}
 

@@ -10,6 +10,7 @@ export * from "./commands.js";
 export * from "./compare.js";
 export * from "./flags.js";
 export * from "./gates.js";
+export * from "./mixed-cluster.js";
 export * from "./patches.js";
 export * from "./server.js";
 export * from "./switch-warnings.js";

@@ -1,18 +1,29 @@
 /** What differs between the patch releases of etcd, as far as it matters beside Walnut (docs/migrating.md#which-versions). */
 import { clusterBehaviour } from "./cluster.js";
-import { minorVersion } from "./compare.js";
+import { isOlderVersion, minorVersion } from "./compare.js";
 
 /** The first patch of each minor version that has a change. Later minor versions have it from their beginning. */
 type FirstPatches = Readonly<Record<string, number>>;
 
 const CHECKS_ALL_OF_A_TRANSACTION: FirstPatches = { "3.5": 30, "3.6": 11 };
 const MEMBER_LIST_NEEDS_LOGIN: FirstPatches = { "3.4": 42, "3.5": 28, "3.6": 9 };
+const REJECTS_EMPTY_PERMISSIONS: FirstPatches = { "3.5": 8 };
 const UPDATE_KEEPS_LEARNER: FirstPatches = { "3.5": 31, "3.6": 12 };
 const CHARGES_NESTED_TXNS: FirstPatches = { "3.5": 33, "3.6": 14, "3.7": 1 };
 
 /** If a release applies transactions that Walnut rejects for a missing permission, the release to upgrade it to. */
 export function maybeUpgradeForAuth(release: string): string | undefined {
   return maybeFirstWith(CHECKS_ALL_OF_A_TRANSACTION, release);
+}
+
+/** Whether a release applies the writes of a transaction that another member has received, without checking its reads. */
+export function skipsReadsOfTxns(release: string): boolean {
+  return isOlderVersion(release, "3.7");
+}
+
+/** Whether a release grants a permission for a range without keys, which Walnut rejects. */
+export function grantsEmptyRanges(release: string): boolean {
+  return maybeFirstWith(REJECTS_EMPTY_PERMISSIONS, release) !== undefined;
 }
 
 /** Whether a release lists the members for a client without a login, although authentication is enabled. */

@@ -1,6 +1,6 @@
 /** Decides whether a member is ready for the switch (docs/migrating.md). No I/O. */
 import { mebibytes } from "../../base/units.js";
-import { isOlderVersion, SWITCH_WARNINGS } from "../../base/versions/index.js";
+import { maybeTooOld, SWITCH_WARNINGS } from "../../base/versions/index.js";
 import { applyProblems, clientProblems } from "../../tools/doctor/cluster/checks/beside-etcd.js";
 import { type Answering, type ClusterView, counted, nameOf, namesOf } from "../../tools/doctor/cluster/cluster-view.js";
 import { isKnown, type Unknown } from "../../tools/doctor/cluster/facts.js";
@@ -256,13 +256,9 @@ function checkVersions(member: MemberReading): Outcome {
   const { cluster, own } = member;
   const versions = [...new Set(cluster.answering.map(({ state }) => state.version))];
   const outcome = { seen: versions.join(", "), gaps: cluster.gaps() };
-  const oldest = cluster.facts.members.length > 1 ? "3.5" : "3.4";
-  if (versions.some((version) => isOlderVersion(version, oldest))) {
-    const summary =
-      "Walnut shares a cluster only with etcd 3.5 or newer, and takes a single member over from 3.4 or newer.";
-    const advice = "Upgrade all members to the newest etcd 3.5, one minor version at a time";
-    return { ...outcome, findings: [problem("critical", "etcd-too-old", summary, advice)] };
-  }
+  const tooOld = maybeTooOld(versions, cluster.facts.members.length);
+  if (tooOld !== undefined)
+    return { ...outcome, findings: [problem(tooOld.severity, tooOld.code, tooOld.summary, tooOld.advice)] };
   const staying = cluster.etcdMembers.filter((each) => each !== own);
   return { ...outcome, findings: applyProblems(staying, cluster, hasAuth(member)) };
 }

@@ -235,9 +235,7 @@ export class AuthTables {
   }
 
   grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): void {
-    if (perm === undefined) throw new AuthError("AUTH_PERMISSION_NOT_GIVEN", "the request has no permission");
-    if (!isValidPermissionRange(perm))
-      throw new AuthError("AUTH_MANAGEMENT_INVALID", "the range of the permission contains no key");
+    assertGrantable(perm);
     const role = this.mustRole(name);
     const keyPermission = withPermission(role.keyPermission, perm);
     this.#putRole({ ...role, keyPermission });
@@ -431,4 +429,13 @@ function mustKeepRoot(detail: string): AuthError {
 /** Whether a database has authentication enabled. */
 export function isAuthEnabledIn(table: Pick<BucketTable, "get">): boolean {
   return table.get(AUTH_BUCKET, ENABLED_KEY)?.[0] === 1;
+}
+
+/** @throws AuthError if the permission is missing, or covers no key */
+export function assertGrantable(
+  perm: AuthRoleGrantPermissionRequest["perm"],
+): asserts perm is NonNullable<typeof perm> {
+  if (perm === undefined) throw new AuthError("AUTH_PERMISSION_NOT_GIVEN", "the request has no permission");
+  if (!isValidPermissionRange(perm))
+    throw new AuthError("AUTH_MANAGEMENT_INVALID", "the range of the permission contains no key");
 }

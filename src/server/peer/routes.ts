@@ -192,7 +192,11 @@ export class Routes {
     if (receiverOf(request) !== memberIdText(this.#context.local.memberId)) {
       throw new RejectedRequest(412, "to field mismatch");
     }
-    this.#warnOfPatch(from, request.header(SERVER_VERSION_HEADER) ?? "");
+    const release = request.header(SERVER_VERSION_HEADER) ?? "";
+    this.#warnOfPatch(from, release);
+    // Walnut reports a release of etcd, too. But only etcd is written in Go, whose client names itself.
+    const isEtcd = request.header("user-agent")?.startsWith("Go-http-client/") === true;
+    this.#context.receiver.onConnected?.(from, isEtcd ? release : undefined);
     const name = kind === "msgapp" ? "append" : "message";
     return { status: 200, begin: (stream) => this.#inbound.attachStream(from, name, stream) };
   }

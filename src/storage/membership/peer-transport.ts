@@ -126,6 +126,8 @@ export interface PeerReceiver {
   receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void>;
   /** Whether this member was permanently removed from the cluster. */
   isRemoved(id: bigint): boolean;
+  /** Called when a member opens a stream. @param etcdRelease undefined for a member of Walnut */
+  onConnected?(id: bigint, etcdRelease: string | undefined): void;
   /** Called when messages to this member cannot be delivered. */
   onUnreachable(id: bigint): void;
   /** Called once when all streams with this member have ended and a new connection is refused: most likely its process has ended. */

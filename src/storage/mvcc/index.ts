@@ -37,7 +37,14 @@ export { rangeReadOf, type RequestRules } from "./request-rules.js";
 export { isTombstoneKey, mainOf, revisionBytes, subOf, tombstoneBytes, type Revision } from "./revision.js";
 export * from "./store.js";
 export { hasOnlyRows, isRow, readStoredRevision } from "./stored-revision.js";
-export { type EncodedTxn, isReadOnlyTxn, readTxnInSlices, scannedKeysOfTxn, applyTxnInSteps } from "./txn.js";
+export {
+  checkTxnInSlices,
+  type EncodedTxn,
+  isReadOnlyTxn,
+  readTxnInSlices,
+  scannedKeysOfTxn,
+  applyTxnInSteps,
+} from "./txn.js";
 export type { WatchLimits } from "./history-scan.js";
 export { PackedEvents, type RevisionRange, revisionsOf, type WatchEvents } from "./packed-events.js";
 export type { WatchEvent } from "./watch-event.js";

@@ -124,6 +124,21 @@ export function* applyTxnInSteps(
   return yield* inTransactionInSteps(store, (txn) => runOutermost(store, needed, txn, rules));
 }
 
+/**
+ * Makes the checks of `applyTxnInSteps` as of the moment of the call, and changes nothing.
+ *
+ * @throws its errors, as a rejection
+ */
+export function checkTxnInSlices(store: Store, request: TxnRequest, pace: Pace, rules = DEFAULT_RULES): Promise<void> {
+  return withCompactionsPaused(store, store.revision, () => runAtPace(checkTxn(store, request, rules), pace));
+}
+
+function* checkTxn(store: Store, request: TxnRequest, rules: RequestRules): Steps<void> {
+  const view = store.pinned();
+  const plan = yield* planOf(store, request, yield* holds(store, request, view), view);
+  yield* checkOperations(store, operationsOf(plan), rules);
+}
+
 function onlyItsChange(operation: RequestOp): Step {
   const { request } = operation;
   if (request?.$case !== "requestDeleteRange" || !request.value.prevKv) return { operation, plan: undefined };
@@ -210,11 +225,11 @@ function* holds(store: Store, { compare }: TxnRequest, view: Pick<ReadView, "rea
   return true;
 }
 
-function* planOf(store: Store, request: TxnRequest, succeeded: boolean): Steps<Plan> {
+function* planOf(store: Store, request: TxnRequest, succeeded: boolean, view?: Pick<ReadView, "read">): Steps<Plan> {
   const steps: Step[] = [];
   for (const operation of succeeded ? request.success : request.failure) {
     const nested = operation.request?.$case === "requestTxn" ? operation.request.value : undefined;
-    steps.push({ operation, plan: nested && (yield* planOf(store, nested, yield* holds(store, nested))) });
+    steps.push({ operation, plan: nested && (yield* planOf(store, nested, yield* holds(store, nested, view), view)) });
     if (nested !== undefined) yield;
   }
   return { succeeded, steps };

@@ -3,7 +3,7 @@
  * loop, and not when entries are applied, which every member must do identically.
  */
 import { base64FromBytes } from "../../../base/proto/base64.js";
-import { AuthError, type Caller, type Credentials, ROOT } from "../../auth/index.js";
+import { assertGrantable, AuthError, type Caller, type Credentials, ROOT } from "../../auth/index.js";
 import { describeError } from "../../../base/errors.js";
 import type { Log } from "../../../base/platform/index.js";
 import { type Permission, Permission_Type } from "../../../base/proto/generated/authpb/auth.js";
@@ -11,6 +11,7 @@ import type {
   AuthenticateRequest,
   AuthenticateResponse,
   AuthRoleGetRequest,
+  AuthRoleGrantPermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
 } from "../../../base/proto/generated/etcdserverpb/auth.js";
@@ -20,6 +21,8 @@ import type { Access } from "./access.js";
 import type { AuthCalls, AuthRequestKind, AuthRequests, CallContext } from "../contract.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { CurrentTables } from "../tables/current-tables.js";
+import { grantsEmptyRanges } from "../../../base/versions/index.js";
+import type { EtcdPeers } from "../peers/etcd-peers.js";
 import type { KeyReads } from "../keys/key-reads.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 
@@ -42,6 +45,7 @@ export interface AuthCallsDependencies {
   readonly own: OwnVersion;
   readonly reads: KeyReads;
   readonly requests: LoggedRequests;
+  readonly etcdPeers: EtcdPeers;
   readonly log: Log;
 }
 
@@ -101,6 +105,8 @@ export class LoggedAuthCalls implements AuthCalls {
     context?: CallContext,
   ): Promise<AuthRequests[Kind]["response"]> {
     const caller = await this.#d.access.callerOf(context);
+    if (kind === "authRoleGrantPermission" && this.#d.etcdPeers.some(grantsEmptyRanges))
+      assertGrantable((request as AuthRoleGrantPermissionRequest).perm);
     const logged = await this.#withHash(kind, request, caller);
     const response = await this.#request({ [kind]: logged }, context, caller);
     const isOfRoot = kind === "authRoleGet" && (request as AuthRoleGetRequest).role === ROOT;

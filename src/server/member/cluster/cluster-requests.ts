@@ -11,7 +11,12 @@ import {
   type Member as ClusterMember,
 } from "../../../storage/membership/member.js";
 import { MembershipError, type Membership } from "../../../storage/membership/membership.js";
-import { minorVersion, nextVersion, previousVersion } from "../../../base/versions/index.js";
+import {
+  minorVersion,
+  nextVersion,
+  previousVersion,
+  updatesLearnersDifferently,
+} from "../../../base/versions/index.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import {
   DowngradeRequest_DowngradeAction as DowngradeAction,
@@ -30,6 +35,7 @@ import type { Lifecycle } from "../lifecycle.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 import type { Metrics } from "../metrics.js";
 import { requestTimeoutMs, type MemberOptions } from "../options.js";
+import type { EtcdPeers } from "../peers/etcd-peers.js";
 import type { PeerLinks } from "../peers/peer-links.js";
 import type { LocalIdentity, PeerTransport } from "../../../storage/membership/peer-transport.js";
 import type { Proposals } from "../log/proposals.js";
@@ -60,6 +66,7 @@ export interface ClusterRequestsDependencies {
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
   readonly links: PeerLinks;
+  readonly etcdPeers: EtcdPeers;
   readonly handover: Handover;
   readonly reads: KeyReads;
   readonly requests: LoggedRequests;
@@ -127,7 +134,14 @@ export class ClusterRequests {
     return this.#change(ConfChangeType.removeNode, id, EMPTY_BYTES, context);
   }
 
-  memberUpdate(id: bigint, peerUrls: readonly string[], context?: CallContext): Promise<MembersResponse> {
+  async memberUpdate(id: bigint, peerUrls: readonly string[], context?: CallContext): Promise<MembersResponse> {
+    const { membership, etcdPeers } = this.#d;
+    if (membership.member(id)?.isLearner === true && etcdPeers.some(updatesLearnersDifferently)) {
+      throw new RequestError(
+        "SERVER_ETCD_DIFFERS",
+        `Walnut and a member of etcd would disagree on whether ${memberIdText(id)} is still a learner: remove the learner, and add it with its new URLs`,
+      );
+    }
     const member: ClusterMember = { id, peerUrls: [...peerUrls], isLearner: false, name: "", clientUrls: [] };
     return this.#change(ConfChangeType.updateNode, id, encodeMember(member), context);
   }

@@ -23,9 +23,13 @@ import type { Answer } from "../log/proposals.js";
 import { costOfPut, costOfTxn, rejectNestedPutsDuringAlarm } from "../tables/quota.js";
 import { settleReceiver } from "./receivers.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+import type { EtcdPeers } from "../peers/etcd-peers.js";
+import { checkedCallerOf, type TxnPrecheckDependencies } from "./txn-precheck.js";
+import { skipsReadsOfTxns } from "../../../base/versions/index.js";
 import type { PrefixQuotas } from "../quotas/prefix-quotas.js";
 
-export interface KeyWritesDependencies {
+export interface KeyWritesDependencies extends TxnPrecheckDependencies {
+  readonly etcdPeers: EtcdPeers;
   readonly current: CurrentTables;
   readonly access: Access;
   readonly requests: LoggedRequests;
@@ -122,7 +126,9 @@ export class KeyWrites {
       return;
     }
     requests.assertAccepting();
-    const caller = access.callerOf(context);
+    const caller = this.#d.etcdPeers.some(skipsReadsOfTxns)
+      ? checkedCallerOf(this.#d, request, context)
+      : access.callerOf(context);
     const write = new Write(requests, receiver);
     if (encoded === undefined || !isPlain(caller)) {
       settleReceiver(write, requests.requestBy(caller, { txn: request }, context));

@@ -21,6 +21,7 @@ import type { Leadership } from "../cluster/leadership.js";
 import type { LeaseRequests } from "../leases/lease-requests.js";
 import type { FailureHandler, Lifecycle } from "../lifecycle.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+import type { EtcdPeers } from "./etcd-peers.js";
 import type { PeerLinks } from "./peer-links.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { PeerReceiver, PeerVersions } from "../../../storage/membership/peer-transport.js";
@@ -44,6 +45,7 @@ export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
   readonly leadership: Leadership;
   readonly abstention: Abstention;
   readonly links: PeerLinks;
+  readonly etcdPeers: EtcdPeers;
   readonly handover: Handover;
   readonly election: EarlyElection;
   readonly reach: LeaderReach;
@@ -142,6 +144,10 @@ export class PeerMessages implements PeerReceiver {
   onUnreachable(id: bigint): void {
     this.#d.links.catchUp.drop(id);
     this.#callRaft(() => this.#d.node.reportUnreachable(id));
+  }
+
+  onConnected(id: bigint, etcdRelease: string | undefined): void {
+    this.#d.etcdPeers.onConnected(id, etcdRelease);
   }
 
   onGone(id: bigint): void {

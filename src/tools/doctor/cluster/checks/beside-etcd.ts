@@ -1,64 +1,30 @@
 /** What can go wrong when Walnut runs beside members of etcd, or takes their place. `doctor` and `check switch` both report it. */
 import {
-  chargesNestedPutsDifferently,
+  applyDifferences,
   isOlderVersion,
   listsMembersForAnybody,
-  maybeUpgradeForAuth,
   SWITCH_WARNINGS,
-  updatesLearnersDifferently,
 } from "../../../../base/versions/index.js";
 import { type Answering, type ClusterView, idsOf, namesOf } from "../cluster-view.js";
 import { type Problem, step } from "../finding.js";
 
 /** Entries that these members of etcd would apply differently from Walnut. */
 export function applyProblems(members: readonly Answering[], cluster: ClusterView, hasAuth: boolean): Problem[] {
-  const problems: Problem[] = [];
-  const lax = members.filter(({ state }) => maybeUpgradeForAuth(state.version) !== undefined);
-  if (lax.length > 0) {
-    const upgrade = `Upgrade etcd to ${maybeUpgradeForAuth(lax[0]!.state.version)} or a later patch`;
-    problems.push({
-      code: "etcd-applies-differently",
-      severity: hasAuth ? "critical" : "note",
-      members: idsOf(lax),
-      summary: `With authentication, ${releasesOf(lax)} accepts transactions that Walnut rejects, such as a put on another user's lease. The members then have different data, and no error shows it.`,
-      steps: [
-        step(
-          hasAuth
-            ? `${upgrade}. If you cannot, stop all clients that lack the role root until every member runs Walnut`
-            : "Leave authentication disabled until every member runs Walnut",
-        ),
-      ],
-    });
-  }
-  const updating = members.filter(({ state }) => updatesLearnersDifferently(state.version));
-  if (cluster.hasLearner && updating.length > 0) {
-    problems.push({
-      code: "learner-update-differs",
-      severity: "note",
-      members: idsOf(updating),
-      summary: `Walnut and ${releasesOf(updating)} disagree on whether a learner is still a learner after \`member update\`.`,
-      steps: [step("Do not change the peer URLs of a learner until every member runs Walnut")],
-    });
-  }
   // The cluster has the version of its oldest member.
-  const oldest = cluster.answering
+  const clusterVersion = cluster.answering
     .map(({ state }) => state.version)
     .find((version, _, all) => !all.some((other) => isOlderVersion(other, version)));
-  const charging = members.filter(({ state }) => chargesNestedPutsDifferently(state.version, oldest));
-  if (charging.length > 0) {
-    problems.push({
-      code: "nested-puts-differ",
-      severity: cluster.hasAlarm("NOSPACE") ? "critical" : "warning",
-      members: idsOf(charging),
-      summary: `Walnut and ${releasesOf(charging)} disagree on whether a put in a nested transaction counts for the quota. If etcd receives one during the alarm NOSPACE, the members then have different data, and no error shows it.`,
-      steps: [
-        step(
-          "Keep the database below its quota until every member runs Walnut, or stop the clients that nest transactions",
-        ),
-      ],
-    });
-  }
-  return problems;
+  const facts = { hasAuth, hasNoSpace: cluster.hasAlarm("NOSPACE"), hasLearner: cluster.hasLearner, clusterVersion };
+  const withReleases = members.map((member) => ({ ...member, release: member.state.version }));
+  return applyDifferences(withReleases, facts, releasesOf).map(
+    ({ code, severity, members: some, summary, advice }) => ({
+      code,
+      severity,
+      members: idsOf(some),
+      summary,
+      steps: [step(advice)],
+    }),
+  );
 }
 
 /** Clients that work with these members of etcd, and would not with Walnut. */

@@ -1,0 +1,69 @@
+/**
+ * Checks a writing transaction before it is proposed to members of etcd. They skip some of the checks that Walnut makes when it applies the entry
+ * (docs/internals/etcd-patches.md), so they would keep the writes of a transaction that Walnut rejects.
+ *
+ * Invariant: a rejection rests on a state that is as new as the request, and has the error that the entry would get.
+ */
+import type { Clock } from "../../../base/platform/index.js";
+import type { RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { checkTxnInSlices } from "../../../storage/mvcc/index.js";
+import { AuthError, type Caller, RequestChecks } from "../../auth/index.js";
+import type { Access } from "../access/access.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CallContext } from "../contract.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { KeyReads } from "./key-reads.js";
+
+export interface TxnPrecheckDependencies {
+  readonly clock: Clock;
+  readonly current: CurrentTables;
+  readonly access: Access;
+  readonly reads: KeyReads;
+  readonly own: Pick<OwnVersion, "answers">;
+}
+
+/**
+ * The caller of a transaction that has passed the checks. Its auth revision goes into the entry, so a later change of permissions fails it.
+ *
+ * @throws AuthError, MvccError, RequestError; as a rejection
+ */
+export function checkedCallerOf(
+  d: TxnPrecheckDependencies,
+  txn: TxnRequest,
+  context: CallContext | undefined,
+): Caller | Promise<Caller> {
+  if (txn.success.some(mayReadHistory) || txn.failure.some(mayReadHistory)) return checkAll(d, txn, context);
+  if (!d.current.tables.auth.isEnabled) return d.access.callerOf(context);
+  // Most calls are permitted, and need not ask the leader.
+  return permittedCaller(d, txn, context).catch((error: unknown) => {
+    if (!(error instanceof AuthError)) throw error;
+    return checkAll(d, txn, context);
+  });
+}
+
+function mayReadHistory({ request }: RequestOp): boolean {
+  return request?.$case === "requestTxn" || (request?.$case === "requestRange" && request.value.revision !== 0);
+}
+
+async function checkAll(
+  d: TxnPrecheckDependencies,
+  txn: TxnRequest,
+  context: CallContext | undefined,
+): Promise<Caller> {
+  await d.reads.linearizable();
+  const caller = await permittedCaller(d, txn, context);
+  await d.current.read(({ store }) => checkTxnInSlices(store, txn, context?.share ?? d.clock, d.own.answers));
+  return caller;
+}
+
+async function permittedCaller(
+  { access, current }: TxnPrecheckDependencies,
+  txn: TxnRequest,
+  context: CallContext | undefined,
+): Promise<Caller> {
+  const caller = await access.callerOf(context);
+  await current.read(({ auth, leases }) => {
+    if (auth.isEnabled) new RequestChecks(auth, leases).txn(caller, txn);
+  });
+  return caller;
+}

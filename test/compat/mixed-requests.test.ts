@@ -1,0 +1,41 @@
+/** Transactions that Walnut rejects, and whose writes a member of etcd would keep if they reached the log. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
+import { asReference, etcd, skipReason, walnut } from "../support/binaries.js";
+import { inShell } from "../support/check-switch.js";
+import { Cluster } from "../support/cluster.js";
+import { TestServers } from "../support/servers.js";
+
+test("a transaction that etcd applies differently is rejected before the log", { skip: skipReason() }, async (t) => {
+  const binaries = [asReference(walnut()), etcd("3.5.16")];
+  const cluster = await Cluster.start(TestServers.for(t), binaries, { flags: CHEAP_PASSWORDS });
+  const [ours, theirs] = cluster.members.map(({ client }) => client);
+  const [atWalnut, atEtcd] = cluster.members.map(({ address }) => `--endpoints=${address}`);
+  const output = async (line: string): Promise<string> => {
+    const { stdout, stderr } = await inShell(line);
+    return stdout + stderr;
+  };
+  const txn = (success: string, failure = "", flags = ""): Promise<string> =>
+    output(`printf '\\n${success}\\n\\n${failure}\\n\\n' | walnut txn ${atWalnut} ${flags}`);
+
+  await theirs!.call("LeaseGrant", { ID: 7, TTL: 600 });
+  await output(`walnut put other 1 --lease=7 ${atEtcd}`);
+  await ours!.call("Compact", { revision: await ours!.put("other2", "1") });
+  assert.match(await txn("put app rejected\\nget other --rev=1"), /has been compacted/);
+  assert.match(await txn("put app rejected\\nget other --rev=99"), /future revision/);
+  assert.match(await txn("put app kept", "get other --rev=1"), /^SUCCESS/, "a branch that is not taken does not count");
+
+  const admin = new AuthAdmin(theirs!);
+  await admin.addRole("app", "readwrite", "app");
+  await admin.addUser("app", "a", ["app"]);
+  await admin.enable("r");
+  assert.match(await txn("put app kept", "", "--user=app:a"), /^SUCCESS/);
+  for (const operations of ["put app rejected --lease=7", "put app rejected\\nget other"])
+    assert.match(await txn(operations, "", "--user=app:a"), /permission denied/);
+
+  const state = (at: string): Promise<string> =>
+    output(`walnut get app -w fields --user=root:r ${at} | grep -E 'Revision|Value'`);
+  assert.match(await state(atWalnut!), /"kept"/);
+  assert.equal(await state(atEtcd!), await state(atWalnut!));
+});

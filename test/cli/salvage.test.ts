@@ -62,7 +62,7 @@ before(async () => {
   } finally {
     await server.stop();
   }
-  assert.equal((await run("snapshot restore backup.db --data-dir data")).code, 0);
+  assert.equal((await run("snapshot restore backup.db --data-dir data --bump-revision=0")).code, 0);
   cpSync(join(folder, "backup.db"), join(folder, "damaged.db"));
   keptCount = KEYS - zeroPageOf("key/150", "damaged.db");
   zeroPageOf("key/150", `data/${DB}`);

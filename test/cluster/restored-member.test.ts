@@ -33,7 +33,8 @@ for (const [size, title] of [
       await cluster.caughtUp(member);
       await member.stop();
       rmSync(memberConfig.dataDir, { recursive: true });
-      await must("snapshot", "restore", file, ...restoreFlags(memberConfig, memberConfigs));
+      // With a raised revision, one of several members would get another cluster ID.
+      await must("snapshot", "restore", file, "--bump-revision=0", ...restoreFlags(memberConfig, memberConfigs));
       const { exit, log } = await runToEnd(walnut(), memberConfig, {
         founding: { memberConfigs, state: "new" },
         flags: ["--election-timeout=30000"], // the leader must reach the member before it campaigns

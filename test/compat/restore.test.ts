@@ -1,5 +1,5 @@
 /**
- * `walnut snapshot restore` writes the same data directory as etcdutl: the log and the `.snap` file are equal byte for byte, `db` has
+ * `walnut snapshot restore --bump-revision` writes the same data directory as etcdutl: the log and the `.snap` file are equal byte for byte, `db` has
  * the same hash. etcd and Walnut serve it with the keys of the snapshot.
  */
 import assert from "node:assert/strict";
@@ -56,6 +56,8 @@ async function restore(args: readonly string[]): Promise<void> {
   assert.equal(stdout, "");
 }
 
+const AS_ETCDUTL = "--bump-revision=0";
+
 /** Flags that change the restored directory. */
 const VARIANTS: readonly (readonly string[])[] = [
   [],
@@ -74,7 +76,7 @@ test("each set of flags writes the same files and IDs as etcdutl", { skip: skipR
   const { file } = await snapshot();
   for (const [at, flags] of VARIANTS.entries()) {
     const ours = join(testServers.folder, `${at}.walnut`);
-    await restore([file, `--data-dir=${ours}`, ...flags]);
+    await restore([file, `--data-dir=${ours}`, AS_ETCDUTL, ...flags]);
     for (const name of ["3.5.16", "newest"] as const) {
       const { etcdutl } = etcd(name);
       const theirs = join(testServers.folder, `${at}.${name}`);
@@ -106,10 +108,25 @@ test("etcd and Walnut serve a restored directory with the keys of the snapshot",
   for (const binary of [etcd("3.5.16"), etcd("newest"), walnut()]) {
     const memberConfig = await testServers.memberConfig("restored");
     const walDir = `${memberConfig.dataDir}.wal`;
-    await restore([file, ...restoreFlags(memberConfig), `--wal-dir=${walDir}`]);
+    await restore([file, ...restoreFlags(memberConfig), `--wal-dir=${walDir}`, AS_ETCDUTL]);
     const server = await testServers.start(binary, memberConfig, { flags: [`--wal-dir=${walDir}`] });
     assert.deepEqual(await contentsOf(server.client), source, binary.name);
     assert.equal(await server.client.put("after", binary.name), source.revision + 1);
+    await server.stop();
+  }
+});
+
+test("by default, etcd and Walnut serve the keys at a raised revision", { skip: skipReason() }, async (t) => {
+  const testServers = TestServers.for(t);
+  const { file, keys, revision } = await snapshot();
+  for (const binary of [etcd("newest"), walnut()]) {
+    const memberConfig = await testServers.memberConfig("restored");
+    await restore([file, ...restoreFlags(memberConfig)]);
+    const server = await testServers.start(binary, memberConfig);
+    const raised = await contentsOf(server.client);
+    assert.deepEqual(raised.keys, keys, binary.name);
+    assert.ok(raised.revision >= revision + 1e9, binary.name);
+    await assert.rejects(server.client.call("Range", { key: asBytes("key/1"), revision }), /has been compacted/);
     await server.stop();
   }
 });

@@ -67,15 +67,16 @@ for (const [file, version, expected] of SNAPSHOTS) {
   test(`the snapshot ${file} is restored as ${version}; by Walnut as 3.5, also for etcd 3.5`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const snapshot = join(await unpack(testServers, join(PROJECT, SAMPLES), "snapshots"), file);
+    const restore = ["snapshot", "restore", snapshot, "--bump-revision=0"]; // keeps the hash
 
     const kept = await testServers.memberConfig("sample");
-    const [command, ...args] = [...walnutAs(undefined).command, "snapshot", "restore", snapshot, ...restoreFlags(kept)];
+    const [command, ...args] = [...walnutAs(undefined).command, ...restore, ...restoreFlags(kept)];
     const first = await run(command!, args);
     assert.equal(first.code, 0, first.stderr);
     await serveAs(version, testServers, kept, expected);
 
     const converted = await testServers.memberConfig("sample");
-    const second = await runInProcess({ args: ["snapshot", "restore", snapshot, ...restoreFlags(converted)] });
+    const second = await runInProcess({ args: [...restore, ...restoreFlags(converted)] });
     assert.equal(second.code, 0, second.stderr);
     await serveInTurn(t, testServers, converted, expected);
   });

@@ -129,7 +129,7 @@ for (const version of ETCD_VERSIONS) {
     const snapshot = await snapshotOf(version, testServers);
     for (const tool of [walnut.command, ...ETCD_VERSIONS.map((each) => [realEtcd(each).etcdutl])]) {
       const config = await testServers.memberConfig();
-      await output(...tool, "snapshot", "restore", snapshot, ...restoreFlags(config));
+      await output(...tool, "snapshot", "restore", snapshot, "--bump-revision=0", ...restoreFlags(config));
       for (const binary of [walnut, realEtcd(version)]) {
         const server = await testServers.start(binary, config, QUICK);
         await assertActsAs(version, server);

@@ -46,7 +46,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["archive verify archive", /snapshot/],
   ["snapshot status old.db", /^[0-9a-f]+, 2,/],
   ["snapshot restore backup.db --data-dir=restored.etcd", /^/],
-  ["hashkv restored.etcd/member/snap/db", /^\d+, 3,/],
+  ["hashkv restored.etcd/member/snap/db", /^\d+, \d{13,},/],
   ["snapshot restore backup.db --data-dir=survivor.etcd", /^/],
   ["autopilot continue survivor.etcd --yes", /The order is saved in the data directory/],
   ["autopilot set-aside survivor.etcd --yes", /member\.kept-/],

@@ -126,8 +126,8 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ]),
   canary("no-revision-bump", "a restore keeps the revision", restores, [
     "backup/continuous/restore",
-    "REVISION_BUMP = 1_000_000_000",
-    "REVISION_BUMP = 0",
+    "return REVISION_BUMP + seen - revision",
+    "return seen - revision",
   ]),
   canary("loses-leases", "a restored database has no leases", beginsWith("chaos-loss"), [
     "recovery/restore/restore",

@@ -23,7 +23,9 @@ import { salvageOptionsOf } from "../../recovery/verdict/salvage/options.js";
 import { appendDigest } from "../../recovery/replay/recover.js";
 import { withUnfinished } from "../temporary-folders.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
-import { note, print, restoreAdvice } from "../print/print.js";
+import { readDatabasePoint } from "../../storage/data-directory/index.js";
+import { note, print } from "../print/print.js";
+import { restoreAdvice } from "../print/restore-advice.js";
 import { databasePath, sourceAt } from "../sources/source.js";
 import { sourceDatabases, withSalvageBars } from "./salvage-flags.js";
 
@@ -71,7 +73,7 @@ export async function dbSalvage({ platform }: OwnContext, [given]: [string], fla
       ...salvageLines(report),
       ...(report.loss === null ? NOTHING_LOST : []),
       "",
-      ...(isWritten ? nextSteps(flags.output, keyList) : NOT_WRITTEN),
+      ...(isWritten ? await nextSteps(platform, flags.output, keyList) : NOT_WRITTEN),
     );
   return isWritten ? 0 : EXIT_LOSSY;
 }
@@ -82,10 +84,11 @@ const NOTHING_LOST = [
 ];
 const NOT_WRITTEN = ["Nothing was written. Add --from with a backup or another member to lose less, or --accept-loss."];
 
-function nextSteps(output: string, keyList: string | null): string[] {
+async function nextSteps(platform: NodePlatform, output: string, keyList: string | null): Promise<string[]> {
+  const { revision } = await readDatabasePoint(platform, resolve(output));
   return [
     `Wrote ${output}.${keyList === null ? "" : ` All these keys are listed in ${keyList}.`}`,
-    ...restoreAdvice(output),
+    ...restoreAdvice(output, revision, platform.clock),
   ];
 }
 

@@ -198,7 +198,7 @@ async function backupsOf(
   const clusterDir = maybeClusterDir(options.clusterDir, cleanEnvironment());
   const isNeeded =
     examined.some(({ verdict }) => verdict.kind === "rebuildable" || verdict.kind === "lossy") ||
-    clusters.some((cluster) => clusterWays(cluster).length > 0);
+    clusters.some((cluster) => clusterWays(cluster, platform.clock).length > 0);
   if (clusterDir === undefined || !isNeeded) return new Map();
   const directories = examined.map(({ facts }) => facts);
   return (await import("./known-backup.js")).findBackups(platform, clusterDir, directories);
@@ -217,7 +217,7 @@ async function report(
   const { disk } = platform;
   const backups = await backupsOf(platform, { examined, clusters }, options);
   const waysOfCluster = (cluster: (typeof clusters)[number]): WayOut[] =>
-    forShell(clusterWays(cluster, cluster.members.flatMap(({ facts }) => backups.get(facts) ?? [])[0]));
+    forShell(clusterWays(cluster, platform.clock, cluster.members.flatMap(({ facts }) => backups.get(facts) ?? [])[0]));
   for (const [position, each] of examined.entries()) {
     const { facts, verdict } = each;
     const done = allDone.get(facts.directory) ?? [];

@@ -1,6 +1,5 @@
 /** Output of Walnut's own commands. It has no control characters, even in a pipe: that often ends on a terminal. */
 import { escapeLine, escapeLines } from "../../base/display/control-characters.js";
-import { shellPath } from "../../base/display/shell-word.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
@@ -39,14 +38,6 @@ export async function withNoteListener<Value>(
   } finally {
     noteListeners.delete(listener);
   }
-}
-
-/** @param path as the user gave it */
-export function restoreAdvice(path: string): string[] {
-  return [
-    "Create the data directory of a new cluster from it (etcdutl accepts the same):",
-    `  walnut snapshot restore ${shellPath(path)} --data-dir ${shellPath(`${path.replace(/\.db$/, "")}.etcd`)}`,
-  ];
 }
 
 /** Printable ASCII without spaces, double quotes and backslashes: most keys, which need not be quoted character by character. */

@@ -15,13 +15,16 @@ import {
   ReplayError,
   recover,
 } from "../../recovery/replay/index.js";
-import { Catalog, rebuildPoint, type BackupPoint } from "../../backup/continuous/index.js";
+import { Catalog, type BackupPoint } from "../../backup/continuous/index.js";
+import { recoverPoint as recoverBackupPoint } from "../../backup/continuous/reading/recover-point.js";
 import { checkBackupFlags, replaySources, type ReplayFlags } from "../sources/sources.js";
 import { entryUpTo, revisionInstead } from "../sources/entry-up-to.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
-import { print, restoreAdvice, note } from "../print/print.js";
+import { describeLaterAccess } from "../print/later-access.js";
+import { print, note } from "../print/print.js";
+import { restoreAdvice } from "../print/restore-advice.js";
 import { withBar } from "../print/progress.js";
-import { sourceAt, type BackupFlags } from "../sources/source.js";
+import { sourceAt } from "../sources/source.js";
 import { doubtAbout, type Point } from "../command-line/flag-values.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 import type { Findings } from "../../recovery/restore/findings.js";
@@ -32,6 +35,8 @@ interface RecoverFlags extends ReplayFlags {
   readonly to?: Point | "end";
   readonly before?: number;
   readonly output: string;
+  readonly acceptLoss: boolean;
+  readonly restoreAccess: boolean;
   readonly json: boolean;
 }
 
@@ -47,12 +52,19 @@ export async function recoverPoint(
   if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder")
     reject(`--base takes a snapshot, not a folder. ${SNAPSHOT_OF_BACKUP}`);
   const output = resolve(flags.output);
-  const recovered = await recoverTo(platform, source, output, flags);
-  if (flags.json) print(JSON.stringify({ output, ...recovered }));
-  else print(...describeRecovered(flags.output, recovered));
+  const { access, ...recovered } = await recoverTo(platform, source, output, flags);
+  const later = access === undefined ? { lines: [], commands: [] } : describeLaterAccess(access, "");
+  if (flags.json) print(JSON.stringify({ output, ...recovered, withdrawals: access?.withdrawals }));
+  else
+    print(
+      ...describeRecovered(flags.output, recovered),
+      "",
+      ...restoreAdvice(flags.output, recovered.revision, platform.clock),
+    );
+  if (later.lines.length > 0) note([...later.lines, ...later.commands.map((line) => `  ${line}`)].join("\n"));
   const doubt = doubtAbout(flags.to ?? "end");
   if (doubt !== undefined) note(`the time in --to ${doubt} before you restore ${flags.output}`);
-  // A restore from a backup only warns, so that the commands after this one still run.
+  // A sign in a backup is only a warning, so that the commands after this one still run.
   const isOfBackup = source.kind !== "directory" || flags.base !== undefined;
   return recovered.warnings === undefined || isOfBackup ? 0 : EXIT_DOUBTFUL;
 }
@@ -76,7 +88,17 @@ async function recoverTo(
       const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void => show(bytesDone, bytesTotal);
       return recover(
         { ...platform, sha256: () => createHash("sha256") },
-        { ...sources, to, output, onProgress, onFindings: noteUnused, isOfMember: source.kind !== "archive" },
+        {
+          ...sources,
+          to,
+          output,
+          onProgress,
+          onFindings: noteUnused,
+          onPassedOver: (reason) => note(`${reason}; another source is tried`),
+          isOfMember: source.kind !== "archive",
+          acceptLoss: flags.acceptLoss,
+          restoreAccess: flags.restoreAccess,
+        },
       );
     });
   const writeAt = async (ms: number): Promise<Recovered> => {
@@ -132,16 +154,14 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
     ...(logFault === undefined ? [] : [`Later entries are left out, because ${logFault}.`]),
     ...(damagedEnd === undefined ? [] : [`The end of the log is not whole: ${damagedEnd}.`]),
     ...leases,
-    "",
-    ...restoreAdvice(output),
   ];
 }
 
 /** @throws BackupError, DiskError, ReplayError `REPLAY_OUTPUT_EXISTS` */
-export async function recoverFromUrl(
+async function recoverFromUrl(
   platform: NodePlatform,
   url: string,
-  flags: BackupFlags,
+  flags: RecoverFlags,
   point: BackupPoint | undefined,
   output: string,
 ): Promise<Recovered & { readonly timeline: number }> {
@@ -152,8 +172,17 @@ export async function recoverFromUrl(
   return withStore(platform, url, flags, async (d) => {
     const catalog = await Catalog.open(d);
     try {
-      const { index, term, revision, compactRevision, timeline, warnings, findings } = await withPhases((onProgress) =>
-        rebuildPoint(d, catalog, { database, point, timeline: flags.timeline, onProgress }),
+      const { acceptLoss, restoreAccess } = flags;
+      const { index, term, revision, compactRevision, timeline, warnings, findings, access } = await withPhases(
+        (onProgress) =>
+          recoverBackupPoint(d, catalog, {
+            database,
+            point,
+            timeline: flags.timeline,
+            acceptLoss,
+            restoreAccess,
+            onProgress,
+          }),
       );
       await appendDigest(d, database);
       await disk.rename(database, output);
@@ -169,6 +198,7 @@ export async function recoverFromUrl(
         base: url,
         keysWithoutLease: 0,
         timeline,
+        access,
         ...(findings.length === 0 ? {} : { warnings: findings }),
       };
     } catch (error) {

@@ -60,7 +60,9 @@ export function withFetchedDatabase<Value>(
     const database = join(folder, "newest.db");
     const { warnings } = await withStore(platform, url, flags, async (d) => {
       const catalog = await Catalog.open(d);
-      return withPhases((onProgress) => rebuildPoint(d, catalog, { database, timeline: flags.timeline, onProgress }));
+      return withPhases((onProgress) =>
+        rebuildPoint(d, catalog, { database, timeline: flags.timeline, acceptLoss: true, onProgress }),
+      );
     });
     for (const warning of warnings) note(warning);
     return work({ kind: "file", given: url, path: database });

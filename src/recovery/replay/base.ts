@@ -18,12 +18,17 @@ export async function copyBase(disk: Disk, from: string, to: string, onCopy?: On
   );
 }
 
+/** Whether a replay has met bytes that it cannot read. */
+export function isMalformed(error: unknown): error is BoltError | MvccError | WireError {
+  return error instanceof BoltError || error instanceof MvccError || error instanceof WireError;
+}
+
 /**
  * Adds the name of the base and the ways out to an error of damage, which names only the temporary copy, or no file at all.
  * The error does not prove that the base is at fault, because a log entry can be malformed too.
  */
 export function withOriginal(error: unknown, name: string): unknown {
-  if (error instanceof BoltError || error instanceof MvccError || error instanceof WireError)
+  if (isMalformed(error))
     error.addAdvice(
       `This recovery began with a copy of ${name}. If that file is damaged, name another with --base, or repair its directory with \`walnut doctor DIR\``,
     );

@@ -11,3 +11,10 @@ export {
   type ReplayProgress,
   type ReplayTarget,
 } from "./replay.js";
+export {
+  readAccess,
+  withdrawAccessIn,
+  type AccessOption,
+  type LaterAccess,
+  type StoredAccess,
+} from "./withdraw-access.js";

@@ -4,8 +4,8 @@ import { BoltError } from "../../storage/bolt/index.js";
 import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../../storage/data-directory/index.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import { baseName } from "../../base/platform/disk.js";
-import { readFindings, type Findings } from "../restore/findings.js";
-import { copyBase, withOriginal } from "./base.js";
+import { ACCEPT_LOSS, describeWrongSum, readFindings, type Findings } from "../restore/findings.js";
+import { copyBase, isMalformed, withOriginal } from "./base.js";
 import { describeGap } from "./committed-entries.js";
 import { ReplayError } from "./errors.js";
 import {
@@ -27,6 +27,8 @@ export interface Sources {
   readonly onProgress?: (progress: ReplayProgress) => void;
   /** Called for each of a member's own databases, of which one with a wrong sum is not used. An undo also calls it for a backup that it uses. */
   readonly onFindings?: (path: string, findings: Findings) => void;
+  /** Called with a clause for each database that `recover` has tried, and then passed over for its damage. */
+  readonly onPassedOver?: ((reason: string) => void) | undefined;
 }
 
 /** A database from which a replay may start. */
@@ -128,12 +130,12 @@ export type Reached =
   | { readonly replayed: Replayed; readonly base: BaseFile | undefined }
   | { readonly replayed: undefined; readonly failures: readonly string[] };
 
-/** Replays to a point from the newest database that is older, or from nothing. */
+/** Replays to a point from the newest database that is older and not damaged, or from nothing. */
 export async function replayTo(
   d: ReplayDependencies,
-  { walFolder, base: given, onProgress }: Sources,
+  { walFolder, base: given, onProgress, onPassedOver }: Sources,
   { found }: Databases,
-  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues"> & {
+  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues" | "pageSum"> & {
     readonly to: ReplayTarget | undefined;
     /** Whether the replay may start at the point itself, so that no entry is applied. */
     readonly mayStartThere: boolean;
@@ -160,11 +162,32 @@ export async function replayTo(
       if (replayed.reached) return { replayed, base };
       failures.push(describeEnd(replayed));
     } catch (error) {
-      if (!(error instanceof ReplayError)) throw base === undefined ? error : withOriginal(error, base.name);
-      failures.push(base === undefined ? error.detail : `from ${base.name}: ${error.detail}`);
+      if (error instanceof ReplayError) {
+        failures.push(base === undefined ? error.detail : `from ${base.name}: ${error.detail}`);
+      } else if (base === undefined) {
+        throw error;
+      } else if (isWrongSum(error)) {
+        failures.push(wrongSumFailure(base));
+        if (given === undefined) onPassedOver?.(describeWrongSum(base.name));
+      } else if (isMalformed(error) && given === undefined) {
+        const reason = `a replay from a copy of ${base.name} has failed: ${describeError(error)}`;
+        failures.push(`${reason}. \`walnut doctor DIR\` repairs a damaged db`);
+        onPassedOver?.(reason);
+      } else {
+        throw withOriginal(error, base.name);
+      }
     }
   }
   return { replayed: undefined, failures };
+}
+
+export function isWrongSum(error: unknown): boolean {
+  return error instanceof BoltError && error.code === "BOLT_PAGE_SUM";
+}
+
+/** Why a database with a wrong sum was not used, for `notReached`. */
+export function wrongSumFailure({ name }: BaseFile): string {
+  return `${describeWrongSum(name)}. ${ACCEPT_LOSS}`;
 }
 
 function isBefore(

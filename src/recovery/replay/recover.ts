@@ -5,11 +5,15 @@
  * - for a revision, the history that a newer database still has: exact in the keys, while users, roles, alarms and leases are those of the database.
  *   Used when no replay reaches the point.
  *
+ * Access that was withdrawn after the point is then withdrawn in the file, too.
+ *
  * The file is written under a temporary name and renamed when it is complete and synced.
  */
 import { describeError } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import { rejectOldRoot, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { unlessRefused } from "../../server/member/start/unless-refused.js";
+import type { PageSumRule } from "../../storage/bolt/load-state.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { Backend, MvccError } from "../../storage/mvcc/index.js";
 import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
@@ -26,28 +30,39 @@ import {
   describeEnd,
   findDatabases,
   findingsOf,
+  isWrongSum,
   liveCopyOf,
   notReached,
   replayTo,
+  wrongSumFailure,
   type BaseFile,
   type Databases,
   type Sources,
 } from "./reach.js";
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
 import { scratchEngine, StateMachine } from "./state-machine.js";
+import {
+  readAccess,
+  withdrawAccessIn,
+  type AccessOption,
+  type LaterAccess,
+  type StoredAccess,
+} from "./withdraw-access.js";
 
 export interface RecoverDependencies extends ReplayDependencies {
   /** Passed in by the program, because the platform's implementation is fast. */
   readonly sha256: () => { update(bytes: Uint8Array): void; digest(): Uint8Array };
 }
 
-export interface RecoverOptions extends Sources {
+export interface RecoverOptions extends Sources, AccessOption {
   /** The point to recover; undefined for everything that is committed. */
   readonly to: ReplayTarget | undefined;
   /** Path of the snapshot to write; it must not exist. */
   readonly output: string;
   /** Whether the files are a member's own. The segments of an archive end with their last record, and its snapshots were checked when they were saved. */
   readonly isOfMember?: boolean;
+  /** Uses a snapshot with a wrong sum if no other source reaches the point. */
+  readonly acceptLoss?: boolean | undefined;
 }
 
 /** What was written. */
@@ -72,6 +87,8 @@ export interface Recovered {
   readonly warnings?: readonly string[];
   /** Keys whose lease does not exist in the file: they do not expire. */
   readonly keysWithoutLease: number;
+  /** Set if the sources have a later state. It has the hashes of passwords, so it must not be printed. */
+  readonly access?: LaterAccess | undefined;
 }
 
 /** @throws ReplayError `REPLAY_NOT_REACHED` with what can be reached, `REPLAY_OUTPUT_EXISTS`, and those of `replay` */
@@ -82,7 +99,7 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
   }
   const temporary = `${output}.tmp`;
   try {
-    const recovered = await withHeldLog(d, options.walFolder, (held) => writeDatabase(held, options, temporary));
+    const recovered = await withHeldLog(d, options.walFolder, (held) => writeWithAccess(held, options, temporary));
     await appendDigest(d, temporary);
     await d.disk.rename(temporary, output);
     await d.disk.syncFolder(parentPath(output));
@@ -95,7 +112,49 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
   }
 }
 
-async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
+async function writeWithAccess(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
+  const recovered = await writeFromBest(d, options, database);
+  if (options.to === undefined) return recovered;
+  const scratch = `${database}.newest`;
+  const newest = await unlessRefused(() => maybeNewestAccess(d, options, scratch)).finally(async () => {
+    for (const path of [scratch, liveCopyOf(scratch)]) await d.disk.removeFile(path).catch(() => undefined); // it may not exist
+  });
+  // A damaged log can end before the database whose history was used.
+  const isLater = newest !== undefined && newest.authRevision >= (await readAccess(d, database)).authRevision;
+  return isLater ? { ...recovered, access: await withdrawAccessIn(d, database, newest, options) } : recovered;
+}
+
+/** The users and roles at the end of the log, as far as that can be read. A given base may be too old to get there. */
+async function maybeNewestAccess(
+  d: RecoverDependencies,
+  { walFolder, snapFolder, base, acceptLoss, onProgress }: RecoverOptions,
+  database: string,
+): Promise<StoredAccess | undefined> {
+  if (walFolder === undefined) return undefined;
+  const own: Sources = { walFolder, snapFolder, ...(onProgress === undefined ? {} : { onProgress }) };
+  const found = [...(await findDatabases(d, own, liveCopyOf(database))).found];
+  if (base !== undefined) found.push(...(await findDatabases(d, { ...own, base }, liveCopyOf(database))).found);
+  const wanted = { database, to: undefined, mayStartThere: true, pageSum: acceptLoss ? "replace" : "check" } as const;
+  const { replayed } = await replayTo(d, own, { found, unusable: [] }, wanted);
+  return replayed && readAccess(d, database);
+}
+
+/** An exact source comes before a damaged one, even if the loss is accepted. */
+async function writeFromBest(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
+  try {
+    return await writeDatabase(d, options, database, "check");
+  } catch (error) {
+    if (!(error instanceof ReplayError) || error.code !== "REPLAY_NOT_REACHED" || !options.acceptLoss) throw error;
+    return writeDatabase(d, options, database, "replace");
+  }
+}
+
+async function writeDatabase(
+  d: RecoverDependencies,
+  options: RecoverOptions,
+  database: string,
+  pageSum: PageSumRule,
+): Promise<Recovered> {
   const { to, walFolder } = options;
   const all = await findDatabases(d, options, liveCopyOf(database));
   const hasOwnLog = options.isOfMember === true && walFolder !== undefined;
@@ -105,7 +164,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     return warnings.length === 0 ? {} : { warnings };
   };
   const given = options.base === undefined || walFolder === undefined ? undefined : databases.found[0]!;
-  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
+  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true, pageSum });
   if (reached.replayed !== undefined) {
     const { index, term: recorded, revision, compactRevision, end } = reached.replayed;
     if (to === undefined && index === 0) throw notReached(to, ["the log has no committed entry"], databases);
@@ -129,18 +188,22 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
       ...(end === undefined || end.kind === "end" ? {} : { logFault: describeEnd(reached.replayed) }),
     };
   }
+  const failures = [...reached.failures];
   if (to !== undefined && "revision" in to) {
-    const history = databases.found.find(
+    const histories = databases.found.filter(
       ({ revision, compactRevision }) => to.revision <= revision && to.revision >= compactRevision,
     );
-    if (history !== undefined) {
-      const cut = await cutOut(d, history, to.revision, database, options.onProgress).catch((error: unknown) => {
-        throw withOriginal(error, history.name);
-      });
-      return { ...cut, ...(await warningsOf(history)) };
+    for (const history of histories) {
+      try {
+        const cut = await cutOut(d, history, to.revision, database, pageSum, options.onProgress);
+        return { ...cut, ...(await warningsOf(history)) };
+      } catch (error) {
+        if (!isWrongSum(error)) throw withOriginal(error, history.name);
+        failures.push(wrongSumFailure(history));
+      }
     }
   }
-  throw notReached(to, reached.failures, databases);
+  throw notReached(to, failures, databases);
 }
 
 /** Reads the log as a start does, so that `recover`, `doctor` and the start agree on its end. */
@@ -175,12 +238,13 @@ async function cutOut(
   { path, name, compactRevision }: BaseFile,
   revision: number,
   database: string,
+  pageSum: PageSumRule,
   onProgress: RecoverOptions["onProgress"],
 ): Promise<Recovered> {
   await copyBase(d.disk, path, database, (bytesDone, bytesTotal) =>
     onProgress?.({ phase: "base", bytesDone, bytesTotal }),
   );
-  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: scratchEngine() });
+  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: scratchEngine(pageSum) });
   try {
     await cutHistory(backend, revision);
   } finally {

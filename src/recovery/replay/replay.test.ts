@@ -21,7 +21,7 @@ import {
 } from "../../server/member/testing/fixture.js";
 import { listSegments, openWal, segmentName } from "../../storage/wal/index.js";
 import { withHeldLog } from "./held-log.js";
-import { recover, replay, ReplayError, type RecoverOptions } from "./index.js";
+import { readAccess, recover, replay, ReplayError, type RecoverOptions } from "./index.js";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
 const PUTS = 60;
@@ -39,7 +39,7 @@ async function stoppedMember(): Promise<Machine> {
 
 async function recoverTo(
   machine: Machine,
-  options: Pick<RecoverOptions, "to" | "output" | "base" | "onProgress">,
+  options: Pick<RecoverOptions, "to" | "output" | "base" | "onProgress" | "restoreAccess">,
 ): ReturnType<typeof recover> {
   const d = { ...machine.platform, sha256: () => createHash("sha256") };
   return timePassesUntil(machine, recover(d, { ...SOURCES, ...options }));
@@ -53,6 +53,30 @@ async function memberWithoutOldLog(): Promise<Machine> {
   for (const { name } of segments.slice(0, -1)) await machine.disk.removeFile(`${SOURCES.walFolder}/${name}`);
   return machine;
 }
+
+test("a user that was deleted after the point is not recovered, and no replay starts from that file", async () => {
+  const running = await startMember(machineOf(new SimDisk()));
+  const { member } = running;
+  const user = { name: "shop", password: "", hashedPassword: "", options: { noPassword: true } };
+  await timePassesUntil(running, member.auth.call("authUserAdd", user));
+  await timePassesUntil(running, member.writes.put(putRequest("key", "value")));
+  await timePassesUntil(running, member.auth.call("authRoleAdd", { name: "later" }));
+  await timePassesUntil(running, member.auth.call("authUserDelete", { name: "shop" }));
+  await stopMember(running);
+  const to = { revision: 2 };
+  await recoverTo(running, { to, output: "/data/as-then.db", restoreAccess: true });
+  const { access } = await recoverTo(running, { to, output: "/data/safe.db" });
+  const [asThen, safe] = [
+    await readAccess(running.platform, "/data/as-then.db"),
+    await readAccess(running.platform, "/data/safe.db"),
+  ];
+  assert.deepEqual([asThen.users.size, safe.users.size, safe.roles.size], [1, 0, 0]);
+  assert.deepEqual(access?.withdrawals, ['deleted the user "shop"']);
+  assert.equal(safe.authRevision, asThen.authRevision + 2, "the tokens from before the deletion are void");
+  await assert.rejects(recoverTo(running, { to: undefined, output: "/data/end.db", base: "/data/safe.db" }), {
+    code: "REPLAY_NOT_REACHED",
+  });
+});
 
 test("each entry is replayed with the keys that it changed", async () => {
   const machine = await stoppedMember();

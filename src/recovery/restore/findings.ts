@@ -56,22 +56,24 @@ const CACHE_BYTES = mebibytes(4);
 
 /** Finds nothing in a file that is locked or has a malformed page: whoever reads it gets that error. @throws DiskError */
 export async function readFindings(d: Dependencies, options: FindingsOptions): Promise<Findings> {
+  return (await unlessRefused(() => mustReadFindings(d, options))) ?? NO_FINDINGS;
+}
+
+/** @throws BoltError for a file that is locked, or in which the walk for the sum meets a malformed page; DiskError */
+export async function mustReadFindings(d: Dependencies, options: FindingsOptions): Promise<Findings> {
   const { disk, path } = options.copy ?? { disk: d.disk, path: options.path };
-  const findings = await unlessRefused(async () => {
-    const database = await openBolt({ disk, clock: d.clock, log: silentLog }, path, {
-      readOnly: true,
-      loadFreeList: false,
-      pageSum: options.isChecked === true ? undefined : "replace",
-      cacheBytes: CACHE_BYTES,
-      txid: options.txid,
-    });
-    try {
-      return await findingsIn(d, database, options);
-    } finally {
-      await database.close();
-    }
+  const database = await openBolt({ disk, clock: d.clock, log: silentLog }, path, {
+    readOnly: true,
+    loadFreeList: false,
+    pageSum: options.isChecked === true ? undefined : "replace",
+    cacheBytes: CACHE_BYTES,
+    txid: options.txid,
   });
-  return findings ?? NO_FINDINGS;
+  try {
+    return await findingsIn(d, database, options);
+  } finally {
+    await database.close();
+  }
 }
 
 /** The same for a file that was opened with `pageSum: "replace"`. @throws DiskError */
@@ -126,11 +128,17 @@ export function describeSign(name: string, { text }: Sign): string {
 
 export const SETTLE_SIGN = "To settle it, compare the keys with those of another member or a backup: walnut diff.";
 
+/** The last way out of an error for a wrong sum. */
+export const ACCEPT_LOSS = "If nothing else is left, add --accept-loss to use the damaged one";
+
+/** The proof, as a clause. @param name of the file */
+export function describeWrongSum(name: string): string {
+  return `one of the pages of ${name} is not the one that was written (BOLT_PAGE_SUM), so any key, lease, user or role may be missing or out of date`;
+}
+
 /** A line for each finding. @param name of the file */
 export function describeFindings(name: string, { wrongSum, signs }: Findings): string[] {
-  const proof =
-    `Damaged: one of the pages of ${name} is not the one that was written (BOLT_PAGE_SUM), so any key, lease, user or role may be ` +
-    "missing or out of date. Prefer another member or an older backup; walnut diff shows how their keys differ.";
+  const proof = `Damaged: ${describeWrongSum(name)}. Prefer another member or an older backup; walnut diff shows how their keys differ.`;
   return [
     ...(wrongSum === undefined ? [] : [proof]),
     ...signs.map((sign) => `${describeSign(name, sign)} ${SETTLE_SIGN}`),

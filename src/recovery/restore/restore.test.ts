@@ -183,6 +183,31 @@ test("raising the revision adds a row without a value and schedules a compaction
   assert.equal(meta!["scheduledCompactRev"], raised);
 });
 
+test("by default, several members get one revision, and a cluster ID that keeps out those without the raise", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  const first = await restoreOn(disk, { bumpRevision: "auto" });
+  const other = { name: "c", initialAdvertisePeerUrls: ["http://127.0.0.1:3"] };
+  const second = await restoreAt(disk, 2027, { ...other, dataDir: "/data/m2" });
+  assert.deepEqual(first.raised, { revision: 1_000_000_007, by: 1_000_000_000 });
+  assert.deepEqual([second.raised, second.clusterId], [first.raised, first.clusterId]);
+  assert.notEqual(first.clusterId, newCluster(usual).clusterId);
+});
+
+test("by default, a single member keeps its IDs, and a second restore of its file gets higher revisions", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  const alone = { initialCluster: "b=http://127.0.0.1:2" };
+  const first = await restoreAt(disk, 2027, alone);
+  const second = await restoreAt(disk, 2028, { ...alone, dataDir: "/data/m2" });
+  assert.ok(second.raised!.revision > first.raised!.revision + 1_000_000_000);
+  assert.equal(first.clusterId, newCluster({ ...usual, ...alone }).clusterId);
+});
+
+function restoreAt(disk: SimDisk, year: number, options: Partial<RestoreOptions>): ReturnType<typeof restoreSnapshot> {
+  const d = { ...dependenciesOf(disk), sha256: () => createHash("sha256") };
+  d.clock.wallNow = () => Date.UTC(year, 0);
+  return restoreSnapshot(d, { ...usual, bumpRevision: "auto", ...options });
+}
+
 test("after a power failure at any operation the data directory is complete or does not exist", async (t) => {
   for (const walDir of [undefined, "/data/wal", `${DATA_DIR}/logs/wal`]) {
     const disk = await diskWithSnapshot(t);

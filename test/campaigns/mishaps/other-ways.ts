@@ -76,7 +76,7 @@ function restore({ origin, dataDir, walDir }: Case, snapshot: string): string[] 
     ...(walDir === undefined ? [] : [`--wal-dir=${walDir}.new`]),
   ];
   const steps = [
-    line("walnut", "snapshot", "restore", snapshot, "--skip-hash-check", ...flags),
+    line("walnut", "snapshot", "restore", snapshot, "--skip-hash-check", "--accept-loss", ...flags),
     line("rm", "-rf", ...folders),
     ...folders.map((path) => line("mv", `${path}.new`, path)),
   ];

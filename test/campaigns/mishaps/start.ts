@@ -5,6 +5,11 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError, describeError } from "../../../src/base/errors.js";
+import { utf8FromText } from "../../../src/base/binary/text.js";
+import { nodePlatform } from "../../../src/base/platform/node/index.js";
+import { REVISION_BUMP } from "../../../src/recovery/restore/index.js";
+import { layoutOf, META_KEYS, tableOf, withDatabaseFile } from "../../../src/storage/data-directory/index.js";
+import { BUCKETS, mainOf } from "../../../src/storage/mvcc/index.js";
 import { eventually } from "../../support/cluster.js";
 import type { MemberConfig } from "../../support/servers.js";
 import { ORDINARY_USER, type Case } from "./case.js";
@@ -70,24 +75,48 @@ async function startAndObserve(
   const failure = new Promise<never>((_, reject) => (fail = reject));
   failure.catch(() => undefined); // it may fail at any time, also when nobody waits for it
   const seat = { ...origin.seats[member]!, dataDir };
+  const unraised = await maybeUnraisedRevision(dataDir);
   const running = await WalnutMember.start(seat, origin.seats, {
     walDir,
     joins,
     onFailure: fail,
   });
   try {
-    return await Promise.race([observe(running, companions), failure]);
+    return await Promise.race([observe(running, companions, unraised), failure]);
   } finally {
     await running.stop();
   }
 }
 
-async function observe(running: WalnutMember, companions: Companions | undefined): Promise<Outcome> {
+/** If a recovery has just raised the revision, the one that the keys are of. The compaction of the next start hides it. */
+function maybeUnraisedRevision(dataDir: string): Promise<number | undefined> {
+  return withDatabaseFile(nodePlatform({ log: { level: "error" } }), layoutOf(dataDir).dbPath, (read) => {
+    const rows = read.bucket(utf8FromText(BUCKETS.key))?.cursor();
+    if (rows?.last() !== true || rows.value.length > 0 || mainOf(rows.key) < REVISION_BUMP) return undefined;
+    const compacted = tableOf(read).get(BUCKETS.meta, META_KEYS.finishedCompaction);
+    return Math.max(rows.prev() ? mainOf(rows.key) : 1, compacted === undefined ? 0 : mainOf(compacted));
+  }).catch((error: unknown) => {
+    if (error instanceof CodedError) return undefined; // the start reports the damage
+    throw error;
+  });
+}
+
+async function observe(
+  running: WalnutMember,
+  companions: Companions | undefined,
+  unraised: number | undefined,
+): Promise<Outcome> {
   const { client } = running;
   if (companions !== undefined) await companions.caughtUp(running);
   const seen = await look(client);
   const { hash, compactRevision } = await client.hashKV(seen.revision);
-  return { kind: "serves", seen, users: await usersOf(client), hash, compactRevision };
+  return {
+    kind: "serves",
+    seen: { ...seen, revision: unraised ?? seen.revision },
+    users: await usersOf(client),
+    hash,
+    compactRevision,
+  };
 }
 
 /**

@@ -11,7 +11,7 @@ import { positionOf, type Catalog, type Opened } from "./catalog.js";
 import { LogFiles } from "./log-files.js";
 import { undefinedIfUnreadable } from "./objects.js";
 import { skippedWarning } from "./rebuild-point.js";
-import { downloadBase, snapshotsBefore, type BackupPoint, type RebuildOptions } from "./rebuild.js";
+import { downloadBase, exactFirst, snapshotsBefore, type BackupPoint, type RebuildOptions } from "./rebuild.js";
 import type { Cursor } from "./timeline.js";
 import { skipEarly, walk, type Break } from "./walk.js";
 
@@ -153,7 +153,10 @@ class Fetcher {
     const database = joinPath(folder, "base.db");
     const adviceWithoutSnapshot = (): Promise<string> => this.#catalog.adviceBefore(timeline.number);
     const options = { database, candidates, onProgress, adviceWithoutSnapshot };
-    const { snapshot, skipped } = await downloadBase(this.#d, timeline, options);
+    // The commands that read these files report a wrong sum themselves.
+    const { snapshot, skipped } = await exactFirst(this.#d, true, (rule) =>
+      downloadBase(this.#d, timeline, options, rule),
+    );
     for (const error of skipped)
       this.warnings.push(snapshot.index <= candidates[0]!.index ? skippedWarning(error) : error.detail);
     await this.#d.disk.rename(database, this.#pathOf(snapshot));

@@ -6,7 +6,10 @@ import type { Catalog } from "./catalog.js";
 import { rebuild, type BackupPoint, type RebuildOptions, type Rebuilt } from "./rebuild.js";
 import { headOrFault } from "./timeline.js";
 
-export interface PointOptions extends Pick<RebuildOptions, "database" | "point" | "onProgress" | "onEnd"> {
+export interface PointOptions extends Pick<
+  RebuildOptions,
+  "database" | "point" | "onProgress" | "onEnd" | "acceptLoss" | "stopsAtDamage"
+> {
   /** By default the newest one, or the one that was current at the time of `point`. */
   readonly timeline?: number | undefined;
 }
@@ -21,13 +24,22 @@ export interface RebuiltPoint extends Rebuilt {
 export async function rebuildPoint(
   d: BackupDependencies,
   catalog: Catalog,
-  { timeline: asked, database, point: given, onProgress, onEnd }: PointOptions,
+  { timeline: asked, database, point: given, onProgress, onEnd, acceptLoss, stopsAtDamage }: PointOptions,
 ): Promise<RebuiltPoint> {
   const { timeline, end, warnings, index } = await catalog.choose(asked, given);
   const point = index === undefined ? given : { index };
   return withOthersAdvice(catalog, timeline.number, async () => {
     const adviceWithoutSnapshot = (): Promise<string> => catalog.adviceBefore(timeline.number);
-    const rebuilt = await rebuild(d, timeline, { database, end, point, onProgress, onEnd, adviceWithoutSnapshot });
+    const rebuilt = await rebuild(d, timeline, {
+      database,
+      end,
+      point,
+      onProgress,
+      onEnd,
+      acceptLoss,
+      stopsAtDamage,
+      adviceWithoutSnapshot,
+    });
     if (!isReached(point, rebuilt)) {
       throw new BackupError(
         "BACKUP_NOT_FOUND",

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { concatBytes } from "../../../base/binary/bytes.js";
+import { readAccess } from "../../../recovery/replay/index.js";
 import { deleteRequest } from "../../../server/member/testing/fixture.js";
 import { checkBolt } from "../../../storage/bolt/index.js";
 import { changeSum } from "../../../storage/bolt/testing/change-sum.js";
 import { readDatabaseFacts } from "../../../storage/data-directory/index.js";
-import { restoreBackup } from "../restore.js";
-import { BackupFixture } from "../testing/fixture.js";
+import { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "../restore.js";
+import { BackupFixture, type FixtureOptions } from "../testing/fixture.js";
 import { Catalog } from "./catalog.js";
 
 test("a rebuilt database has the reported index, although the entries after its snapshot changed nothing", async () => {
@@ -20,8 +21,9 @@ test("a rebuilt database has the reported index, although the entries after its 
   await fixture.stop();
 });
 
-test("a backup whose snapshots have a wrong sum is restored whole, with a warning and a new sum", async (t) => {
-  const fixture = await BackupFixture.start({ timing: { upkeepMs: 5000, snapshotMsMax: 10_000 } });
+/** A backup whose first snapshot is intact, and whose later ones have a wrong sum. */
+async function afterLostWrite(t: TestContext, timing: FixtureOptions["timing"] = {}): Promise<BackupFixture> {
+  const fixture = await BackupFixture.start({ timing: { upkeepMs: 5000, snapshotMsMax: 10_000, ...timing } });
   const { files } = fixture.running.member;
   const copyDatabase = files.copyDatabase.bind(files);
   t.mock.method(files, "copyDatabase", async () => {
@@ -33,13 +35,16 @@ test("a backup whose snapshots have a wrong sum is restored whole, with a warnin
     }
     return { ...copy, chunks: chunks() };
   });
-  await fixture.write(40);
+  await fixture.write(25);
   await fixture.pass(3);
-  await fixture.assertComplete();
+  return fixture;
+}
 
+async function restore(fixture: BackupFixture, options: Partial<BackupRestoreOptions> = {}): Promise<BackupRestored> {
   const { d } = fixture;
   const peerUrl = "http://localhost:2380";
-  const { warnings } = await fixture.until(
+  await d.disk.removeTree("/data/restored");
+  return fixture.until(
     restoreBackup(d, await Catalog.open(d), {
       dataDir: "/data/restored",
       walDir: undefined,
@@ -48,9 +53,76 @@ test("a backup whose snapshots have a wrong sum is restored whole, with a warnin
       initialClusterToken: "restored",
       initialAdvertisePeerUrls: [peerUrl],
       segmentBytes: 4096,
+      ...options,
     }),
   );
-  assert.match(warnings.join(), /BOLT_PAGE_SUM/);
-  assert.deepEqual(await fixture.until(checkBolt(d, "/data/restored/member/snap/db")), []);
+}
+
+const RESTORED_DB = "/data/restored/member/snap/db";
+
+test("snapshots with a wrong sum are passed over for an intact one, even if the loss is accepted", async (t) => {
+  const fixture = await afterLostWrite(t);
+  await fixture.assertComplete();
+  for (const acceptLoss of [false, true]) {
+    const { snapshot, skipped, findings } = await restore(fixture, { acceptLoss });
+    assert.deepEqual([snapshot.sequence, findings], [1, []]);
+    assert.match(skipped[0]!.detail, /BOLT_PAGE_SUM/);
+  }
+  await fixture.stop();
+});
+
+const LOSSES = {
+  "the intact snapshot": (fixture: BackupFixture) => fixture.store.keys("snapshots/").slice(0, 2),
+  "the log after the intact snapshot": (fixture: BackupFixture) =>
+    fixture.store
+      .keys("")
+      .filter((key) => /^(log|merged)\//.test(key))
+      .slice(0, 3),
+};
+for (const [lost, keysOf] of Object.entries(LOSSES)) {
+  test(`without ${lost}, a wrong sum is restored only if the loss is accepted`, async (t) => {
+    const fixture = await afterLostWrite(t);
+    await fixture.until(fixture.backup.unfollow());
+    for (const key of keysOf(fixture)) fixture.store.objects.delete(key);
+    await assert.rejects(restore(fixture), { code: "BACKUP_DAMAGED", message: /wrong sum.*--accept-loss/ });
+    const { warnings, index } = await restore(fixture, { acceptLoss: true });
+    assert.match(warnings.join(), /Damaged: .*BOLT_PAGE_SUM/);
+    assert.equal(index, fixture.running.member.observe().appliedIndex);
+    assert.deepEqual(await fixture.until(checkBolt(fixture.d, RESTORED_DB)), []);
+    await fixture.stop();
+  });
+}
+
+test("a rehearsal fails for a wrong sum, although the keys are right", async (t) => {
+  const fixture = await afterLostWrite(t, { rehearsalMs: 5000 });
+  await fixture.pass(10);
+  assert.equal(fixture.backup.state.rehearsal?.outcome, "failed");
+  assert.match(JSON.stringify(fixture.backup.state.problems), /BACKUP_DIFFERS.*BOLT_PAGE_SUM/);
+  await fixture.stop();
+});
+
+test("a user that was deleted after the point stays deleted, also if the end of the log is damaged", async () => {
+  const fixture = await BackupFixture.start();
+  const { member } = fixture.running;
+  const user = { name: "shop", password: "", hashedPassword: "", options: { noPassword: true } };
+  await fixture.until(member.auth.call("authUserAdd", user));
+  await fixture.write(2);
+  const point = { index: member.observe().appliedIndex };
+  await fixture.until(member.auth.call("authUserDelete", { name: "shop" }));
+  await fixture.write(6);
+  await fixture.until(fixture.backup.unfollow());
+  const users = async (): Promise<string[]> => [
+    ...(await fixture.until(readAccess(fixture.d, RESTORED_DB))).users.keys(),
+  ];
+
+  const given = await restore(fixture, { point, restoreAccess: true });
+  assert.deepEqual(await users(), ["shop"]);
+  const { clusterId } = await restore(fixture, { point });
+  assert.deepEqual(await users(), []);
+  assert.notEqual(clusterId, given.clusterId, "members with other users must reject each other");
+
+  fixture.store.objects.delete(fixture.store.keys("log/").at(-2)!);
+  assert.match((await restore(fixture, { point })).warnings.join(), /newest state cannot be read/);
+  assert.deepEqual(await users(), []);
   await fixture.stop();
 });

@@ -1,5 +1,5 @@
 /** Makes the database at an entry of a timeline: the snapshot before it, and the entries since, applied with the code that the server runs. */
-import { BackupError, isUnreadable, type BackupEnd } from "../../service/index.js";
+import { BackupError, isUnreadable, restoreCommand, type BackupEnd } from "../../service/index.js";
 import { BoltError } from "../../../storage/bolt/index.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { StateMachine } from "../../../recovery/replay/state-machine.js";
@@ -11,7 +11,7 @@ import { KEY_ADVICE, newestPointAdvice, timeText, verifyAdvice } from "./advice.
 import { downloadSnapshot } from "./download.js";
 import { listNamed, missing, withUrl } from "./objects.js";
 import type { Timeline } from "./timeline.js";
-import { describeFindings, readFindings } from "../../../recovery/restore/findings.js";
+import { describeFindings, mustReadFindings, type Findings } from "../../../recovery/restore/findings.js";
 
 /** The state after an entry, after the entry that made a revision, or at a time in milliseconds since 1970. */
 export type BackupPoint = { readonly index: number } | { readonly revision: number } | { readonly time: number };
@@ -35,6 +35,12 @@ export interface RebuildOptions {
   readonly point?: BackupPoint | undefined;
   /** The snapshots to try, in this order; by default those before the point, the newest first. */
   readonly candidates?: readonly SnapshotName[];
+  /** Uses a snapshot with a wrong sum if no other one reaches the point. */
+  readonly acceptLoss?: boolean | undefined;
+  /** Called for each snapshot that is passed over for its sum. If it throws, the rebuild ends. */
+  readonly onWrongSum?: (error: BackupError) => void;
+  /** Ends before a damaged part of the log, where it would otherwise fail. */
+  readonly stopsAtDamage?: boolean | undefined;
   /** The end of the error if no snapshot can be used. */
   readonly adviceWithoutSnapshot?: () => Promise<string>;
   /** Called before the first entry and after each entry. Returning true ends the rebuild there. */
@@ -58,35 +64,68 @@ export interface Rebuilt {
   readonly skipped: readonly BackupError[];
   /** Sentences on a write that the member's disk had lost before the snapshot was saved. */
   readonly findings: readonly string[];
+  /** Set if `stopsAtDamage` has ended it early. */
+  readonly damage?: BackupError;
+}
+
+/** What to do about snapshots with a wrong sum, and whether there was one. */
+interface SumRule {
+  readonly takesWrongSum: boolean;
+  readonly onPassedOver: () => void;
 }
 
 /** @throws BackupError; for damage, it names the newest point that can be restored. DiskError */
 export async function rebuild(d: BackupDependencies, timeline: Timeline, given: RebuildOptions): Promise<Rebuilt> {
   const options = given.index === undefined ? given : { ...given, point: { index: given.index } };
-  const base = await downloadBase(d, timeline, options);
-  await dropDigest(d, options.database);
-  const name = `the snapshot of entry ${base.snapshot.index}`;
-  const findings = describeFindings(name, await readFindings(d, { path: options.database }));
-  const machine = await StateMachine.open(d, options.database);
-  const reached = { at: base.snapshot.at };
+  return exactFirst(d, options.acceptLoss === true, async (rule) =>
+    rebuildFrom(d, timeline, await downloadBase(d, timeline, options, rule), options),
+  );
+}
+
+/** Tries `work` without the snapshots that have a wrong sum. Only if that fails, and the loss is accepted, it tries them, too. */
+export async function exactFirst<Value>(
+  { store }: BackupDependencies,
+  acceptLoss: boolean,
+  work: (rule: SumRule) => Promise<Value>,
+): Promise<Value> {
+  let passedOver = 0;
+  const onPassedOver = (): void => void passedOver++;
   try {
-    await applyFrames(timeline, base, machine, options, reached);
+    return await work({ takesWrongSum: false, onPassedOver });
+  } catch (error) {
+    if (passedOver === 0 || !isUnreadable(error)) throw error;
+    if (acceptLoss) return work({ takesWrongSum: true, onPassedOver });
+    error.addAdvice(
+      "A snapshot with a wrong sum was passed over, because any key, lease, user or role in it may be missing or out of date. " +
+        `If nothing else is left, add --accept-loss to use it, as in ${restoreCommand(store.url, "--accept-loss")}`,
+    );
+    throw error;
+  }
+}
+
+async function rebuildFrom(
+  d: BackupDependencies,
+  timeline: Timeline,
+  base: Base,
+  options: RebuildOptions,
+): Promise<Rebuilt> {
+  const { snapshot, skipped, findings } = base;
+  await dropDigest(d, options.database);
+  const machine = await StateMachine.open(d, options.database);
+  const reached = { at: snapshot.at };
+  const finish = async (): Promise<Rebuilt> => {
     machine.saveProgress();
     await options.onEnd?.(machine);
-    const { snapshot, skipped } = base;
     const { index, term, revision, tables } = machine;
-    return {
-      index,
-      term,
-      revision,
-      compactRevision: tables.store.compactRevision,
-      at: reached.at,
-      snapshot,
-      skipped,
-      findings,
-    };
+    const { compactRevision } = tables.store;
+    return { index, term, revision, compactRevision, at: reached.at, snapshot, skipped, findings };
+  };
+  try {
+    await applyFrames(timeline, base, machine, options, reached);
+    return await finish();
   } catch (error) {
     if (!isUnreadable(error)) throw error;
+    if (options.stopsAtDamage === true) return { ...(await finish()), damage: error };
     if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
     const point = { index: machine.index, at: reached.at };
     error.addAdvice(newestPointAdvice(d.store.url, timeline.number, point, options.point !== undefined));
@@ -97,7 +136,7 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
 }
 
 /** `newest` is the last snapshot before the point, usable or not. */
-export interface Base extends Pick<Rebuilt, "snapshot" | "skipped"> {
+export interface Base extends Pick<Rebuilt, "snapshot" | "skipped" | "findings"> {
   readonly newest: SnapshotName;
 }
 
@@ -105,17 +144,29 @@ export interface Base extends Pick<Rebuilt, "snapshot" | "skipped"> {
 export async function downloadBase(
   d: BackupDependencies,
   timeline: Timeline,
-  options: Pick<RebuildOptions, "database" | "point" | "candidates" | "onProgress" | "adviceWithoutSnapshot">,
+  options: Pick<
+    RebuildOptions,
+    "database" | "point" | "candidates" | "onProgress" | "onWrongSum" | "adviceWithoutSnapshot"
+  >,
+  { takesWrongSum, onPassedOver }: SumRule,
 ): Promise<Base> {
-  const { database, point, onProgress, adviceWithoutSnapshot } = options;
+  const { database, point, onProgress, onWrongSum, adviceWithoutSnapshot } = options;
   const all = await timeline.snapshots();
   const candidates = options.candidates ?? snapshotsBefore(all, point).reverse();
   if (candidates.length === 0 && all.length > 0) throw tooEarly(d.store.url, timeline, all[0]!);
   const skipped: BackupError[] = [];
   for (const snapshot of candidates) {
     try {
-      await fetchSnapshot(d, timeline, snapshot, database, onProgress);
-      return { snapshot, skipped, newest: candidates[0]! };
+      const name = `the snapshot of entry ${snapshot.index}`;
+      const findings = await fetchSnapshot(d, timeline, snapshot, database, onProgress);
+      if (findings.wrongSum === undefined || takesWrongSum)
+        return { snapshot, skipped, newest: candidates[0]!, findings: describeFindings(name, findings) };
+      const error = damaged(
+        `${name} in ${d.store.url} has a wrong sum (BOLT_PAGE_SUM): the disk of a member has lost a write`,
+      );
+      onPassedOver();
+      onWrongSum?.(error);
+      skipped.push(error);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       skipped.push(error);
@@ -137,15 +188,17 @@ async function fetchSnapshot(
   snapshot: SnapshotName,
   path: string,
   onProgress: RebuildOptions["onProgress"],
-): Promise<void> {
+): Promise<Findings> {
   await downloadSnapshot(d, timeline, snapshot, path, (read) => onProgress?.({ phase: "snapshot", ...read }));
-  const found = await readDatabasePoint(d, path).catch((error: unknown) => {
-    if (!(error instanceof BoltError)) throw error;
-    return undefined;
-  });
-  if (found?.consistentIndex === snapshot.index) return;
-  const clause = found === undefined ? "its snapshot is not a database" : "its snapshot ends with another entry";
-  throw withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
+  const orReject = <Value>(reading: Promise<Value>, clause: string): Promise<Value> =>
+    reading.catch((error: unknown) => {
+      throw error instanceof BoltError ? rejection(clause) : error;
+    });
+  const rejection = (clause: string): unknown =>
+    withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
+  const { consistentIndex } = await orReject(readDatabasePoint(d, path), "its snapshot is not a database");
+  if (consistentIndex !== snapshot.index) throw rejection("its snapshot ends with another entry");
+  return orReject(mustReadFindings(d, { path }), "its snapshot has a malformed page");
 }
 
 /** The snapshots from which a point can be reached. */

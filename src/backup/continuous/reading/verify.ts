@@ -233,6 +233,7 @@ async function restoreTwice(
         end,
         index,
         candidates: [base],
+        acceptLoss: true, // a wrong sum is a finding of this check
         onEnd: async ({ tables: { store } }) => {
           const { hash, compactRevision } = await store.hashKv(0);
           results.push({ hash, compactRevision, revision: store.revision, base: base.index });

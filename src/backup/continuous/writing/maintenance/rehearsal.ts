@@ -31,6 +31,12 @@ export async function rehearse(d: BackupDependencies, options: RehearsalOptions)
     database,
     end: await timeline.end(),
     index: appliedIndex,
+    onWrongSum: ({ detail }) => {
+      throw new BackupError(
+        "BACKUP_DIFFERS",
+        `${detail}. Stop the member that was the leader then, and run \`walnut doctor\` on its data directory`,
+      );
+    },
     isDone: (machine) => isAt(machine, expected),
     onEnd: async (machine) => {
       if (!isAt(machine, expected)) return;

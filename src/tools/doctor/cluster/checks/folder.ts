@@ -143,7 +143,7 @@ function passwordProblems(cluster: ClusterView, members: readonly MemberFacts[])
       code: "folder-password-differs",
       severity: "warning",
       members: [],
-      summary: `Root has another password than the one in ${path}. A restore of an earlier moment brings a former password back, also one that has leaked.`,
+      summary: `Root has another password than the one in ${path}. A restore of an old snapshot brings a former password back, also one that has leaked.`,
       steps: [
         step("If the file has the password that root should have, set it", `${passwd} < ${shellWord(path)}`),
         step(

@@ -186,10 +186,12 @@ test("a member that has lost db after a purge gets that of another member", asyn
   assert.deepEqual((await together(disk)).comparison?.right, ALL);
 });
 
+const CLOCK = { wallNow: () => Date.UTC(2027, 0) };
+
 test("the one survivor of three is not healthy, and gets a cluster of its own", async () => {
   const found = await together(await cluster("aged"), [M1], [M2, M3]);
   assert.deepEqual([found.outlook, kindsOf(found)], ["no-majority", ["blocked"]]);
-  const ways = clusterWays(found);
+  const ways = clusterWays(found, CLOCK);
   assert.deepEqual(
     ways.map(({ action, loss }) => [action, loss.kind]),
     [
@@ -203,7 +205,7 @@ test("the one survivor of three is not healthy, and gets a cluster of its own", 
 test("without a majority, the db of a damaged member comes before a survivor that is behind", async () => {
   const disk = await cluster("aged");
   await disk.removeTree(layoutOf(M1).walDir);
-  const ways = clusterWays(await together(disk, [M1, M3], [M2]));
+  const ways = clusterWays(await together(disk, [M1, M3], [M2]), CLOCK);
   assert.deepEqual(
     ways.map(({ action, loss }) => [action, loss.entries]),
     [
@@ -211,6 +213,14 @@ test("without a majority, the db of a damaged member comes before a survivor tha
       ["force-new-cluster", { low: 4 + PUTS - LAG, high: 3 + PUTS }],
     ],
   );
+});
+
+test("all members of a new cluster are restored with one number, from the clock", async () => {
+  const disk = await cluster("aged");
+  for (const directory of [M1, M2]) await disk.removeFile(layoutOf(directory).dbPath);
+  const { commands } = clusterWays(await together(disk), CLOCK).find(({ action }) => action === "new-cluster")!;
+  const bumps = commands.flatMap((line) => /--bump-revision=\d{13} --mark-compacted/.exec(line) ?? []);
+  assert.deepEqual(bumps, [bumps[0], bumps[0], bumps[0]]);
 });
 
 test("without a log and a db, the snapshot files show that a member is one of several", async () => {
@@ -266,7 +276,10 @@ test("no new cluster is offered while the logs of a majority only lie elsewhere"
   for (const directory of [M1, M2]) await disk.rename(layoutOf(directory).walDir, `${directory}/log`);
   const verdict = await together(disk);
   assert.deepEqual([verdict.outlook, kindsOf(verdict)], ["elsewhere", ["blocked", "blocked", "healthy"]]);
-  const ways = [...clusterWays(verdict), ...verdict.members.flatMap((each) => waysOut(each.facts, each.verdict))];
+  const ways = [
+    ...clusterWays(verdict, CLOCK),
+    ...verdict.members.flatMap((each) => waysOut(each.facts, each.verdict)),
+  ];
   assert.deepEqual(
     ways.map(({ commands }) => commands),
     [M1, M2].map((directory) => [`walnut doctor ${directory} --wal-dir ${directory}/log`]),

@@ -97,7 +97,6 @@ function recoverFromLog(facts: DirectoryFacts, reach: number): WayOut {
   };
 }
 
-/** What etcd's own tools can do, too. */
 function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[] {
   const { db, layout } = facts;
   if (db.state !== "ok" || db.content.members.length === 0) return [];
@@ -105,7 +104,7 @@ function restoreDatabase(facts: DirectoryFacts, { recovery }: Verdict): WayOut[]
   return [
     {
       action: "restore-db",
-      title: `${recovery === undefined ? "Make" : "Or make"} a new directory from db (\`etcdutl snapshot restore\` works, too)`,
+      title: `${recovery === undefined ? "Make" : "Or make"} a new directory from db`,
       ...stateLoss(lossAfter(facts, db.content.facts.consistentIndex)),
       ...restore(facts, source, [], []),
     },

@@ -1,4 +1,6 @@
 /** The ways out for a cluster that has no majority left. Pure. */
+import type { Clock } from "../../../../base/platform/index.js";
+import { bumpFlags } from "../../../../recovery/restore/index.js";
 import { inferOwner, type Examined } from "../../../../recovery/verdict/clusters.js";
 import { historyOf, identityOf, membersOf, ownContentOf, ownerOf } from "../../../../recovery/verdict/judge.js";
 import { isRunning, type ClusterVerdict } from "../../../../recovery/verdict/members/judge-cluster.js";
@@ -16,7 +18,7 @@ import { behindBackup, byLoss, commandsOf, losing, stateLoss, type StatedLoss, t
 const ADD_OTHERS = "add the other members one at a time, each with an empty data directory";
 
 /** The way that loses least comes first. Empty unless the outlook is `check-others` or `no-majority`. */
-export function clusterWays(cluster: ClusterVerdict, backup?: KnownBackup): WayOut[] {
+export function clusterWays(cluster: ClusterVerdict, clock: Pick<Clock, "wallNow">, backup?: KnownBackup): WayOut[] {
   const { outlook, members, sound } = cluster;
   if (outlook !== "check-others" && outlook !== "no-majority") return [];
   const byKept = (a: Examined, b: Examined): number => keptBy(cluster, b) - keptBy(cluster, a);
@@ -28,10 +30,13 @@ export function clusterWays(cluster: ClusterVerdict, backup?: KnownBackup): WayO
   // The files of a running member must not be replaced.
   if (members.some(isRunning)) return ways;
   if (backup === undefined || (source !== undefined && backup.index <= keptBy(cluster, source)))
-    return byLoss([...ways, restoreWay(cluster, source)]);
-  if (source !== undefined) ways.push(restoreWay(cluster, source));
+    return byLoss([...ways, restoreWay(cluster, clock, source)]);
+  if (source !== undefined) ways.push(restoreWay(cluster, clock, source));
   const end = Math.max(...members.map(committedAt));
-  return byLoss([...ways.map((way) => behindBackup(way, end, backup.index)), restoreWay(cluster, undefined, backup)]);
+  return byLoss([
+    ...ways.map((way) => behindBackup(way, end, backup.index)),
+    restoreWay(cluster, clock, undefined, backup),
+  ]);
 }
 
 /** The last entry that a member knows to be committed. */
@@ -64,7 +69,12 @@ function forceWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
 }
 
 /** A new cluster of the members that are at hand, with the same names and URLs. @param source undefined for a backup */
-function restoreWay(cluster: ClusterVerdict, source: Examined | undefined, backup?: KnownBackup): WayOut {
+function restoreWay(
+  cluster: ClusterVerdict,
+  clock: Pick<Clock, "wallNow">,
+  source: Examined | undefined,
+  backup?: KnownBackup,
+): WayOut {
   const { members, memberCount, sound } = cluster;
   const listed = membersOf((source ?? members.find(({ facts }) => membersOf(facts).length > 0) ?? members[0]!).facts);
   const seats = members.flatMap(({ facts }) => {
@@ -84,7 +94,10 @@ function restoreWay(cluster: ClusterVerdict, source: Examined | undefined, backu
     };
   // With the old token, an old member that comes back would be taken for one of the new cluster.
   const token = `restored-${cluster.id ?? "cluster"}`;
-  const steps = seats.map(({ facts, self }) => restoreCommands(facts, file, self ?? UNKNOWN_SEAT, founders, token));
+  // A single member works the number out itself, and a backup knows the revisions of earlier restores.
+  const revision = (source && usableContentOf(source)?.revision) ?? 0;
+  const raised = founders.length > 1 && backup === undefined ? { ...file, flags: bumpFlags(revision, clock) } : file;
+  const steps = seats.map(({ facts, self }) => restoreCommands(facts, raised, self ?? UNKNOWN_SEAT, founders, token));
   const kept = source === undefined ? backup?.index : keptBy(cluster, source);
   const remarks = [
     ...(kept === undefined ? ["Replace BACKUP with the path of the newest backup."] : []),

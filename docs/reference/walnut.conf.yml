@@ -125,7 +125,7 @@ auth-token-ttl: 300
 enable-grpc-gateway: true
 
 # Origins whose web pages may use it, and host names under which HTTP is served. "*" allows all.
-cors: "*"
+cors: ""
 host-whitelist: "*"
 
 # ---- Log and metrics ----

@@ -275,7 +275,7 @@ export class BoundClientPorts {
       const { tls, allowPlaintext } = this.#securityOf(planned);
       if (traffic === "metrics") {
         for (const { text } of urls) this.#log.info("serving metrics", { address: text });
-        return serveMetricsPort(port, dependencies, { tls, allowPlaintext });
+        return serveMetricsPort(port, dependencies, { http, tls, allowPlaintext });
       }
       const served = serveClientPort(port, dependencies, { ...limits, traffic, http, tls, allowPlaintext });
       this.#log.info("ready to serve client requests");

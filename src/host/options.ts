@@ -49,7 +49,7 @@ export interface ServerOptions {
   readonly dialFromAdvertisedAddress?: boolean | undefined;
   /** Tokens and password hashes: etcd's `--auth-token`, `--auth-token-ttl` and `--bcrypt-cost`, with its defaults. */
   readonly auth?: Optional<CredentialsOptions> | undefined;
-  /** The JSON gateway and the access rules for HTTP: etcd's `--enable-grpc-gateway`, `--cors` and `--host-whitelist`, with its defaults. */
+  /** The JSON gateway and the access rules for HTTP: etcd's `--enable-grpc-gateway`, `--cors` and `--host-whitelist`. By default, no web page may call the member. */
   readonly http?: Optional<ClientHttpOptions> | undefined;
   /** All other options of the member, as in etcd's flags. */
   readonly member?: Optional<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">> | undefined;

@@ -241,7 +241,7 @@ async function compareFreshGateways(
   right: ServerBinary,
 ): Promise<GatewayComparison> {
   return TestServers.with(async (testServers) => {
-    const [first, second] = await testServers.startPair(left, right);
+    const [first, second] = await testServers.startPair(left, right, { flags: ["--cors=*"] }); // etcd's default
     return compareGateways(options, first.address, second.address);
   });
 }

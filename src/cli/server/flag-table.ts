@@ -386,11 +386,15 @@ const SECURITY = {
   "tls-max-version": { ...TEXT, help: "Maximum TLS version: TLS1.2 or TLS1.3; the newest supported version if empty." },
   cors: {
     kind: "origins",
-    default: "*",
+    default: "",
     option: "converted",
-    help: "Origins allowed in cross-origin HTTP requests, as https://HOST:PORT; * allows all.",
+    help: "Origins whose web pages may call the server, as https://HOST:PORT; * allows all. If empty, the requests of all web pages are rejected.",
   },
-  "host-whitelist": { ...TEXT, default: "*", help: "Host names accepted in HTTP requests without TLS; * accepts all." },
+  "host-whitelist": {
+    ...TEXT,
+    default: "*",
+    help: "Host names accepted in HTTP requests without TLS; * accepts all from programs, and only localhost and IP addresses from browsers.",
+  },
 } as const satisfies ServerFlags;
 
 const AUTHENTICATION = {

@@ -78,7 +78,7 @@ test("the value of every converted flag is read", async () => {
 });
 
 test("the flags for HTTP clients are etcd's", () => {
-  assert.deepEqual(settings().http, { gateway: true, gatewayCertAuth: false, cors: ["*"], hostWhitelist: ["*"] });
+  assert.deepEqual(settings().http, { gateway: true, gatewayCertAuth: false, cors: [], hostWhitelist: ["*"] });
   const given = settings(
     "--enable-grpc-gateway=false",
     "--cors=http://a.example:80,https://b:1",

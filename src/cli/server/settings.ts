@@ -231,6 +231,7 @@ function tlsOf(given: GivenFlags, prefix: "" | "peer-"): PeerTls | undefined {
 
 /** URLs without a path, or `*` for all. */
 function originsOf(list: string): string[] {
+  if (list === "") return [];
   return list === "*" ? ["*"] : parseUrls(list, "cors", "advertise");
 }
 

@@ -2,25 +2,32 @@
  * Access control of HTTP requests on the client port: etcd's `--cors` and `--host-whitelist`, and its rejection of
  * certificates with a common name at the gateway. With `--gateway-cert-auth`, only web pages are denied such a certificate. gRPC calls are not checked here.
  */
+import type { Log } from "../../base/platform/log.js";
 import { type GateVerdict, type HttpGate, type HttpHead, plainAnswer } from "../../net/grpc/index.js";
+import { WebPages } from "./web-pages.js";
 
 export interface AccessControl {
-  /** Origins that may send requests, as `https://HOST:PORT`; `*` for all. */
+  /** Origins whose web pages may send requests, as `https://HOST:PORT`; `*` for all. Default: none. */
   readonly cors: readonly string[];
-  /** Accepted hostnames in requests without TLS; `*` for all. Protects against DNS rebinding. */
+  /** Accepted hostnames in requests without TLS; `*` for all, except that a browser may use only names that are listed. */
   readonly hostWhitelist: readonly string[];
 }
 
-/** etcd's defaults. */
-export const ACCESS_CONTROL_DEFAULTS: AccessControl = { cors: ["*"], hostWhitelist: ["*"] };
+/** etcd allows all origins by default. */
+export const ACCESS_CONTROL_DEFAULTS: AccessControl = { cors: [], hostWhitelist: ["*"] };
 
 /** @param usesCommonNames whether users are currently identified by the common name of their certificate */
-export function createGate({ cors, hostWhitelist }: AccessControl, usesCommonNames: () => boolean): HttpGate {
-  const allows = (list: readonly string[], value: string): boolean =>
-    list.length === 0 || list.includes("*") || list.includes(value);
+export function createGate(
+  { cors, hostWhitelist }: AccessControl,
+  usesCommonNames: () => boolean,
+  log?: Pick<Log, "warn">,
+): HttpGate {
+  const pages = new WebPages(cors, hostWhitelist);
+  const allowsAllHosts = hostWhitelist.length === 0 || hostWhitelist.includes("*");
   return (head) => {
     const host = hostnameOf(head.header("host") ?? "");
-    if (head.security === undefined && !allows(hostWhitelist, host)) return { headers: {}, answer: misdirected(host) };
+    if (head.security === undefined && !allowsAllHosts && !hostWhitelist.includes(host))
+      return { headers: {}, answer: misdirected(host) };
     const isNamed = (head.security?.commonName ?? "") !== "";
     if (head.security?.gatewayCertAuth === true) {
       if (isFromWebPage(head)) return { headers: {}, answer: plainAnswer(403, NOT_FOR_WEB_PAGES) };
@@ -28,11 +35,33 @@ export function createGate({ cors, hostWhitelist }: AccessControl, usesCommonNam
       const text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
       return { headers: {}, answer: plainAnswer(400, text) };
     }
-    const headers = crossOrigin(head, allows(cors, "*") ? "*" : undefined, (origin) => allows(cors, origin));
+    const refusal = maybeRefusePage(pages, head, log);
+    if (refusal !== undefined) return refusal;
+    const headers = crossOrigin(head, pages);
     if (head.method === "OPTIONS") return { headers, answer: { status: 200, body: "" } };
     return { headers };
   };
 }
+
+/** For a port that serves only metrics. As in etcd, it accepts any host name from programs, and sends no CORS headers. */
+export function createMetricsGate({ cors, hostWhitelist }: AccessControl): HttpGate {
+  const pages = new WebPages(cors, hostWhitelist);
+  return (head) => maybeRefusePage(pages, head) ?? { headers: {} };
+}
+
+function maybeRefusePage(pages: WebPages, head: HttpHead, log?: Pick<Log, "warn">): GateVerdict | undefined {
+  const error = pages.maybeRefusal(head, hostnameOf(head.header("host") ?? ""));
+  if (error === undefined) return undefined;
+  // The browser does not show the response to the page, so its developer may see the reason only here.
+  log?.warn("rejected the request of a web page", {
+    "remote-addr": head.peer,
+    error: error.slice(0, LOGGED_CHARACTERS_MAX),
+  });
+  return { headers: {}, answer: plainAnswer(403, error) };
+}
+
+/** The reason repeats a header, which can have a megabyte. */
+const LOGGED_CHARACTERS_MAX = 500;
 
 const NOT_FOR_WEB_PAGES =
   "a web page may not use a client certificate with a common name: send the request without a browser's headers " +
@@ -48,18 +77,13 @@ function isFromWebPage(head: HttpHead): boolean {
   return head.method !== "GET" && head.header("user-agent")?.includes("Gecko") === true;
 }
 
-function crossOrigin(
-  head: HttpHead,
-  everyone: string | undefined,
-  allows: (origin: string) => boolean,
-): GateVerdict["headers"] {
+function crossOrigin(head: HttpHead, pages: WebPages): GateVerdict["headers"] {
   const origin = head.header("origin") ?? "";
-  const allowed = everyone ?? (allows(origin) ? origin : undefined);
-  if (allowed === undefined) return {};
+  if (!pages.allows(origin)) return {};
   return {
     "access-control-allow-headers": "accept, content-type, authorization",
     "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
-    "access-control-allow-origin": allowed,
+    "access-control-allow-origin": pages.allowsAll ? "*" : origin,
   };
 }
 

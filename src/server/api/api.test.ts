@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createHash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import type * as grpc from "@grpc/grpc-js";
+import { WebSocket } from "ws";
 import { CodedError } from "../../base/errors.js";
 import { NodeClock } from "../../base/platform/node/clock.js";
 import {
@@ -444,11 +446,15 @@ test("/version", async (t) => {
   assert.deepEqual(await get("/no"), [404, "404 page not found\n"]);
 });
 
-test("all origins are allowed by default", async (t) => {
+test("no origin is allowed by default", async (t) => {
   const { url } = await callFixture(t);
   const response = await fetch(`${url}/nothing`, { method: "OPTIONS", headers: { connection: "close" } });
   assert.equal(response.status, 200);
-  assert.equal(response.headers.get("access-control-allow-origin"), "*");
+  assert.equal(response.headers.get("access-control-allow-origin"), null);
+  const headers = { origin: "https://site.example", "user-agent": "like Gecko", connection: "close" };
+  assert.equal((await fetch(`${url}/v3/kv/put`, { method: "POST", headers, body: "{}" })).status, 403);
+  const [error] = (await once(new WebSocket(`${url}/v3/watch`, { headers }), "error")) as [Error];
+  assert.match(error.message, /403/);
 });
 
 test("/health reports the reason, and ignores excluded alarms", async (t) => {

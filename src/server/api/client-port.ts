@@ -17,11 +17,12 @@ import type { GrpcServerOptions } from "../../net/grpc/server.js";
 import { Gateway, GatewaySockets } from "../gateway/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Log } from "../../base/platform/log.js";
+import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
 import type { Address } from "../../base/platform/network.js";
 import type { MemberServices } from "../member/services.js";
 import type { Metrics } from "../member/metrics.js";
 import type { AnswerBehaviour } from "../../base/versions/index.js";
-import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
+import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate, createMetricsGate } from "./access-control.js";
 import { type ClientError, clientErrorIn } from "./errors.js";
 import { FormerClients } from "./former-clients.js";
 import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.js";
@@ -69,7 +70,7 @@ export type ClientTraffic = "grpc+http" | "grpc" | "http";
 export interface ClientPortOptions extends Partial<GrpcServerOptions> {
   /** Default: both. */
   readonly traffic?: ClientTraffic;
-  /** Default: etcd's. */
+  /** Default: `CLIENT_HTTP_DEFAULTS`. */
   readonly http?: Optional<ClientHttpOptions> | undefined;
   readonly tls?: PortTls | undefined;
   /** Accepts clients without TLS as well. */
@@ -129,9 +130,10 @@ export function serveClientPort(
 export function serveMetricsPort(
   port: ServablePort,
   dependencies: ClientPortDependencies,
-  secure: Secure = {},
+  { http: rules, ...secure }: Secure & Pick<ClientPortOptions, "http"> = {},
 ): SharedPort {
   const options = {
+    gate: createMetricsGate({ ...CLIENT_HTTP_DEFAULTS, ...withoutUndefined(rules) }),
     bodyBytesMax: messageBytesMax(dependencies),
     redirectStatus: () => answersOf(dependencies.member).redirectStatus,
   };
@@ -182,7 +184,8 @@ function httpServer(
     table.set(USAGE_PATH, onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))));
   if (member.quotas !== undefined)
     table.set(QUOTAS_PATH, pageOn(dependencies, quotasPage(member.access, member.quotas)));
-  const gate = createGate(options, () => gateway !== undefined && member.access.usesCommonNames());
+  const warnings = dependencies.log && new RepeatedWarnings(dependencies.log, clock);
+  const gate = createGate(options, () => gateway !== undefined && member.access.usesCommonNames(), warnings);
   const formerClients = new FormerClients(dependencies);
   return new HttpServer(
     {

@@ -413,3 +413,13 @@ test("the identity headers are the same as etcd's", () => {
   const theirNames = [...theirs.keys()].filter((name) => name.startsWith("x-"));
   assert.equal(Object.keys(ours).length, theirNames.length, "the same number of headers");
 });
+
+test("a web page cannot act as a member", async (t) => {
+  const node = await PeerFixture.for(t).startNode(0xan);
+  const heartbeat = messageOf({ type: MessageType.heartbeat });
+  const posted = post("/raft", heartbeat, { Origin: "http://site.example:2380", Connection: "close" });
+  assert.match(await answerTo(node, ...posted), /^HTTP\/1.1 403 /);
+  const browser = headerLines(SENDER, { "User-Agent": "like Gecko", Connection: "close" });
+  assert.match(await answerTo(node, `GET /members HTTP/1.1\r\n${browser}\r\n`), /^HTTP\/1.1 403 /);
+  assert.deepEqual(node.member.received, []);
+});

@@ -19,6 +19,7 @@ import {
   type HttpHandler,
   type HttpRequest,
   HttpServer,
+  isFromBrowser,
   plainAnswer,
   type StreamedAnswer,
 } from "../../net/http/index.js";
@@ -125,6 +126,9 @@ export class PeerPort {
    * requests cannot wait: the members of a new cluster ask each other before they start.
    */
   #handle(request: HttpRequest): ReturnType<PeerHandler> {
+    // After DNS rebinding, a web page could send any header, and so act as a member.
+    if (request.header("origin") !== undefined || isFromBrowser(request))
+      return plainAnswer(403, "the peer port serves no browser");
     const handler = this.#early.get(request.path) ?? this.#handler;
     if (handler !== undefined) return handler(request);
     if (!request.path.startsWith("/raft/stream/")) return notServing(request);

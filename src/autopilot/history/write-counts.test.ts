@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimClock } from "../../../sim/index.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { countInLog } from "./write-counts.js";
+
+/** An entry that cannot be decoded counts as a write. */
+const WRITE = { type: EntryType.normal, data: Uint8Array.of(0xff) };
+
+test("the writes of a later leader count, also where a forced start has kept other entries", async () => {
+  const entries = [2, 2, 3, 3, 3, 3].map((term, at) => ({ ...WRITE, index: at + 1, term }));
+  const count = countInLog(new SimClock(), { committed: entries.at(-1)!, maybeEntry: (index) => entries[index - 1] });
+  assert.equal(await count(4, 2), 4);
+  assert.equal(await count(4, 3), 2, "the same term shows the same entries");
+  assert.equal(await count(4), 2, "an earlier release names no term");
+  assert.equal(await count(9, 2), 4, "the forced member's log was the longer one");
+});

@@ -39,6 +39,8 @@ export class Site {
   readonly withoutBackup = new Set<Host>();
   /** The hosts whose settings have a former URL or a former key. */
   readonly stale = new Map<Host, { readonly store: Store; readonly key: number }>();
+  /** The addresses on the interfaces of a host. Any other host cannot read them. */
+  readonly addresses = new Map<Host, readonly string[]>();
   /** The key in the settings. */
   key = 1;
   observer: Partial<Pick<HostEvents, "onConnected" | "onServing" | "onDiskOperation">> & {
@@ -144,7 +146,14 @@ export class Site {
     if (this.withoutBackup.has(host)) return undefined;
     const { plan } = this.#stage;
     const { store, key } = this.stale.get(host) ?? { store: this.#stage.store, key: this.key };
-    const d = { ...platform, store: store.clientFor(host), codec: codecFor(platform.random, key), sha256 };
+    const ownAddresses = (): readonly string[] => this.addresses.get(host) ?? [];
+    const d = {
+      ...platform,
+      store: store.clientFor(host),
+      codec: codecFor(platform.random, key),
+      sha256,
+      ownAddresses,
+    };
     this.backups.set(host, new Backup(d, { ...plan.timing, scratch: `${host.machine.dataDir}/backup.tmp` }));
     return this.backups.get(host);
   }

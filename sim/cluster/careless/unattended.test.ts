@@ -35,6 +35,7 @@ async function found(members: number, machines = members) {
   };
 
   const listed = site.hosts.slice(0, members);
+  for (const host of site.hosts) site.addresses.set(host, [host.name]);
   list(listed);
   site.start(listed);
   await recovers(listed);
@@ -54,6 +55,18 @@ test("a restart of a single member needs no person, alone or as one of three", a
     site.restart([site.leader!]);
     await recovers(site.hosts);
   }
+});
+
+test("a restart of a single member whose address comes late needs no person", async () => {
+  const { operator, site, recovers } = await found(1);
+  const host = site.leader!;
+  site.addresses.set(host, ["127.0.0.1"]);
+  site.restart([host]);
+  await operator.wait(30_000);
+  assert.ok(host.isServing);
+  assert.match(site.backups.get(host)!.state.problems[0]!.reason, /this machine lacks m1/);
+  site.addresses.set(host, ["127.0.0.1", host.name]);
+  await recovers(site.hosts);
 });
 
 test("machines that are replaced one at a time, by others at new addresses, need no person", async () => {

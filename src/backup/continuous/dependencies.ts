@@ -11,4 +11,6 @@ export interface BackupDependencies extends ReplayDependencies {
   readonly log: Log;
   readonly random: Random;
   readonly sha256: () => Digest;
+  /** The addresses on this machine's interfaces, or none if they cannot be read. Only a member's own backup has it. */
+  readonly ownAddresses?: (() => readonly string[]) | undefined;
 }

@@ -11,7 +11,7 @@ import { maybeDrillFlags } from "./drill.js";
 import { fingerprintsOf, maybeFingerprint } from "./fingerprints.js";
 import { ClusterDirError, FILES } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
-import { ownAddresses } from "./own-addresses.js";
+import { ownAddresses } from "../../base/platform/node/own-addresses.js";
 
 /** @param overrides the flags and variables, among them `--cluster-dir` @throws ClusterDirError, ArgumentError */
 export function withClusterDir(overrides: GivenFlags): Settings & { readonly isDrill?: boolean } {

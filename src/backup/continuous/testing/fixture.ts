@@ -31,6 +31,7 @@ export interface FixtureOptions {
   readonly member?: Partial<MemberOptions>;
   /** As release 0.5.0, which took the backup of a silent owner from any address. */
   readonly comparesNoAddresses?: boolean;
+  readonly ownAddresses?: BackupDependencies["ownAddresses"];
   readonly prepareStore?: (store: MemoryStore) => void;
 }
 
@@ -47,12 +48,12 @@ export class BackupFixture {
   #count = 0;
 
   private constructor(running: RunningMember, options: FixtureOptions) {
-    const { objects, codec, timing, prepareStore } = options;
+    const { objects, codec, timing, prepareStore, ownAddresses } = options;
     this.#options = options;
     this.running = running;
     this.store = new MemoryStore(objects);
     prepareStore?.(this.store);
-    this.d = dependenciesOf(running, this.store, codec);
+    this.d = { ...dependenciesOf(running, this.store, codec), ownAddresses };
     this.backup = new Backup(this.d, {
       ...DEFAULT_TIMING,
       rehearsalMs: undefined,

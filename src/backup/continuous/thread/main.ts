@@ -6,6 +6,7 @@ import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
 import { heapBytes } from "../../../base/platform/node/memory-owners.js";
+import { ownAddresses } from "../../../base/platform/node/own-addresses.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
 import type { BackupSetup, BackupSource, UploadRole } from "../../service/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
@@ -67,7 +68,8 @@ class Service implements BackupCalls {
     const keepMs = retentionMs === Infinity ? undefined : retentionMs;
     const rehearsalMs = rehearsalIntervalMs === 0 ? undefined : rehearsalIntervalMs;
     const lagFile = joinPath(memberDir, "backup-lag.txt");
-    this.#create = () => new Backup(d, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch, lagFile });
+    this.#create = () =>
+      new Backup({ ...d, ownAddresses }, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch, lagFile });
     return { url: d.store.url, keyIds: keyIdsOf(d.codec) };
   }
 

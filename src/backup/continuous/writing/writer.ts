@@ -215,7 +215,9 @@ export class Writer implements ChainHolder {
     const { options, tasks } = this.#d;
     for (; !this.#isStopping; await this.#pacer.pause(TICK * options.uploadMs)) {
       try {
-        this.#onTick(await this.#look(this.#maybeHandled()));
+        const status = await this.#look(this.#maybeHandled());
+        this.#onTick(status);
+        await this.#attacher.addressNote.onStatus(status);
       } catch (error) {
         this.#mustAttach = true; // so that the next attempt ends the problem, even without a new entry
         tasks.fail("log", error);

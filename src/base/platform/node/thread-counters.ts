@@ -101,7 +101,8 @@ function textOf(file: number | undefined): string {
   }
 }
 
-function maybeText(path: string): string {
+/** Empty if the file cannot be read, as on a system without `/proc`. */
+export function maybeText(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

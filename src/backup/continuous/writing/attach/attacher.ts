@@ -18,6 +18,7 @@ import type { OwnerProbe } from "../../owner-check.js";
 import type { Head, Timeline } from "../../reading/timeline.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
+import { AddressNote } from "./address-note.js";
 import { compareWithNewest, maybeNewest, maybeSuccession, writeNote, type Newest } from "./attach-facts.js";
 import { countWrites } from "./count-writes.js";
 import { causeOf, mayContinue, explainRejection, positionOf, tenureOf, viewOf, type AttachFacts } from "./finding.js";
@@ -41,6 +42,7 @@ type Facts = AttachFacts & { readonly status: SourceStatus; readonly newest: New
 
 export class Attacher {
   readonly firstSnapshot: FirstSnapshot;
+  readonly addressNote: AddressNote;
   readonly #d: AttacherDependencies;
   #ownership = AT_START;
   /** See `AttachFacts`. */
@@ -55,6 +57,7 @@ export class Attacher {
   constructor(d: AttacherDependencies) {
     this.#d = d;
     this.firstSnapshot = new FirstSnapshot(d);
+    this.addressNote = new AddressNote(d);
   }
 
   get ownership(): Ownership {
@@ -76,6 +79,10 @@ export class Attacher {
     const began = this.#d.clock.now();
     const facts = await this.#gather(statusNow);
     const effects = await this.#decide(facts);
+    // A process that has not written the backup yet, and may do so without its address, was given the backup by a person, or has found none.
+    const isGiven = effects.includes("begin") || effects.includes("continue");
+    if (isGiven && facts.lostAddress !== undefined && this.#ownership.held === undefined)
+      await this.addressNote.forget();
     if (effects.includes("begin")) return this.#begin(facts);
     if (this.#ownership.question === undefined || effects.includes("continue")) await this.firstSnapshot.drop();
     if (!effects.includes("continue")) return undefined;
@@ -99,7 +106,9 @@ export class Attacher {
     const now = d.clock.now();
     if (comparison === "behind") this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: now };
     const isLongBehind = now - (this.#behind?.since ?? now) >= BEHIND_INTERVALS_MAX * d.options.uploadMs;
-    return { status, newest, comparison, succession, refusal, startIndex: this.#startIndex!, isLongBehind };
+    const lostAddress = status.voters.length === 1 ? await this.addressNote.maybeLost(status) : undefined;
+    const startIndex = this.#startIndex!;
+    return { status, newest, comparison, succession, refusal, startIndex, isLongBehind, lostAddress };
   }
 
   /** Runs `step`, and carries out its effects except `begin` and `continue`. @throws BackupError `BACKUP_OTHER_CLUSTER` for a rejection */

@@ -58,6 +58,8 @@ export interface AttachFacts {
   readonly startIndex: number;
   /** Whether the member has been behind for so long that it would have applied the head, if that were an entry of its cluster. */
   readonly isLongBehind: boolean;
+  /** Set for an only voter whose machine has had this advertised address, and now lacks it. */
+  readonly lostAddress?: string | undefined;
 }
 
 export function viewOf(facts: AttachFacts): View {
@@ -71,7 +73,7 @@ export function viewOf(facts: AttachFacts): View {
     ...view,
     tenure,
     reachesStart: positionOf(newest).index >= startIndex,
-    isElsewhere: isElsewhere(status, positionOf(newest)),
+    isElsewhere: facts.lostAddress !== undefined || isElsewhere(status, positionOf(newest)),
     isUnchecked: status.uncheckedAfter !== undefined,
     isOrdered: status.takesOver?.includes(stateOf(newest)) === true,
     answered:
@@ -170,9 +172,13 @@ export function explainRejection(url: string, facts: AttachFacts, { answeredBy, 
   if (successor !== undefined && facts.status.memberIds?.includes(successor) === true)
     return `${fault(`was handed over to ${successor}, which is the ID of a member, and not that of its cluster`)}. Run \`${handOver}\``;
   const position = positionOf(facts.newest!);
-  if (answeredBy === undefined && findingOf(facts) !== "conflict" && isElsewhere(facts.status, position)) {
+  if (answeredBy === undefined && findingOf(facts) !== "conflict" && viewOf(facts).isElsewhere === true) {
+    const { lostAddress } = facts;
+    const lost =
+      lostAddress === undefined ? "" : `: this machine lacks ${lostAddress}, which the member has had before`;
+    const late = lostAddress === undefined ? "" : " If the address is only late, the backup goes on by itself.";
     return (
-      `${fault(atOtherAddresses(urlsOf(position)))}. If this cluster is a copy, give it a URL of its own. ` +
+      `${fault(atOtherAddresses(urlsOf(position)) + lost)}.${late} If this cluster is a copy, give it a URL of its own. ` +
       `If it replaces that cluster, or is that cluster at a new address, stop each clone that has its ID and this URL, and run \`${handOver}\``
     );
   }

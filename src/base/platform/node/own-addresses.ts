@@ -1,14 +1,14 @@
 /** The IP addresses of this machine. */
 import { SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
-import { maybeRead } from "../server/memory/limit.js";
+import { maybeText } from "./thread-counters.js";
 
 /** Node asks through a socket of `AF_NETLINK`, which hardened services may not open. Linux also lists the addresses in two files. */
 export function ownAddresses(): string[] {
   try {
     return Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
   } catch {
-    return addressesIn(maybeRead("/proc/self/net/fib_trie") ?? "", maybeRead("/proc/self/net/if_inet6") ?? "");
+    return addressesIn(maybeText("/proc/self/net/fib_trie"), maybeText("/proc/self/net/if_inet6"));
   }
 }
 

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { machineOf } from "../../../../server/member/testing/fixture.js";
+import { memberIdText } from "../../../../storage/membership/member.js";
+import { handOver } from "../../hand-over.js";
+import { BackupFixture } from "../../testing/fixture.js";
+
+const URLS = ["https://[2001:db8:0::1]:2380"];
+const member = { initialAdvertisePeerUrls: URLS, initialCluster: new Map([["default", URLS]]) };
+const [HERE, ELSEWHERE] = [["2001:db8::1"], ["2001:db8::7"]];
+
+async function production(ownAddresses: () => readonly string[]): Promise<BackupFixture> {
+  const f = await BackupFixture.start({ member, ownAddresses });
+  await f.write(7);
+  return f;
+}
+
+/** Stops the member, and starts a copy of its disk with the same settings, on a machine with these addresses. */
+async function startAgain(former: BackupFixture, addresses: readonly string[]): Promise<BackupFixture> {
+  await former.stop();
+  const machine = machineOf(former.running.disk.copy(), former.running.member.observe().appliedIndex);
+  machine.clock.jumpWall(former.running.clock.wallNow() - machine.clock.wallNow());
+  const f = await BackupFixture.start({
+    machine,
+    objects: former.store.objects,
+    member,
+    ownAddresses: () => addresses,
+  });
+  await f.put();
+  await f.pass(20);
+  return f;
+}
+
+test("a clone whose machine lacks the member's address uploads nothing until a hand-over, which also holds after a restart", async () => {
+  const owner = await production(() => HERE);
+  const { index } = await owner.restore();
+  const clone = await startAgain(await startAgain(owner, ELSEWHERE), ELSEWHERE);
+  assert.match(clone.backup.state.problems[0]!.reason, /lacks 2001:db8::1, .*walnut archive hand-over/);
+  assert.equal((await clone.restore()).index, index);
+
+  await clone.until(handOver(clone.d, memberIdText(clone.running.member.clusterId)));
+  await clone.pass(40);
+  await clone.assertComplete();
+  const restarted = await startAgain(clone, ELSEWHERE);
+  await restarted.assertComplete();
+  await restarted.stop();
+});
+
+test("an address that has come late at the first start is noted too", async () => {
+  let addresses = ELSEWHERE;
+  const owner = await production(() => addresses);
+  addresses = HERE;
+  await owner.write(7);
+  const clone = await startAgain(owner, ELSEWHERE);
+  assert.deepEqual(clone.problems(), ["BACKUP_OTHER_CLUSTER"]);
+  await clone.stop();
+});
+
+for (const [title, before, after] of [
+  ["has never had its address, as behind NAT", ELSEWHERE, ["10.0.0.2"]],
+  ["cannot read its addresses any more", HERE, []],
+] as const) {
+  test(`a member that ${title}, continues its backup`, async () => {
+    const restarted = await startAgain(await production(() => before), after);
+    await restarted.assertComplete();
+    await restarted.stop();
+  });
+}

@@ -20,7 +20,7 @@ export interface Ports {
   /** `Member.start` with these ports. */
   startMember(
     options: MemberOptions,
-    hooks: Pick<MemberHooks, "identify" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal">,
+    hooks: Pick<MemberHooks, "identify" | "checkFounding" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal">,
   ): Promise<Member>;
   /** Starts serving clients. */
   serve(member: Member): void;

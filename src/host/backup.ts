@@ -10,10 +10,12 @@ import { absolutePath } from "../base/platform/node/systems.js";
 import { isUser, onlyGet, type PageHandler, type PrometheusMetrics, refusalUnlessRoot } from "../server/api/index.js";
 import {
   backupSamples,
+  checkNoBackup,
   lagMsOf,
   sourceOfMember,
   type BackupOptions,
   type BackupService,
+  type FoundingDependencies,
 } from "../backup/service/index.js";
 import { defaultOptions, type Member, type MemberOptions } from "../server/member/index.js";
 import type { ServerOptions } from "./options.js";
@@ -29,7 +31,8 @@ export interface HostedBackup {
   readonly service: BackupService;
   showIn(metrics: PrometheusMetrics): void;
   endpoints(member: Member): ReadonlyMap<string, PageHandler>;
-  /** For a member without autopilot. */
+  /** These two are for a member without autopilot. */
+  checkNoBackup(othersRun: () => Promise<boolean>, signal: FoundingDependencies["signal"]): Promise<void>;
   follow(member: Member, options: MemberOptions): void;
 }
 
@@ -53,6 +56,7 @@ export async function openBackup(
     service,
     showIn: (metrics) => showBackup(service, metrics, platform.clock),
     endpoints: (member) => backupEndpoints(service, member, platform.clock),
+    checkNoBackup: (othersRun, signal) => checkNoBackup({ ...platform, backup: service, othersRun, signal }),
     follow: (member, paths) => service.follow(sourceOfMember(member, paths)),
   };
 }

@@ -1,7 +1,7 @@
 /** A member with its ports, in this thread: what the command runs, and what `Walnut.start` runs for a program. Autopilot and the backup are loaded only for a member that has them. */
 import { absolutePath, mustSupportDataDirectories } from "../base/platform/node/systems.js";
 import type { Member } from "../server/member/index.js";
-import { maybeReadOrigin, type CopyOrigin } from "../storage/data-directory/index.js";
+import { maybeReadOrigin, notesPathOf, type CopyOrigin } from "../storage/data-directory/index.js";
 import type { BoundClientPorts } from "./client-ports.js";
 import { hasSourceSettings, isolatedOptions } from "./copy-options.js";
 import { EmbeddedMember } from "./embedded-member.js";
@@ -106,11 +106,19 @@ async function startOnce(
 ): Promise<Started> {
   const resources = await MemberResources.open(options, platform, undefined, events);
   try {
-    const member = await resources.startMember(platform, {}, undefined, {
+    const flags = resources.memberOptions();
+    // The start itself reports a directory that cannot be used, with better advice.
+    const notes = await platform.disk.stat(notesPathOf(flags.dataDir)).catch(() => undefined);
+    const forceFlag =
+      flags.forceNewCluster || notes !== undefined ? await import("../autopilot/history/force-flag.js") : undefined;
+    const forceNewCluster = (await forceFlag?.isForceOrdered(platform, flags)) ?? false;
+    const member = await resources.startMember(platform, { forceNewCluster }, undefined, {
       ...control,
-      onBooted: (booted) => {
+      checkFounding: backup && ((othersRun) => backup.checkNoBackup(othersRun, control.signal)),
+      onBooted: async (booted) => {
         control.checkMember?.(booted);
-        return Promise.resolve(backup?.service.answerFor(booted.clusterId.toString(16)));
+        await forceFlag?.noteForceFlag(platform, flags);
+        backup?.service.answerFor(booted.clusterId.toString(16));
       },
     });
     backup?.showIn(resources.metrics);

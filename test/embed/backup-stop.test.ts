@@ -48,7 +48,9 @@ test("a store that never answers does not hold up a stop", async (t) => {
   const servers = TestServers.for(t);
   const { endpoint, requests } = await startMock(t, () => undefined);
   const options = { flags: ["--backup-url=s3://bucket/prod", "--backup-recipient=none"], env: s3Environment(endpoint) };
-  const server = await servers.start(walnut(), await servers.memberConfig(), options);
+  const config = await servers.memberConfig();
+  await (await servers.start(walnut(), config)).stop(); // an empty member would wait for the store
+  const server = await servers.start(walnut(), config, options);
   await server.client.put("key", "value");
   await until(() => requests.length > 0, "a request hangs", OFTEN);
   await server.stop();

@@ -91,6 +91,7 @@ test("a member in a worker thread starts while its store is missing, and then up
   await assert.rejects(Walnut.start({ dataDir, backup: "gs://bucket" }), { code: "BACKUP_SETTING_INVALID" });
   await assert.rejects(Walnut.start({ dataDir, backup: { url } }), { message: /has no key.*age-keygen/ });
   assert.ok(!existsSync(dataDir));
+  await (await Walnut.start({ dataDir })).stop(); // an empty member needs its store
 
   const member = await Walnut.start({
     dataDir,

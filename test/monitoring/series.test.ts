@@ -1,6 +1,6 @@
 /** A new member has every series that the alerts, the dashboard and etcd's mixin use, and `doctor` understands them. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { pathToFileURL } from "node:url";
@@ -23,6 +23,7 @@ test("a new member has every series, also for a peer that has never answered", a
   const files = authority.issue();
   const quotas = join(servers.folder, "quotas");
   writeFileSync(quotas, "/shop/=1MiB\n");
+  mkdirSync(join(servers.folder, "backup"));
   const { address } = await servers.start(walnut(), await servers.memberConfig(), {
     flags: [
       "--autopilot=space",

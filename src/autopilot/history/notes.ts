@@ -1,13 +1,11 @@
 /** What autopilot remembers of a member across starts. The file lies in `member`, so it is moved, copied and lost together with the data. */
 import { fork, type MemberHistory } from "../report.js";
 import { CodedError } from "../../base/errors.js";
-import { joinPath, type Platform } from "../../base/platform/index.js";
-import { layoutOf, raiseList, readRaises } from "../../storage/data-directory/index.js";
+import type { Platform } from "../../base/platform/index.js";
+import { layoutOf, notesPathOf, raiseList, readRaises } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
 import { count, flag, idText, list, object, optional, text } from "../../base/input/json.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
-
-const NOTES_FILE = "autopilot.json";
 
 export interface NotesContent extends Pick<MemberHistory, "conflict" | "takesOver" | "raises"> {
   /** The forced starts. They are kept here because a purge removes them from the log, and the log of a new member never has them. */
@@ -58,7 +56,7 @@ export class Notes {
   }
 
   static async read(platform: Pick<Platform, "disk" | "log">, dataDir: string): Promise<Notes> {
-    const notes = new Notes(platform, joinPath(layoutOf(dataDir).memberDir, NOTES_FILE));
+    const notes = new Notes(platform, notesPathOf(dataDir));
     try {
       notes.#content = (await maybeReadJson(platform.disk, notes.#path, notesContent)) ?? NONE;
       notes.#stored = JSON.stringify(notes.#content);

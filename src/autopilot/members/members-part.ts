@@ -103,8 +103,7 @@ export class MembersPart implements RunningPart {
     if (!options.forceNewCluster || orders.hasForcedByFlag) return undefined;
     return askFor(
       "force-flag",
-      "--force-new-cluster was left in this member's settings, and is ignored. Remove it and restart the member: without autopilot, " +
-        "the flag would remove all other members",
+      "--force-new-cluster was left in this member's settings, and is ignored. Remove it and restart the member",
     );
   }
 

@@ -11,6 +11,7 @@ export {
   type History,
   type Relation,
 } from "./histories.js";
+export { checkNoBackup, type FoundingDependencies } from "./founding.js";
 export { sourceOfMember, type StartFacts } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
 export * from "./ownership.js";

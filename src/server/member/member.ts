@@ -86,6 +86,7 @@ export interface MemberHooks extends StartControl {
   readonly onBootProgress?: (progress: BootProgress) => void;
   /** Replaces the flags that say which cluster a member without data founds or joins. It may take as long as it needs. */
   readonly identify?: BootHooks["identify"];
+  readonly checkFounding?: BootHooks["checkFounding"];
   readonly forcesWholeLog?: BootHooks["forcesWholeLog"];
   /** Called when the data directory was read, before the member talks to others. A rejection ends the start. */
   readonly onBooted?: (member: Member) => Promise<void>;
@@ -177,6 +178,7 @@ export class Member implements MemberServices, FailureHandler {
         );
       },
       identify: hooks.identify,
+      checkFounding: hooks.checkFounding,
       forcesWholeLog: hooks.forcesWholeLog,
       timings: storageTimings(metrics, platform.clock),
       ...(hooks.onBootProgress === undefined ? {} : { onProgress: hooks.onBootProgress }),

@@ -30,6 +30,9 @@ export function layoutOfMember(memberDir: string, walDir?: string): Layout {
   return layoutWith(baseName(memberDir) === PART_NAMES.member ? parentPath(memberDir) : memberDir, memberDir, walDir);
 }
 
+/** What autopilot remembers of a member. A member without autopilot has this file only after `--force-new-cluster`. */
+export const notesPathOf = (dataDir: string): string => joinPath(layoutOf(dataDir).memberDir, "autopilot.json");
+
 /** The data directory whose `db` has this path; undefined for a file in any other place. */
 export function dataDirOfDb(path: string): string | undefined {
   const dataDir = parentPath(parentPath(parentPath(path)));

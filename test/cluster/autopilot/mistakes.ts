@@ -144,6 +144,9 @@ const leftOverForce = onCluster({}, async ({ fleet, options, writes, machines })
   m3.start("--force-new-cluster");
   await m3.waits("no-quorum"); // the flag is spent
   await m3.end();
+  m3.start();
+  await m3.waits("no-quorum"); // now it would count again
+  await m3.end();
   m3.start("--force-new-cluster", "--autopilot=false");
   await fleet.untilVoters([m3]);
   await m3.end("SIGTERM");

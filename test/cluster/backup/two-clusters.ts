@@ -19,6 +19,12 @@ export const twoClusters: Scenario = async (site, options) => {
   options.print(await second.waits("other-cluster"));
   await second.end("SIGTERM");
   startAll([second], [...clusterFlags(options, [second]), ...backup]);
+  options.print(await until(() => second.log.find((line) => line.includes("DATA_DIR_EMPTY"))));
+  await second.end();
+  startAll([second], clusterFlags(options, [second]));
+  await others.untilVoters([second]);
+  await second.end("SIGTERM");
+  startAll([second], [...clusterFlags(options, [second]), ...backup]);
   await others.untilVoters([second]);
   await others.client(second).put(PutRequest.create({ key: Buffer.from("load/foreign") }));
   options.print(await until(() => second.log.find((line) => line.includes("BACKUP_OTHER_CLUSTER"))));

@@ -64,6 +64,8 @@ export interface BootHooks {
   readonly timings: StorageTimings;
   /** Called only for a directory that was never used. */
   readonly identify?: (() => Promise<Identity>) | undefined;
+  /** Called before the flags found a cluster in a directory that was never used. A rejection ends the start. */
+  readonly checkFounding?: ((othersRun: () => Promise<boolean>) => Promise<void>) | undefined;
   /** Whether a forced start also keeps the entries that are not known to be committed. A lost leader may have acknowledged them. */
   readonly forcesWholeLog?: boolean | undefined;
 }

@@ -37,17 +37,19 @@ export function otherPeerUrls(options: MemberOptions): string[] {
 /**
  * Rejects a member that has lost its data: under its old ID it could vote twice.
  *
+ * @returns whether another member has answered
  * @throws MemberError `MEMBER_BOOTSTRAPPED`
  */
 export async function checkNotBootstrapped(
   transport: PeerTransport,
   options: MemberOptions,
   ownId: bigint,
-): Promise<void> {
+): Promise<boolean> {
   const urls = otherPeerUrls(options);
-  if (urls.length === 0) return;
+  if (urls.length === 0) return false;
   const remote = await transport.fetchCluster(urls, undefined, BOOTSTRAP_CHECK_MS);
   if (remote !== undefined && wasStarted(remote, ownId)) throw alreadyBootstrapped(ownId);
+  return remote !== undefined;
 }
 
 /**

@@ -5,15 +5,20 @@ import type { PeerTransport } from "../../../../storage/membership/peer-transpor
 import { checkInitialCluster } from "../../options.js";
 import type { Booted, BootContext } from "../booted.js";
 import { checkNotBootstrapped } from "../join.js";
-import { createMember, mustHaveTransport, initialCluster } from "../steps/create.js";
+import { checkNeverUsed, createMember, mustHaveTransport, initialCluster } from "../steps/create.js";
 
-/** @throws MemberError if another member knows that this one has run before */
+/** @throws MemberError if another member knows that this one has run before; as `BootHooks.checkFounding` */
 export async function foundCluster(context: BootContext, transport: PeerTransport | undefined): Promise<Booted> {
-  const { platform, options } = context;
+  const { platform, options, hooks } = context;
   await checkInitialCluster(options, (urls) => resolvePeerUrls(platform, urls));
   if (options.initialCluster.size > 1) mustHaveTransport(transport, options);
   const { members, self, clusterId } = initialCluster(options);
-  if (transport !== undefined) await checkNotBootstrapped(transport, options, self.id);
+  const othersRun = async (): Promise<boolean> =>
+    transport !== undefined && checkNotBootstrapped(transport, options, self.id);
+  if (!(await othersRun()) && hooks.checkFounding !== undefined) {
+    await checkNeverUsed(context); // what is left of a member needs other advice than an empty directory
+    await hooks.checkFounding(othersRun);
+  }
   const version = serverVersionOf(options.emulate, undefined);
   return createMember(context, { memberId: self.id, clusterId, founders: members, joined: [], version });
 }

@@ -81,7 +81,7 @@ export async function createIdentifiedMember(context: BootContext, identify: () 
 }
 
 /** The checks of `createMember`, without creating anything. */
-async function checkNeverUsed({ platform, options, layout, hooks }: BootContext): Promise<void> {
+export async function checkNeverUsed({ platform, options, layout, hooks }: BootContext): Promise<void> {
   checkUnused(layout, 0, await snapshotIndexes(platform.disk, layout));
   if (((await platform.disk.stat(layout.dbPath))?.size ?? 0) === 0) return;
   const backend = await openBackend(platform, options, layout, hooks);

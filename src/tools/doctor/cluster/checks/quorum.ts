@@ -176,7 +176,7 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
     ),
     backUp(cluster, best),
     {
-      title: `Restart ${name} once with --force-new-cluster${how}. With --config-file, add force-new-cluster: true to that file instead`,
+      title: `Restart ${name} once with --force-new-cluster${how}. With --config-file, add force-new-cluster: true to that file instead. If its last start had that flag too, first delete member/autopilot.json in its data directory`,
       loses: `writes after entry ${best.state.commitIndex}, if only the lost members have any`,
       template: [...FORCE_WITH_SYSTEMD, ...FORCE_WITH_KUBEADM],
       commands: [],

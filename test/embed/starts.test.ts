@@ -1,0 +1,66 @@
+/** Without autopilot, too, a start neither drops nor hides data. */
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import test from "node:test";
+import { pathToFileURL } from "node:url";
+import { until } from "../../src/base/testing/until.js";
+import type * as source from "../../src/embedding/index.js";
+import { metricsOf } from "../support/metrics-page.js";
+import { freePort } from "../support/ports.js";
+import { TestServers } from "../support/servers.js";
+
+const { Walnut } = createRequire(import.meta.url)("walnut") as typeof source;
+
+const LOOPBACK = ["http://127.0.0.1:0"];
+
+for (const [title, more] of [
+  ["without autopilot", {}],
+  ["with an autopilot that leaves the members alone", { autopilot: { parts: ["space"] } }],
+] as const) {
+  test(`${title}, a left-over forceNewCluster removes no member, and can be given again`, async (t) => {
+    const dataDir = join(TestServers.for(t).folder, "data");
+    const options = { ...more, dataDir, unsafeNoFsync: true, listenPeerUrls: [`http://127.0.0.1:${await freePort()}`] };
+    /** Leaves a cluster with a learner, which a forced start removes. */
+    const isForced = async (forceNewCluster: boolean): Promise<boolean> => {
+      const walnut = await Walnut.start({ ...options, member: { forceNewCluster } });
+      try {
+        const isAlone = (await walnut.member.memberList(true)).members.length === 1;
+        const learner = { peerUrls: [`http://127.0.0.1:${await freePort()}`], isLearner: true };
+        if (isAlone) await walnut.member.memberAdd(learner);
+        return isAlone;
+      } finally {
+        await walnut.stop();
+      }
+    };
+    await isForced(false);
+    assert.equal(await isForced(true), true);
+    assert.equal(await isForced(true), false, "left over");
+    assert.equal(await isForced(true), false, "still left over");
+    await isForced(false);
+    assert.equal(await isForced(true), true, "after a start without it");
+    rmSync(join(dataDir, "member/autopilot.json"));
+    assert.equal(await isForced(true), true, "after the step that the warning names");
+  });
+
+  test(`${title}, a wiped member does not start empty beside its backup`, async (t) => {
+    const { folder } = TestServers.for(t);
+    const [dataDir, store] = [join(folder, "data"), join(folder, "store")];
+    const backup = { url: pathToFileURL(store), recipients: ["none"] };
+    const options = { ...more, dataDir, backup, unsafeNoFsync: true, listenClientUrls: LOOPBACK };
+    await assert.rejects(Walnut.start(options), { code: "DATA_DIR_EMPTY", message: /cannot be read/ });
+    mkdirSync(store);
+    const walnut = await Walnut.start(options);
+    try {
+      const address = new URL(walnut.clientUrls[0]!).host;
+      const hasBegun = async (): Promise<boolean> =>
+        (await metricsOf(address)).series.get("walnut_backup_timeline") === 1;
+      await until(hasBegun, "the backup begins", { everyMs: 100, withinMs: 120_000 });
+    } finally {
+      await walnut.stop();
+    }
+    rmSync(dataDir, { recursive: true });
+    await assert.rejects(Walnut.start(options), { code: "DATA_DIR_EMPTY", message: /walnut snapshot restore file:/ });
+  });
+}

@@ -92,7 +92,7 @@ async function startAndObserve(
 function maybeUnraisedRevision(dataDir: string): Promise<number | undefined> {
   return withDatabaseFile(nodePlatform({ log: { level: "error" } }), layoutOf(dataDir).dbPath, (read) => {
     const rows = read.bucket(utf8FromText(BUCKETS.key))?.cursor();
-    if (rows?.last() !== true || rows.value.length > 0 || mainOf(rows.key) < REVISION_BUMP) return undefined;
+    if (rows?.last() !== true || rows.value?.length !== 0 || mainOf(rows.key) < REVISION_BUMP) return undefined;
     const compacted = tableOf(read).get(BUCKETS.meta, META_KEYS.finishedCompaction);
     return Math.max(rows.prev() ? mainOf(rows.key) : 1, compacted === undefined ? 0 : mainOf(compacted));
   }).catch((error: unknown) => {

@@ -1,5 +1,4 @@
 /** Misspelt names of options. */
-import process from "node:process";
 import { closestWord } from "../base/display/closest-word.js";
 
 /** The text for an unknown option, with the nearest one that exists. */
@@ -9,9 +8,9 @@ export function unknownOption(where: string, name: string, known: readonly strin
   return `${where}: unknown option "${name}"; ${advice}`;
 }
 
-/** A warning and no error, because earlier releases have ignored these names, and tests that pass them must keep running. */
-export function warnOfUnknown(where: string, options: object, known: readonly string[]): void {
+/** @throws TypeError for a name that is not in `known` */
+export function rejectUnknown(where: string, options: object, known: readonly string[]): void {
   for (const name of Object.keys(options)) {
-    if (!known.includes(name)) process.emitWarning(unknownOption(where, name, known));
+    if (!known.includes(name)) throw new TypeError(unknownOption(where, name, known));
   }
 }

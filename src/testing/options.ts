@@ -2,7 +2,7 @@
 import { withoutUndefined } from "../base/input/optional.js";
 import { OPTIONS, type Table } from "../embedding/options/forms.js";
 import type { EtcdVersion, ServerOptions } from "../host/index.js";
-import { unknownOption, warnOfUnknown } from "./option-names.js";
+import { rejectUnknown } from "./option-names.js";
 
 /** Options of `startEtcd`: those of `Walnut.start` that make sense for a member in memory. All are optional. */
 export type StartEtcdOptions = Pick<
@@ -44,10 +44,9 @@ export function withTestDefaults({ emulate, ...options }: StartEtcdOptions): Omi
   };
 }
 
-/** Warns of unknown names in `member` and the other groups. @throws TypeError for one at the top level */
+/** @throws TypeError for an unknown name, also in `member` and the other groups */
 export function checkNames(where: string, options: object): void {
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(NAMES, name));
-  if (unknown !== undefined) throw new TypeError(unknownOption(where, unknown, Object.keys(NAMES)));
+  rejectUnknown(where, options, Object.keys(NAMES));
   checkGroups(where, options, OPTIONS);
 }
 
@@ -55,7 +54,7 @@ function checkGroups(where: string, options: object, table: Table, prefix = ""):
   for (const [name, form] of Object.entries(table)) {
     const group: unknown = Reflect.get(options, name);
     if (typeof form !== "object" || typeof group !== "object" || group === null) continue;
-    warnOfUnknown(`${where}: ${prefix}${name}`, group, Object.keys(form));
+    rejectUnknown(`${where}: ${prefix}${name}`, group, Object.keys(form));
     checkGroups(where, group, form, `${prefix}${name}.`);
   }
 }

@@ -117,17 +117,14 @@ test("a reset ends watches that call a function, and rejects no promise that nob
   assert.match(calls.join("\n"), /^.*the server was reset$/);
 });
 
-test("a misspelt option is named with the nearest one: an error at the top level, and a warning in a group", async (t) => {
-  const warn = t.mock.method(process, "emitWarning", () => undefined);
+test("a misspelt option is an error that names the nearest one, also in a group", async () => {
   await assert.rejects(startEtcd({ emulat: "3.5" } as object), /unknown option "emulat"; did you mean "emulate"\?/);
+  await assert.rejects(startEtcd({ member: { quotaByte: 1 } } as object), {
+    name: "TypeError",
+    message: 'startEtcd: member: unknown option "quotaByte"; did you mean "quotaBytes"?',
+  });
   const autoCompaction = { mode: "revision", retentionRevisions: 10, mod: 1 };
-  await using etcd = await startEtcd({ member: { quotaByte: 1, autoCompaction }, auth: { bcryptCost: 4 } } as object);
-  await etcd.client.put("a", "1");
-  assert.deepEqual(
-    warn.mock.calls.map(({ arguments: [text] }) => text),
-    [
-      'startEtcd: member: unknown option "quotaByte"; did you mean "quotaBytes"?',
-      'startEtcd: member.autoCompaction: unknown option "mod"; did you mean "mode"?',
-    ],
-  );
+  await assert.rejects(startEtcd({ member: { autoCompaction } } as object), {
+    message: 'startEtcd: member.autoCompaction: unknown option "mod"; did you mean "mode"?',
+  });
 });

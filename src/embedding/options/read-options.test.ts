@@ -1,4 +1,4 @@
-/** The forms of options that `Walnut.start` takes, its warnings and its errors. */
+/** The forms of options that `Walnut.start` takes, and its errors. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { defaultOptions } from "../../server/member/index.js";
@@ -8,12 +8,7 @@ import type { InitialCluster, WalnutOptions } from "./types.js";
 const A = "http://10.0.0.1:2380";
 const B = "http://10.0.0.2:2380";
 
-const noWarning = (text: string): void => assert.fail(text);
-
-function read(options: object): ReadOptions & { warnings: string[] } {
-  const warnings: string[] = [];
-  return { ...readOptions({ dataDir: "data", ...options }, (text) => warnings.push(text)), warnings };
-}
+const read = (options: object): ReadOptions => readOptions({ dataDir: "data", ...options });
 
 test("every form of initialCluster, at the top level or in member, gives the same cluster and peer URLs", () => {
   const forms: InitialCluster[] = [
@@ -35,8 +30,8 @@ test("every form of initialCluster, at the top level or in member, gives the sam
   };
   for (const initialCluster of forms) {
     for (const options of [{ name: "a", initialCluster }, { member: { name: "a", initialCluster } }]) {
-      const { server, warnings } = read(options satisfies Partial<WalnutOptions>);
-      assert.deepEqual([server, warnings], [{ dataDir: "data", listenPeerUrls: [A], member }, []]);
+      const { server } = read(options satisfies Partial<WalnutOptions>);
+      assert.deepEqual(server, { dataDir: "data", listenPeerUrls: [A], member });
     }
   }
 });
@@ -49,7 +44,7 @@ test("given peer URLs stay, and a member that is alone opens no peer port", () =
 });
 
 test("single URLs, numbers from variables, levels and unset values are converted", () => {
-  const { server, worker, warnings } = read({
+  const { server, worker } = read({
     dataDir: new URL("file:///var/lib/my%20app"),
     listenClientUrls: `${A},${B}`,
     advertiseClientUrls: new URL("https://example.test"),
@@ -65,19 +60,19 @@ test("single URLs, numbers from variables, levels and unset values are converted
     member: { electionMs: 2000 },
     log: { level: "warn" },
   });
-  assert.deepEqual([worker, warnings], [{ blockedMsMax: 30_000 }, []]);
+  assert.deepEqual(worker, { blockedMsMax: 30_000 });
 });
 
 test("every option of a member is passed on, and so are inherited ones", () => {
   const { advertiseClientUrls: _urls, ...member } = defaultOptions("/other");
-  const { server, warnings } = read({ member });
-  assert.deepEqual([{ ...member, ...server.member }, warnings], [member, []]);
+  const { server } = read({ member });
+  assert.deepEqual({ ...member, ...server.member }, member);
   for (const [name, value] of Object.entries(member)) assert.equal(name in server.member!, value !== undefined, name);
   const inherited = Object.create({ dataDir: "inherited" }) as WalnutOptions;
-  assert.equal(readOptions(inherited, noWarning).server.dataDir, "inherited");
+  assert.equal(readOptions(inherited).server.dataDir, "inherited");
 });
 
-test("an unknown name is ignored, with a warning that names the nearest option", () => {
+test("an unknown name is an error that names the nearest option", () => {
   const cases: [options: object, found: string, meant: string][] = [
     [{ clientTLS: {} }, "clientTLS", "clientTls"],
     [{ "initial-cluster": "" }, "initial-cluster", "initialCluster"],
@@ -87,23 +82,23 @@ test("an unknown name is ignored, with a warning that names the nearest option",
     [{ member: { listenPeerUrls: [A] } }, "member.listenPeerUrls", "listenPeerUrls"],
     [{ peerTls: { cert: "x" } }, "peerTls.cert", "peerTls.certFile"],
     [{ log: { rotation: { byteMax: 1 } } }, "log.rotation.byteMax", "log.rotation.bytesMax"],
+    [{ backup: { url: A, identityfile: undefined } }, "backup.identityfile", "backup.identityFile"],
+    [{ client: { pasword: "x" } }, "client.pasword", "client.password"],
+    [{ client: { tls: { servername: "x" } } }, "client.tls.servername", "client.tls.serverName"],
   ];
   for (const [options, found, meant] of cases) {
-    assert.deepEqual(read(options).warnings, [`the unknown option "${found}" is ignored; did you mean "${meant}"?`]);
+    const detail = `unknown option "${found}"; did you mean "${meant}"?`;
+    assert.throws(() => read(options), { code: "OPTIONS_INVALID", detail });
   }
-  const { server, warnings } = read({ toString: 1 });
-  assert.deepEqual(server, { dataDir: "data", member: {} });
-  assert.deepEqual(warnings, ['the unknown option "toString" is ignored; docs/develop/embedding.md lists the options']);
+  assert.throws(
+    () => read({ toString: 1 }),
+    /unknown option "toString"; docs\/develop\/embedding.md lists the options/,
+  );
 });
 
-test("other mistakes that a release accepted are warnings, and have the effect that they had", () => {
-  const { server, warnings } = read({ unsafeNoFsync: "true", name: "a", member: { name: "b" }, log: console });
-  assert.deepEqual(server, { dataDir: "data", unsafeNoFsync: "true", member: { name: "b" }, log: {} });
-  assert.deepEqual(warnings, [
-    'the logger in the option "log" is ignored, and the log goes to standard error; write log: { custom: logger }',
-    'the option "unsafeNoFsync" must be a boolean, found a string',
-    'the option "name" is ignored, because "member.name" is set',
-  ]);
+test("the options of the client are passed on", () => {
+  const client = { user: "a", password: "b", tls: { ca: Buffer.from("c"), key: "d" }, proxyVariables: { X: "y" } };
+  assert.deepEqual(read({ client }).client, client);
 });
 
 test("a value that cannot be used is an error that names the option", () => {
@@ -113,11 +108,14 @@ test("a value that cannot be used is an error that names the option", () => {
     [{ initialCluster: [{ name: "a" }] }, /"initialCluster" must be .*found a list with an object/],
     [{ member: { initialCluster: { a: 2380 } } }, /"member.initialCluster.a" must be a string or a list/],
     [{ listenClientUrls: [undefined] }, /"listenClientUrls" must be a string or a list of strings, found undefined/],
+    [{ clientTls: { clientCertAuth: "true" } }, /"clientTls.clientCertAuth" must be a boolean, found a string/],
+    [{ name: "a", member: { name: "b" } }, /"name" and "member.name" are both set/],
+    [{ log: console }, /write log: \{ custom: logger \}/],
     [{ log: "verbose" }, /"log" must be "silent", a level/],
     [{ signal: new AbortController() }, /"signal" must be an AbortSignal/],
     [{ worker: "yes" }, /"worker" must be true, false or an object/],
     [{ worker: { blockedMsMax: -1 } }, /"worker.blockedMsMax" must be a number/],
   ];
   for (const [options, message] of cases) assert.throws(() => read(options), { code: "OPTIONS_INVALID", message });
-  assert.throws(() => readOptions("data" as never, noWarning), { code: "OPTIONS_INVALID" });
+  assert.throws(() => readOptions("data" as never), { code: "OPTIONS_INVALID" });
 });

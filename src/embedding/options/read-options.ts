@@ -17,51 +17,51 @@ export interface ReadOptions {
   readonly client: EtcdOptions;
 }
 
-/**
- * @param warn also called before an error, which a misspelt name often explains
- * @throws MemberError `OPTIONS_INVALID`
- */
-export function readOptions(given: WalnutOptions, warn: (text: string) => void): ReadOptions {
+/** @throws MemberError `OPTIONS_INVALID` */
+export function readOptions(given: WalnutOptions): ReadOptions {
   if (typeof given !== "object" || given === null)
     reject(`expected options such as { dataDir: "data" }, found ${kindOf(given)}`);
-  const reader = new ValueReader(OPTIONS);
-  try {
-    const { worker, signal, client = {}, ...values } = reader.read(expanded(given, reader.warnings));
-    if (typeof values["dataDir"] !== "string") {
-      reject(`the option "dataDir" must be the path of the data directory, found ${kindOf(values["dataDir"])}`);
-    }
-    if (signal !== undefined && typeof (signal as AbortSignal).throwIfAborted !== "function") {
-      reject('the option "signal" must be an AbortSignal, such as the signal of an AbortController');
-    }
-    return {
-      server: withPeerUrls(withClusterInMember(values, reader.warnings)),
-      worker: worker === undefined ? undefined : workerOptions(worker),
-      signal: signal as AbortSignal | undefined,
-      client: client as EtcdOptions,
-    };
-  } finally {
-    for (const text of reader.warnings) warn(text);
+  const { worker, signal, client = {}, ...values } = new ValueReader(OPTIONS).read(expanded(given));
+  if (typeof values["dataDir"] !== "string") {
+    reject(`the option "dataDir" must be the path of the data directory, found ${kindOf(values["dataDir"])}`);
   }
+  if (signal !== undefined && typeof (signal as AbortSignal).throwIfAborted !== "function") {
+    reject('the option "signal" must be an AbortSignal, such as the signal of an AbortController');
+  }
+  return {
+    server: withPeerUrls(withClusterInMember(values)),
+    worker: worker === undefined ? undefined : workerOptions(worker as WorkerOptions),
+    signal: signal as AbortSignal | undefined,
+    client: client as EtcdOptions,
+  };
 }
 
 /** Replaces the short forms of `log`, `worker`, `autopilot` and `backup` with objects. */
-function expanded(given: WalnutOptions, warnings: string[]): object {
+function expanded(given: WalnutOptions): object {
   const inherited = Object.keys(OPTIONS).map((name) => [name, Reflect.get(given, name)]);
   const { log, worker, autopilot, backup } = given;
   return {
     ...Object.fromEntries(inherited),
     ...given,
-    log: expandedLog(log, warnings),
-    worker: worker === true ? {} : worker === false ? undefined : worker,
+    log: expandedLog(log),
+    worker: expandedWorker(worker),
     autopilot: expandedAutopilot(autopilot),
     backup: expandedBackup(backup),
   };
 }
 
+function expandedWorker(worker: unknown): unknown {
+  if (worker === undefined || worker === false) return undefined;
+  if (worker === true) return {};
+  if (typeof worker === "object") return worker;
+  return reject(`the option "worker" must be true, false or an object, found ${kindOf(worker)}`);
+}
+
 function expandedBackup(backup: unknown): unknown {
   if (backup === undefined || backup === null || backup === false) return undefined;
+  // A URL alone lacks the key, and the error of the backup says how to make one.
   if (typeof backup === "string" || backup instanceof URL) return { url: String(backup) };
-  if (typeof backup !== "object") reject(`the option "backup" must be a URL or an object, found ${kindOf(backup)}`);
+  if (typeof backup !== "object") reject(`the option "backup" must be { url, identityFile }, found ${kindOf(backup)}`);
   return "url" in backup && backup.url instanceof URL ? { ...backup, url: backup.url.href } : backup;
 }
 
@@ -73,33 +73,27 @@ function expandedAutopilot(autopilot: unknown): unknown {
   return reject(`the option "autopilot" must be true, false, a list of parts or an object, found ${kindOf(autopilot)}`);
 }
 
-function expandedLog(log: unknown, warnings: string[]): unknown {
+function expandedLog(log: unknown): unknown {
   if (log === undefined || log === null || log === "silent") return undefined;
   if (typeof log !== "object") {
     if (LOG_LEVELS.includes(log as string)) return { level: log };
     reject(`the option "log" must be "silent", a level (${LOG_LEVELS.join(", ")}) or an object`);
   }
   if (!("info" in log) || "custom" in log) return log;
-  warnings.push(
-    'the logger in the option "log" is ignored, and the log goes to standard error; write log: { custom: logger }',
-  );
-  return {};
+  return reject('the option "log" is a logger: write log: { custom: logger }');
 }
 
-function workerOptions(worker: unknown): Complete<WorkerOptions> {
-  if (typeof worker !== "object")
-    reject(`the option "worker" must be true, false or an object, found ${kindOf(worker)}`);
-  const { blockedMsMax = BLOCKED_MS_MAX } = worker as WorkerOptions;
+function workerOptions({ blockedMsMax = BLOCKED_MS_MAX }: WorkerOptions): Complete<WorkerOptions> {
   if (!(blockedMsMax >= 0)) reject('the option "worker.blockedMsMax" must be a number of milliseconds, 0 or more');
   return { blockedMsMax };
 }
 
-function withClusterInMember(values: Values, warnings: string[]): ServerOptions {
+function withClusterInMember(values: Values): ServerOptions {
   const member: Values = { ...(values["member"] as Values | undefined) };
   const server: Values = { ...values, member };
   for (const name of Object.keys(CLUSTER).filter((each) => each in values)) {
-    if (name in member) warnings.push(`the option "${name}" is ignored, because "member.${name}" is set`);
-    else member[name] = values[name];
+    if (name in member) reject(`the options "${name}" and "member.${name}" are both set: leave out one of them`);
+    member[name] = values[name];
     delete server[name];
   }
   return server as unknown as ServerOptions;

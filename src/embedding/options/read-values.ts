@@ -1,7 +1,7 @@
 /**
  * Reads options by their tables, and converts each value to the form that the server takes.
  *
- * Invariant: what a release accepted is not rejected. An unknown name, or a value of another type, is a warning.
+ * Invariant: no option is ignored, since it may be one that protects the data. An unknown name, or a value of another type, is an error.
  */
 import { fileURLToPath } from "node:url";
 import { closestWord } from "../../base/display/closest-word.js";
@@ -12,7 +12,6 @@ import type { Form, Table } from "./forms.js";
 export type Values = Record<string, unknown>;
 
 export class ValueReader {
-  readonly warnings: string[] = [];
   readonly #root: Table;
 
   constructor(root: Table) {
@@ -21,9 +20,8 @@ export class ValueReader {
 
   /** The known options that have a value. @throws MemberError `OPTIONS_INVALID` */
   read(given: object, table = this.#root, prefix = ""): Values {
-    for (const [name, value] of Object.entries(given)) {
-      if (!Object.hasOwn(table, name) && value !== undefined) this.#warnOfName(name, table, prefix);
-    }
+    const unknown = Object.keys(given).find((name) => !Object.hasOwn(table, name));
+    if (unknown !== undefined) this.#rejectName(unknown, table, prefix);
     const values: Values = {};
     for (const [name, form] of Object.entries(table)) {
       const value: unknown = Reflect.get(given, name);
@@ -33,21 +31,21 @@ export class ValueReader {
   }
 
   #value(value: unknown, form: Form, path: string): unknown {
+    if (form === "any") return value;
     if (form === "list") return listOf(value, path);
     if (form === "cluster") return clusterOf(value, path);
     if (form === "path") return value instanceof URL && value.protocol === "file:" ? fileURLToPath(value) : value;
     if (form === "number" && typeof value === "string" && /^-?\d+$/.test(value)) return Number(value);
     if (typeof form === "object" && typeof value === "object") return this.read(value!, form, `${path}.`);
     const type = typeof form === "object" ? "object" : form;
-    if (typeof value !== type)
-      this.warnings.push(`the option "${path}" must be ${withArticle(type)}, found ${kindOf(value)}`);
+    if (typeof value !== type) reject(`the option "${path}" must be ${withArticle(type)}, found ${kindOf(value)}`);
     return value;
   }
 
-  #warnOfName(name: string, table: Table, prefix: string): void {
+  #rejectName(name: string, table: Table, prefix: string): never {
     const meant = nearest(name, table, prefix, this.#root);
     const advice = meant === undefined ? "docs/develop/embedding.md lists the options" : `did you mean "${meant}"?`;
-    this.warnings.push(`the unknown option ${JSON.stringify(prefix + name)} is ignored; ${advice}`);
+    reject(`unknown option ${JSON.stringify(prefix + name)}; ${advice}`);
   }
 }
 
@@ -55,13 +53,14 @@ export class ValueReader {
 function nearest(name: string, table: Table, prefix: string, root: Table): string | undefined {
   const simple = (text: string): string => text.toLowerCase().replace(/[-_]/g, "");
   const paths = new Map<string, string>();
+  if (Object.hasOwn(table, `${name}File`)) return `${prefix}${name}File`;
   const own = Object.keys(table).map((each) => prefix + each);
   for (const path of [...own, ...pathsOf(root)]) {
     const key = simple(path.slice(path.lastIndexOf(".") + 1));
     if (!paths.has(key)) paths.set(key, path);
   }
   const key = closestWord(simple(name), paths.keys());
-  return key === undefined ? own.find((path) => path === `${prefix}${name}File`) : paths.get(key);
+  return key === undefined ? undefined : paths.get(key);
 }
 
 function pathsOf(table: Table): string[] {

@@ -82,19 +82,15 @@ test("faults apply to an open stream that observes an election", async () => {
   assert.match(await unanswered.next(), /transport is closing/);
 });
 
-test("a misspelt option of a fault is a warning, and a misspelt method or status an error, with the nearest name", async (t) => {
-  const warn = t.mock.method(process, "emitWarning", () => undefined);
+test("a misspelt option, method or status of a fault is an error that names the nearest one", async () => {
   await using etcd = await startEtcd();
-  etcd.refuseCalls("Put", { time: 1 } as object);
-  etcd.delayCalls("Put", 1, { status: "internal" } as object);
-  etcd.loseAnswers("Put", { times: 1 });
-  assert.deepEqual(
-    warn.mock.calls.map(({ arguments: [text] }) => text),
-    [
-      'refuseCalls: unknown option "time"; did you mean "times"?',
-      'delayCalls: unknown option "status"; the options are times',
-    ],
-  );
+  assert.throws(() => etcd.refuseCalls("Put", { time: 1 } as object), {
+    message: 'refuseCalls: unknown option "time"; did you mean "times"?',
+  });
+  assert.throws(() => etcd.delayCalls("Put", 1, { status: "internal" } as object), {
+    message: 'delayCalls: unknown option "status"; the options are times',
+  });
+  await etcd.client.put("a", "1"); // neither fault is in force
   assert.throws(() => etcd.refuseCalls("put"), /Did you mean "Put"\?/);
   assert.throws(() => etcd.refuseCalls("Put", { status: "unavailible" as never }), /Did you mean "unavailable"\?/);
 });

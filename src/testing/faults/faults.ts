@@ -2,7 +2,7 @@
 import { closestWord } from "../../base/display/closest-word.js";
 import type { HandlerTable } from "../../net/grpc/handler.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
-import { warnOfUnknown } from "../option-names.js";
+import { rejectUnknown } from "../option-names.js";
 import { ActiveFaults, connectionBroken, type Fault } from "./active-faults.js";
 import { withFaults } from "./faulty-handlers.js";
 
@@ -106,7 +106,7 @@ function errorOf({ status = "unavailable", message = "etcdserver: no leader" }: 
 
 /** Checks the options of a fault. @returns its number of calls */
 function timesOf(where: string, options: FaultOptions, known: readonly string[] = FAULT_OPTIONS): number {
-  warnOfUnknown(where, options, known);
+  rejectUnknown(where, options, known);
   const { times = Infinity } = options;
   if (!(times >= 1)) throw new RangeError(`${where}: times is ${times}; give 1 or more`);
   return times;

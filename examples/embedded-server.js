@@ -16,7 +16,7 @@ import { Walnut } from "walnut";
 const dataDir = mkdtempSync(join(tmpdir(), "walnut-example-"));
 const walnut = await Walnut.start({ dataDir });
 
-// Any other etcd client can connect to walnut.clientUrls.
+// Other etcd clients of this user can connect to walnut.clientUrls.
 await walnut.client.put("greeting", "hello");
 const { value, modRevision } = await walnut.client.entry("greeting");
 console.log(`${value} at revision ${modRevision}`);

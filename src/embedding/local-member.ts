@@ -1,4 +1,6 @@
 /** Starts a member in this thread, which is the program's or a worker. */
+import type { Log } from "../base/platform/log.js";
+import { forwardedLog } from "../base/platform/node/forwarded-log.js";
 import { MemberServer, type ServerOptions } from "../host/index.js";
 import type { ClusterView } from "../server/member/cluster/reconfiguration.js";
 import type { Member } from "../server/member/index.js";
@@ -24,6 +26,7 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
     onWaiting: (view) => warnOnce(describeWait(name, view)),
     onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
     onMember: followLeaders(host),
+    backupLog: (options.log ?? "silent") === "silent" ? logOfWarnings(host) : undefined,
   });
   const { member, clientUrls, clientHttpUrls, metricsUrls } = server;
   warnIfAlone(options, server.parts, host);
@@ -33,6 +36,15 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
     renewLease: (id) => server.parts.leases.renewUnchecked(id),
     stop: () => server.stop(),
   };
+}
+
+/** Writes never wait for the backup, so without this a program would not notice that it has none. */
+function logOfWarnings(host: Host): Log {
+  return forwardedLog(({ level, message, fields }) => {
+    if (level !== "warn" && level !== "error") return;
+    const details = Object.entries(fields).map(([name, value]) => `; ${name}: ${String(value)}`);
+    host.warn(message + details.join(""));
+  });
 }
 
 /** Tells the host the leader of the member that serves, if one does. */

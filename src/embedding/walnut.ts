@@ -3,11 +3,12 @@
  *
  *     await using walnut = await Walnut.start({ dataDir: "/var/lib/app/etcd" });
  *     await walnut.client.put("greeting", "hello");
- *     console.log(walnut.clientUrls);            // http://127.0.0.1:41273, for any etcd client
+ *     console.log(walnut.clientUrls);            // a Unix socket, for any etcd client of this user
  */
 import { EventEmitter } from "node:events";
 import { describeError } from "../base/errors.js";
 import { nextTurn } from "../base/platform/node/real-time.js";
+import { mustSupportDataDirectories } from "../base/platform/node/systems.js";
 import type { Etcd } from "../client/index.js";
 import type { EmbeddedMember, ServerOptions } from "../host/index.js";
 import { LeaderEvents, type WalnutEvents } from "./leader-events.js";
@@ -15,6 +16,7 @@ import { loadClient } from "./load-client.js";
 import { readOptions, type ReadOptions } from "./options/read-options.js";
 import { reject } from "./options/read-values.js";
 import type { WalnutOptions } from "./options/types.js";
+import { PrivateSocket } from "./private-socket.js";
 import type { Host, Leader, RunningMember } from "./running-member.js";
 
 /** A running member with its ports. Listeners that are added right after the start are told the present leader. */
@@ -22,7 +24,7 @@ export class Walnut extends EventEmitter<WalnutEvents> {
   /** The member's ID in its cluster. It changes when autopilot lets the member join again. */
   readonly memberId: bigint;
   readonly name: string;
-  /** The URLs for clients, with the ports that the system chose. */
+  /** The URLs for clients, with the ports that the system chose. Without `listenClientUrls`, that of a Unix socket, which changes at each start. */
   readonly clientUrls: readonly string[];
   /** The URLs for HTTP only; none where HTTP shares the client URLs. */
   readonly clientHttpUrls: readonly string[];
@@ -49,13 +51,13 @@ export class Walnut extends EventEmitter<WalnutEvents> {
   }
 
   /**
-   * Starts a member. Resolves when clients are served, which in a cluster needs a majority of the members. Unknown options and a long wait are
-   * reported as warnings of the process.
+   * Starts a member. Resolves when clients are served, which in a cluster needs a majority of the members. A long wait is reported as a warning of
+   * the process.
    *
    * @throws MemberError, the error of the module that failed, or the reason of `signal`; nothing is left open then
    */
   static async start(options: WalnutOptions): Promise<Walnut> {
-    const read = readOptions(options, warn);
+    const read = readOptions(options);
     const { server, signal } = read;
     signal?.throwIfAborted();
     const leaders = new LeaderEvents();
@@ -64,6 +66,7 @@ export class Walnut extends EventEmitter<WalnutEvents> {
       if (server.onFailure !== undefined) server.onFailure(error);
       else warn(`the member has failed and serves no more (handle this with "onFailure"): ${describeError(error)}`);
     };
+    const start = server.listenClientUrls === undefined ? startOnPrivateSocket : startMember;
     let walnut: Walnut | undefined = undefined;
     const host: Host = {
       signal,
@@ -71,7 +74,7 @@ export class Walnut extends EventEmitter<WalnutEvents> {
       onLeader: (leader) => leaders.set(leader),
       warn,
     };
-    walnut = new Walnut(read, await startMember({ ...server, onFailure }, read.worker, host), leaders);
+    walnut = new Walnut(read, await start({ ...server, onFailure }, read.worker, host), leaders);
     return walnut;
   }
 
@@ -90,7 +93,7 @@ export class Walnut extends EventEmitter<WalnutEvents> {
   /**
    * A client of this member, with the options in `client`. It is created at the first use, and closed by `stop`.
    *
-   * @throws MemberError `OPTIONS_INVALID` if the member has no client URL; TypeError for an unknown option in `client`
+   * @throws MemberError `OPTIONS_INVALID` if the member has no client URL; TypeError for options in `client` that do not fit together
    */
   get client(): Etcd {
     if (this.#client !== undefined) return this.#client;
@@ -126,6 +129,24 @@ export class Walnut extends EventEmitter<WalnutEvents> {
     await nextTurn(); // the program hears of it before another member takes over
     await this.#client?.close();
     await this.#running.stop();
+  }
+}
+
+/** This thread owns the socket's folder, so that it is removed also after a worker thread has died. */
+async function startOnPrivateSocket(
+  options: ServerOptions,
+  worker: ReadOptions["worker"],
+  host: Host,
+): Promise<RunningMember> {
+  if (options.platform === undefined) mustSupportDataDirectories(options.dataDir); // the graver error comes first
+  const socket = await PrivateSocket.reserve(options.dataDir);
+  try {
+    await socket.removeLeftovers();
+    const running = await startMember({ ...options, listenClientUrls: [socket.url] }, worker, host);
+    return { ...running, stop: () => running.stop().finally(() => socket.remove()) };
+  } catch (error) {
+    await socket.remove();
+    throw error;
   }
 }
 

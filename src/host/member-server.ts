@@ -82,7 +82,8 @@ async function start(given: ServerOptions, control: PilotControl): Promise<Start
     });
   }
   const { autopilot } = options;
-  const backup = options.backup && (await (await import("./backup.js")).openBackup(options.backup, options, platform));
+  const ofBackup = { ...platform, log: control.backupLog ?? platform.log };
+  const backup = options.backup && (await (await import("./backup.js")).openBackup(options.backup, options, ofBackup));
   // The counters of the system say nothing about a platform with a clock of its own.
   const events = given.platform === undefined ? new HostedEvents(platform, control.ownsProcess === true) : undefined;
   const close = (): Promise<void> | undefined => {

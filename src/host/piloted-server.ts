@@ -4,7 +4,7 @@
  *
  * Invariant: the client ports are served either by the member or by the stand-in.
  */
-import type { Platform, Timer } from "../base/platform/index.js";
+import type { Log, Platform, Timer } from "../base/platform/index.js";
 import { serverVersionOf } from "../base/versions/index.js";
 import type { SharedPort } from "../net/grpc/index.js";
 import { Autopilot, Journal, type AutopilotSettings, type Ports } from "../autopilot/index.js";
@@ -28,6 +28,8 @@ export interface PilotControl extends StartControl {
   readonly onAutopilotWait?: (reason: string) => void;
   /** Whether a learner counts as waiting until it is promoted, also without the part `members`. For a program that has no other member to turn to. */
   readonly awaitsPromotion?: boolean;
+  /** @internal Where the backup logs; in the member's log by default. */
+  readonly backupLog?: Log | undefined;
   /** @internal Whether the process runs nothing but this member, which may then handle its signals. */
   readonly ownsProcess?: boolean;
 }

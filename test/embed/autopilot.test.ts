@@ -18,6 +18,7 @@ const QUICK = {
   auth: { bcryptCost: 4 },
   member: { heartbeatMs: 20, electionMs: 200 },
   autopilot: true,
+  listenClientUrls: "http://127.0.0.1:0",
 };
 
 function folderFor(t: TestContext): string {
@@ -94,7 +95,11 @@ test("a waiting member is alive, not ready, says why, and sends clients on; the 
     signal: cancel.signal,
   });
   const ended = assert.rejects(start, /enough/);
-  const other = await Walnut.start({ dataDir: join(folder, "other"), unsafeNoFsync: true });
+  const other = await Walnut.start({
+    dataDir: join(folder, "other"),
+    unsafeNoFsync: true,
+    listenClientUrls: "http://127.0.0.1:0",
+  });
   const client = new Client({ endpoints: [url, ...other.clientUrls], dialTimeoutMs: 30_000, callTimeoutMs: 30_000 });
   try {
     await until(async () => (await page(`${url}/readyz`).catch(String)).includes("no answer from b."), "it waits");

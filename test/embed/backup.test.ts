@@ -88,14 +88,15 @@ test("a member in a worker thread starts while its store is missing, and then up
   const dataDir = join(folder, "data");
   const url = pathToFileURL(join(folder, "later/store"));
   await assert.rejects(Walnut.start({ dataDir, backup: { url, retentionMs: 0 } }), { code: "OPTIONS_INVALID" });
-  await assert.rejects(Walnut.start({ dataDir, backup: "gs://bucket" }), { code: "BACKUP_SETTING_INVALID" });
-  await assert.rejects(Walnut.start({ dataDir, backup: { url } }), { message: /has no key.*age-keygen/ });
+  await assert.rejects(Walnut.start({ dataDir, backup: { url: "gs://bucket" } }), { code: "BACKUP_SETTING_INVALID" });
+  await assert.rejects(Walnut.start({ dataDir, backup: url as never }), { message: /has no key.*age-keygen/ });
   assert.ok(!existsSync(dataDir));
   await (await Walnut.start({ dataDir })).stop(); // an empty member needs its store
 
   const member = await Walnut.start({
     dataDir,
     worker: true,
+    listenClientUrls: "http://127.0.0.1:0",
     backup: { url, recipients: ["none"], rehearsalIntervalMs: 500 },
   });
   try {

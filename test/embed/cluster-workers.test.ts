@@ -22,7 +22,7 @@ test("each worker has a port of its own, and cannot take that of another", async
     return ((await once(worker, "message")) as [string])[0];
   };
   try {
-    const urls = await Promise.all([start("a"), start("b")]);
+    const urls = await Promise.all(["a", "b"].map((name) => start(name, { listenClientUrls: "http://127.0.0.1:0" })));
     for (const url of urls) assert.match(url, /^http:/);
     assert.notEqual(urls[0], urls[1]);
     assert.match(await start("c", { listenClientUrls: [urls[0]] }), /in use/);

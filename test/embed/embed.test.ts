@@ -118,7 +118,7 @@ test("two members in one process are independent, and can be restarted", async (
       for await (const { value } of client.keys()) values.push(Buffer.from(value).toString());
       assert.deepEqual(values, [`${name} in round ${round}`]);
       const [member] = (await walnut.member.memberList(false)).members;
-      assert.deepEqual(member!.clientUrls, walnut.clientUrls, "the chosen port must be advertised");
+      assert.deepEqual(member!.clientUrls, walnut.clientUrls, "the chosen URL must be advertised");
       client.close();
     }
     await Promise.all(both.map((walnut) => walnut.stop()));

@@ -1,7 +1,7 @@
 /** `Walnut` as a program sees it, with the member in the program's thread and in a worker thread. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -82,6 +82,21 @@ for (const worker of [false, true]) {
     });
   });
 
+  test(`${where}: a backup that fails is a warning, even in a short run, and one that works is none`, async (t) => {
+    const [folder, warnings] = [folderFor(t), warningsFor(t)];
+    const write = (name: string): Promise<void> => {
+      const backup = { url: `file://${folder}/${name}`, recipients: ["none"] };
+      return using({ dataDir: join(folder, "data"), worker, backup }, async ({ client }) => {
+        await client.put("a", "1");
+      });
+    };
+    mkdirSync(join(folder, "store"));
+    await write("store");
+    assert.deepEqual(warnings, []);
+    await write("missing");
+    assert.match(warnings.join("\n"), /^WalnutWarning: the backup failed.*missing/m);
+  });
+
   test(`${where}: a start without a majority says whom it waits for, and can be cancelled`, async (t) => {
     const warnings = warningsFor(t);
     const initialCluster = await clusterOf("a", "b");
@@ -115,14 +130,16 @@ test("a signal that is aborted before the start creates nothing, and one aborted
   });
 });
 
-test("a misspelt option, and an initialCluster that comes too late, are warnings; the member serves", async (t) => {
+test("a misspelt option is an error, and an initialCluster that comes too late is a warning", async (t) => {
   const dataDir = folderFor(t);
   const warnings = warningsFor(t);
-  await using({ dataDir, name: "a", clientTLS: { auto: true } } as WalnutOptions, () => Promise.resolve());
+  await assert.rejects(Walnut.start({ dataDir, backupUrl: "s3://bucket" } as WalnutOptions), {
+    code: "OPTIONS_INVALID",
+  });
+  await using({ dataDir, name: "a" }, () => Promise.resolve());
   await using({ dataDir, name: "a", initialCluster: await clusterOf("a", "b") }, () => Promise.resolve());
-  assert.equal(warnings.length, 2);
-  assert.equal(warnings[0], 'WalnutWarning: the unknown option "clientTLS" is ignored; did you mean "clientTls"?');
-  assert.match(warnings[1]!, /"initialCluster" lists 2 members, but .* already holds a cluster of this member alone/);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, /"initialCluster" lists 2 members, but .* already holds a cluster of this member alone/);
 });
 
 test("both members of a cluster report that the leadership has moved", async (t) => {

@@ -92,7 +92,7 @@ const PROGRAM = `
     const dataDir = mkdtempSync(join(tmpdir(), "walnut-bundle-"));
     try {
       for (const worker of process.argv.slice(2).map((where) => where === "worker")) {
-        const walnut = await Walnut.start({ dataDir, worker, auth: { bcryptCost: 4 } });
+        const walnut = await Walnut.start({ dataDir, worker, auth: { bcryptCost: 4 }, listenClientUrls: "http://127.0.0.1:0" });
         const health = await fetch(walnut.clientUrls[0] + "/health");
         await walnut.client.put("a", "1");
         await walnut.stop();

@@ -39,7 +39,7 @@ type OtherForms = "dataDir" | "member" | "autopilot" | "backup" | "log" | `${str
 export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterOptions {
   /** Path or `file:` URL of the data directory, which is created if it is missing. Every member needs its own. */
   readonly dataDir: string | URL;
-  /** URLs to listen on for clients: `http://HOST:PORT` or `unix://PATH`, with TLS `https` or `unixs`. Port 0 selects a free port. `http://127.0.0.1:0` by default. */
+  /** URLs to listen on for clients: `http://HOST:PORT` or `unix://PATH`, with TLS `https` or `unixs`. Port 0 selects a free port. By default, a Unix socket that only this user can reach. */
   readonly listenClientUrls?: Urls | undefined;
   /** URLs to listen on for HTTP only. `listenClientUrls` then serve only gRPC. */
   readonly listenClientHttpUrls?: Urls | undefined;
@@ -53,9 +53,9 @@ export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterO
   readonly member?: (Omit<NonNullable<ServerOptions["member"]>, keyof ClusterOptions> & ClusterOptions) | undefined;
   /** Lets the cluster look after itself: `true` for all parts, a list of parts, or options. Off by default. */
   readonly autopilot?: boolean | readonly AutopilotPart[] | AutopilotOptions | undefined;
-  /** Backs the cluster up continuously: the URL alone, or options. Off by default. */
-  readonly backup?: string | URL | (Omit<BackupOptions, "url"> & { readonly url: string | URL }) | undefined;
-  /** `"silent"` (the default), the lowest level to write to standard error, the format and outputs of the log, or a custom logger. */
+  /** Backs the cluster up continuously. It needs a key in `identityFile` or `recipients`. Off by default. */
+  readonly backup?: (Omit<BackupOptions, "url"> & { readonly url: string | URL }) | undefined;
+  /** `"silent"` (the default), the lowest level to write to standard error, the format and outputs of the log, or a custom logger. While it is silent, problems of the backup are warnings of the process. */
   readonly log?: LogLevel | NonNullable<ServerOptions["log"]> | undefined;
   /**
    * Runs the member in a worker thread, where a blocked event loop of the program does not stop it. Recommended in a cluster. `walnut.member` and

@@ -91,7 +91,7 @@ export class WalnutMember implements RunningMember {
       unsafeNoFsync: true, // no power failure happens here
       // The client URLs of a cluster are in its directories, and in the commands that `doctor` prints.
       ...(isAlone
-        ? {}
+        ? { listenClientUrls: "http://127.0.0.1:0" }
         : { listenPeerUrls: [peerUrl(seat)], listenClientUrls: [`http://127.0.0.1:${seat.clientPort}`] }),
       ...(onFailure === undefined ? {} : { onFailure }),
       auth: { bcryptCost: 4 },

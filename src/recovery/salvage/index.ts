@@ -13,8 +13,22 @@ export { SalvageError, type SalvageErrorCode } from "./errors.js";
 export type { PageDamage } from "./file/state.js";
 export type { SalvageLog } from "./log/requests.js";
 export type { OnSalvageProgress, SalvagePhase } from "./pace.js";
-export type { Fate, KeyLoss, LostRevisions, SalvageLoss, SalvageReport, TableLoss } from "./report.js";
-export { damageLines, lossLines, lossSummary, salvageJson, salvageLines } from "./report-text.js";
-export { withSalvage, type Salvage, type SalvageDependencies, type SalvageOptions } from "./salvage.js";
+export type { Basis, Fate, KeyLoss, LostRevisions, SalvageLoss, SalvageReport, TableLoss } from "./report.js";
+export {
+  BASIS_FLAGS,
+  BASIS_TEXTS,
+  damageLines,
+  lossLines,
+  lossSummary,
+  salvageJson,
+  salvageLines,
+} from "./report-text.js";
+export {
+  withSalvage,
+  type Salvage,
+  type SalvageDependencies,
+  type SalvageOptions,
+  type SalvageOutcome,
+} from "./salvage.js";
 export { readRemains, type Remains, type StoredMembership } from "./stored-membership.js";
 export type { KnownCluster } from "./tables.js";

@@ -2,7 +2,15 @@
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
-import { FATES, type Fate, type KeyLoss, type LostRevisions, type SalvageLoss, type SalvageReport } from "./report.js";
+import {
+  FATES,
+  type Basis,
+  type Fate,
+  type KeyLoss,
+  type LostRevisions,
+  type SalvageLoss,
+  type SalvageReport,
+} from "./report.js";
 
 /** Items of each list in the text. */
 const SHOWN_MAX = 10;
@@ -14,6 +22,15 @@ const FATE_TEXTS: Readonly<Record<Fate, string>> = {
   unverified: "unverified: from a damaged page, or from a logged request whose outcome or revision is not known",
   renumbered: "with the right value, but possibly another version or revision",
   history: "intact, but without an earlier version",
+};
+
+/** The flags of `doctor` and `db salvage` that choose a basis. */
+export const BASIS_FLAGS: Readonly<Record<Basis, string>> = { tree: "--keep-db", pages: "--all-pages" };
+
+/** Phrases that follow a number of keys. */
+export const BASIS_TEXTS: Readonly<Record<Basis, string>> = {
+  tree: "from the tree of db, with its gaps filled",
+  pages: "from all pages, which can bring deleted keys back",
 };
 
 const OPEN_ACCESS =
@@ -60,14 +77,15 @@ export function damageLines({ damage }: Pick<SalvageReport, "damage">): string[]
 }
 
 /** What is kept, and what is lost if anything is. */
-export function salvageLines({ keyCount, found, base, loss }: SalvageReport): string[] {
+export function salvageLines({ basis, keyCount, found, base, loss }: SalvageReport): string[] {
   const lost = loss === null ? [] : lossLines(loss);
   if (base !== null) return [`A salvage takes ${base} and applies the log to it.`, ...lost];
   const finds = [
     found.inPages > 0 ? `${counted(found.inPages, "change")} in other pages or sources` : "",
     found.inLog > 0 ? `${counted(found.inLog, "change")} in the log` : "",
   ].filter((part) => part !== "");
-  const kept = `A salvage keeps ${counted(keyCount ?? 0, "key")}${finds.length === 0 ? "" : `; it finds ${finds.join(" and ")}`}.`;
+  const from = basis === undefined ? "" : ` ${BASIS_TEXTS[basis]}`;
+  const kept = `A salvage keeps ${counted(keyCount ?? 0, "key")}${from}${finds.length === 0 ? "" : `; it finds ${finds.join(" and ")}`}.`;
   return [kept, ...lost];
 }
 

@@ -53,7 +53,17 @@ export interface SalvageLoss {
 
 export const LISTED_KEYS_MAX = 10_000;
 
+/**
+ * Where the rows of a file with a wrong sum are taken from. The sum does not tell which page is wrong, so neither is always better:
+ *
+ * - `tree`: from the tree, whose gaps are filled. An old page in the place of a branch can hide many keys
+ * - `pages`: from all pages, including free ones, which bring deleted keys back
+ */
+export type Basis = "tree" | "pages";
+
 export interface SalvageReport {
+  /** Set only if there is that choice. */
+  readonly basis?: Basis;
   readonly damage: readonly PageDamage[];
   /** The last entry that the new database has applied; 0 if that is not known. */
   readonly index: number;

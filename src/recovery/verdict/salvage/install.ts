@@ -27,7 +27,7 @@ export async function installSalvage(
   if (facts.marker?.code === "DISK_DENIED") await readDamagedEnd(disk, layout); // fails before the first change
   return withSalvage(
     d,
-    { ...salvageOptionsOf(facts), sources: facts.salvage?.sources, onProgress },
+    { ...salvageOptionsOf(facts), sources: facts.salvage?.sources, basis: facts.salvage?.report.basis, onProgress },
     async (salvage) => {
       const { keyCount, base, loss } = salvage.report;
       await salvage.write(layout.dbPath + UNFINISHED);

@@ -12,19 +12,24 @@ import { salvageOptionsOf } from "./options.js";
 export async function withSalvageFacts(
   d: SalvageDependencies,
   facts: DirectoryFacts,
-  { sources = [], onProgress }: Pick<SalvageOptions, "sources" | "onProgress"> = {},
+  { sources = [], basis, onProgress }: Pick<SalvageOptions, "sources" | "basis" | "onProgress"> = {},
 ): Promise<DirectoryFacts> {
   if (facts.elsewhere !== undefined || !needsSalvage(facts)) return facts;
   const others = sources.filter((path) => path !== facts.layout.dbPath);
   try {
-    const { report, membership, indexMin } = await withSalvage(
+    const { membership, ...outcomes } = await withSalvage(
       d,
-      { ...salvageOptionsOf(facts), sources: others, onProgress },
-      (salvage) => ({ report: salvage.report, membership: salvage.membership, indexMin: salvage.indexMin }),
+      { ...salvageOptionsOf(facts), sources: others, basis, onProgress },
+      (salvage) => ({
+        report: salvage.report,
+        indexMin: salvage.indexMin,
+        other: salvage.other,
+        membership: salvage.membership,
+      }),
     );
     // The damage may have hidden from a start whose file it is.
     if (membership !== undefined && isOfAnotherCluster(facts, membership)) return facts;
-    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, indexMin, sources: others } };
+    return outcomes.report.damage.length === 0 ? facts : { ...facts, salvage: { ...outcomes, sources: others } };
   } catch (error) {
     if (error instanceof SalvageError && error.code === "SALVAGE_NOTHING") return facts;
     throw error;

@@ -328,7 +328,8 @@ function etcdAdvice(facts: DirectoryFacts, { plan, fallsBack, recovery }: Verdic
   // etcd recognizes a torn write only by a sector of zeros, so no promise is made for it.
   if (recovery !== undefined) return ["", "etcd usually starts, too. If it does not, run the repair below."];
   if (plan!.end === "whole" && plan!.database !== "received") {
-    return ["", "etcd starts, too, and does the same. Start the member as before."];
+    const start = facts.awaitsEntries ? "" : " Start the member as before."; // otherwise a way out comes first
+    return ["", `etcd starts, too, and does the same.${start}`];
   }
   return [
     "",

@@ -135,3 +135,11 @@ test("a leader that has found a damaged page in its db gives up the leadership",
   assert.deepEqual(found(judged), ["critical db-damaged a1"]);
   assert.match(judged.findings[0]!.steps[0]!.commands[0]!, /move-leader a2/);
 });
+
+test("a leader's lost write explains a follower that waits, and a hash that differs", () => {
+  const host = { peerUrls: ["https://m1:2380"], space: [], hasWrongSum: true };
+  const leader = { host, hash: { value: 8, revision: 400, compactRevision: 300 }, connectedPeers: ["a2", "a3"] };
+  const judged = judge([leader, {}, { member: { state: { unknown: "no answer" } } }]);
+  assert.deepEqual(found(judged), ["critical lost-write a1", "critical members-differ a1", "warning member-down a3"]);
+  assert.doesNotMatch(JSON.stringify(judged.findings), /cause is unknown|whose data is right/);
+});

@@ -5,6 +5,7 @@ import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type KeysHash } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 import { retire } from "../machine-lines.js";
+import { isDamaged } from "./lost-write.js";
 
 /** Members that should be equal and are not. */
 interface Difference {
@@ -74,6 +75,11 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
   const start = `The members have different data: ${what}.`;
   const agreeing = good.filter(({ isLearner }) => !isLearner);
   if (cluster.facts.listProblem !== null || maybeMajority([agreeing], cluster.voters.length) === undefined) {
+    const damaged = groups.flat().filter(isDamaged);
+    if (groups.filter((group) => !group.every(isDamaged)).length === 1) {
+      const summary = `${start} The damaged db of ${namesOf(damaged)} explains that.`;
+      return { ...common, members: idsOf(damaged), summary, steps: [compare] };
+    }
     const summary = `${start} No majority of the voters is known to agree.`;
     const decide = step("Decide whose data is right, and replace the other members; or restore a backup");
     return { ...common, members: idsOf(groups.flat()), summary, steps: [compare, decide] };

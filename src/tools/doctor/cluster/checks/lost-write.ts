@@ -4,7 +4,8 @@ import { hostOf } from "../facts.js";
 import { type Problem, step } from "../finding.js";
 
 const hasWrongSum = (member: Answering): boolean => hostOf(member)?.hasWrongSum === true;
-const isDamaged = (member: Answering): boolean => hasWrongSum(member) || hostOf(member)?.hasDamagedPage === true;
+/** Whether the member itself has found that its `db` is damaged. */
+export const isDamaged = (member: Answering): boolean => hasWrongSum(member) || hostOf(member)?.hasDamagedPage === true;
 
 export function findLostWrites(cluster: ClusterView): Problem[] {
   return cluster.answering.filter(isDamaged).map((member) => lostWrite(cluster, member));

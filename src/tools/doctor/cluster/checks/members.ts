@@ -3,6 +3,7 @@ import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName }
 import { isKnown, isUnasked, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 import { READ_WAIT } from "./autopilot.js";
+import { isDamaged } from "./lost-write.js";
 import { checkPeerUrls } from "./peer-urls.js";
 import { checkRejectedPeers } from "./rejected-peers.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
@@ -77,6 +78,9 @@ export function revive(cluster: ClusterView, member: MemberFacts): Step {
   }
   if (isUnasked(member)) return cluster.start([name], ", or repair its network");
   if (connection === "tls") return advise(`${name} runs, but TLS fails. Read its log, at "rejected connection"`);
+  const { leader } = cluster;
+  if (cluster.isConnected(member) && leader !== undefined && isDamaged(leader))
+    return advise(`Move the leadership first: ${name} may wait for a snapshot, which ${nameOf(leader)} cannot give it`);
   if (cluster.isConnected(member))
     return advise(`The cause is unknown. Read the log of ${name}, and try ${urls} there`);
   if (connection === "refused") return cluster.start([name]);

@@ -255,6 +255,16 @@ test("the leader is changed after a salvage only if the log has lost entries, to
   assert.equal(await firstWay(), "change-leader");
 });
 
+test("after --fix has replaced a log that had lost entries, the report still says to change the leader", async () => {
+  const disk = await cluster("young");
+  await disk.removeFile(layoutOf(M1).dbPath);
+  const last = (await segmentsOf(disk, M1)).at(-1)!;
+  disk.writeAll(last, disk.readAll(last).slice().fill(0xee, 200, 210));
+  const { facts, verdict, done } = await fix(disk, await examine(disk, M1), true);
+  assert.match(done.join("\n"), /Wrote a new log/);
+  assert.equal(waysOut(facts, verdict)[0]?.action, "change-leader");
+});
+
 for (const log of ["an old copy", "cut off"]) {
   test(`a member whose db is damaged and whose log is ${log} needs another leader, and may not vote after --fix`, async () => {
     const disk = await cluster("young");

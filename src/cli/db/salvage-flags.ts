@@ -1,8 +1,8 @@
-/** What `doctor` and `db salvage` share: the sources of `--from`, and the progress of a salvage. */
+/** What `doctor` and `db salvage` share: the sources of `--from`, the basis, and the progress of a salvage. */
 import type { Disk } from "../../base/platform/disk.js";
 import { releaseMemory } from "../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../tools/inspect/source-parts.js";
-import type { OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
+import type { Basis, OnSalvageProgress, SalvagePhase } from "../../recovery/salvage/index.js";
 import { withBars } from "../print/progress.js";
 import { sourceAt } from "../sources/source.js";
 
@@ -11,6 +11,17 @@ export async function sourceDatabases(disk: Disk, given: readonly string[] = [])
   const paths: string[] = [];
   for (const each of given) paths.push((await databaseOf(disk, await sourceAt(disk, each, "existing"))).path);
   return paths;
+}
+
+export interface BasisFlags {
+  readonly keepDb: boolean;
+  readonly allPages: boolean;
+}
+
+/** Undefined leaves the choice to the salvage. The parser rejects both flags together. */
+export function basisOf({ keepDb, allPages }: BasisFlags): Basis | undefined {
+  if (keepDb) return "tree";
+  return allPages ? "pages" : undefined;
 }
 
 const TITLES: Readonly<Record<SalvagePhase, string>> = {

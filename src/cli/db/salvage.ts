@@ -11,6 +11,8 @@ import {
   type Salvage,
   type SalvageOptions,
   type SalvageReport,
+  BASIS_FLAGS,
+  BASIS_TEXTS,
   damageLines,
   SalvageError,
   salvageJson,
@@ -27,12 +29,12 @@ import { readDatabasePoint } from "../../storage/data-directory/index.js";
 import { note, print } from "../print/print.js";
 import { restoreAdvice } from "../print/restore-advice.js";
 import { databasePath, sourceAt } from "../sources/source.js";
-import { sourceDatabases, withSalvageBars } from "./salvage-flags.js";
+import { basisOf, type BasisFlags, sourceDatabases, withSalvageBars } from "./salvage-flags.js";
 
 const EXIT_FAILED = 1;
 const EXIT_LOSSY = 4;
 
-interface SalvageFlags {
+interface SalvageFlags extends BasisFlags {
   readonly output: string;
   readonly from?: readonly string[];
   readonly walDir?: string;
@@ -49,9 +51,10 @@ export async function dbSalvage({ platform }: OwnContext, [given]: [string], fla
   const options = { ...(await optionsOf(platform, given, flags)), sources: await sourceDatabases(disk, flags.from) };
   const isAccepted = ({ damage, loss }: SalvageReport): boolean =>
     damage.length > 0 && (loss === null || flags.acceptLoss);
-  const { report, keyList } = await withSalvageBars((onProgress) =>
-    withSalvage(platform, { ...options, onProgress }, async (salvage) => ({
+  const { report, other, keyList } = await withSalvageBars((onProgress) =>
+    withSalvage(platform, { ...options, basis: basisOf(flags), onProgress }, async (salvage) => ({
       report: salvage.report,
+      other: salvage.other?.report,
       keyList: isAccepted(salvage.report)
         ? await withUnfinished(`${output}.part`, () => write(platform, salvage, output))
         : null,
@@ -65,13 +68,14 @@ export async function dbSalvage({ platform }: OwnContext, [given]: [string], fla
     return EXIT_FAILED;
   }
   const isWritten = isAccepted(report);
-  if (flags.json) print(JSON.stringify({ output: isWritten ? output : null, keyList, ...salvageJson(report) }));
+  if (flags.json) print(JSON.stringify({ output: isWritten ? output : null, keyList, ...salvageJson(report, other) }));
   else
     print(
       ...damageLines(report),
       "",
       ...salvageLines(report),
       ...(report.loss === null ? NOTHING_LOST : []),
+      ...(other === undefined ? [] : [otherLine(other)]),
       "",
       ...(isWritten ? await nextSteps(platform, flags.output, keyList) : NOT_WRITTEN),
     );
@@ -83,6 +87,11 @@ const NOTHING_LOST = [
   "Not checked: whether there were later writes, of which neither this file nor its log has a trace; whether the other pages are right, if etcd or an earlier release has written them.",
 ];
 const NOT_WRITTEN = ["Nothing was written. Add --from with a backup or another member to lose less, or --accept-loss."];
+
+function otherLine({ basis, keyCount }: SalvageReport): string {
+  const keys = keyCount === null ? "its keys" : `${keyCount} ${keyCount === 1 ? "key" : "keys"}`;
+  return `With ${BASIS_FLAGS[basis!]}, a salvage takes ${keys} ${BASIS_TEXTS[basis!]}.`;
+}
 
 async function nextSteps(platform: NodePlatform, output: string, keyList: string | null): Promise<string[]> {
   const { revision } = await readDatabasePoint(platform, resolve(output));

@@ -52,7 +52,7 @@ export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: reado
     lost: verdict.lost,
     signs: facts.signs,
     notChecked: findUnchecked(facts, verdict),
-    salvage: facts.salvage === undefined ? null : salvageJson(facts.salvage.report),
+    salvage: facts.salvage === undefined ? null : salvageJson(facts.salvage.report, facts.salvage.other?.report),
     waysOut: ways,
   };
 }

@@ -23,6 +23,7 @@ import { clusterWays } from "../../tools/doctor/directory/ways/new-cluster.js";
 import type { KnownBackup } from "../../tools/doctor/directory/ways/new-directory.js";
 import { withoutEndpointsVariable } from "../../tools/doctor/directory/ways/way-out.js";
 import { readDirectory } from "../../recovery/verdict/read-directory.js";
+import type { SalvageOptions } from "../../recovery/salvage/index.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
 import { fixDirectory, type FixOptions } from "../../tools/doctor/directory/fix.js";
 import { maybeClusterDir } from "../cluster-dir/layout.js";
@@ -30,13 +31,13 @@ import { cleanEnvironment } from "../environment.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print } from "../print/print.js";
 import { withBar } from "../print/progress.js";
-import { sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
+import { basisOf, type BasisFlags, sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
 import { withScratch } from "../sources/scratch.js";
 import { sourceAt } from "../sources/source.js";
 import { type ClusterFlags, doctorOfCluster } from "./cluster.js";
 import { clusterJson, clusterText } from "./members-report.js";
 import { pastLines, readIncidents } from "./directory-events.js";
-import { ignoresSources, NOT_KEPT, SOURCES_IGNORED, whyNotFixed } from "./fix.js";
+import { BASIS_IGNORED, ignoresBasis, ignoresSources, SOURCES_IGNORED, whyNotFixed } from "./fix.js";
 import { backupLines, verdictJson, verdictText } from "./directory-report.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
@@ -52,18 +53,17 @@ const EXIT_FAILED = 1;
 /** A member that `--fix` has repaired can be compared only then, and may turn out to have diverged. */
 const FIX_ROUNDS = 2;
 
-interface DoctorOptions extends ClusterFlags {
+interface DoctorOptions extends ClusterFlags, BasisFlags {
   readonly clusterDir?: string;
   readonly walDir?: string;
   readonly noSearch: boolean;
   readonly fix: boolean;
   readonly acceptLoss: boolean;
-  readonly keepDb: boolean;
   readonly from?: readonly string[];
 }
 
 /** The parser refuses them beside `--endpoints`, but does not see the endpoints of `--cluster-dir`. */
-const DIRECTORY_FLAGS = ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--keep-db", "--from"];
+const DIRECTORY_FLAGS = ["--wal-dir", "--no-search", "--fix", "--accept-loss", "--keep-db", "--all-pages", "--from"];
 
 export function doctor(
   { platform, givenFlags, reject }: OwnContext,
@@ -76,8 +76,7 @@ export function doctor(
   if (isCluster && givenFlags.some((flag) => DIRECTORY_FLAGS.includes(flag)))
     reject("a running cluster is only checked; name a data directory for flags such as --fix");
   if (!isCluster && flags.skip !== undefined) reject("--skip needs --endpoints");
-  if (flags.keepDb && !(flags.fix && flags.acceptLoss && dirs.length === 1))
-    reject("--keep-db needs --fix, --accept-loss and exactly one directory");
+  if (basisOf(flags) !== undefined && dirs.length > 1) reject("--keep-db and --all-pages need exactly one directory");
   return isCluster ? doctorOfCluster(flags) : doctorOfDirectories(platform, dirs, flags);
 }
 
@@ -102,7 +101,9 @@ async function doctorOfDirectories(
   }
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
   const sources = await sourceDatabases(platform.disk, options.from);
-  const examine = (dir: string): Promise<Examined> => read(platform, dir, walDir, sources, !options.noSearch);
+  const basis = basisOf(options);
+  const examine = (dir: string): Promise<Examined> =>
+    read(platform, dir, walDir, { sources, basis }, !options.noSearch);
   const salvaged: Salvaged = new Map();
   const examined: Examined[] = [];
   const unreadable: Unreadable[] = [];
@@ -110,11 +111,12 @@ async function doctorOfDirectories(
   let judged: JudgedTogether = { examined, clusters: [] };
   let hasFailed = false;
   const fixOrKeep = async (each: Examined): Promise<Examined> => {
+    if (basis !== undefined && ignoresBasis(each)) return each;
     try {
       const acceptsLoss = options.acceptLoss && !(sources.length > 0 && ignoresSources(each));
-      const after = await fix(platform, each, { acceptLoss: acceptsLoss, keepsDb: options.keepDb }, done, examine);
+      const after = await fix(platform, each, { acceptLoss: acceptsLoss }, done, examine);
       const { facts, verdict } = each;
-      if (!options.keepDb && verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
+      if (verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
         salvaged.set(facts.directory, facts.salvage!);
       return after;
     } catch (error) {
@@ -227,7 +229,8 @@ async function report(
     const incidents = await readIncidents(disk, cluster?.members ?? [each]);
     const why =
       options.from?.length && !hasFailed && ignoresSources(each) ? SOURCES_IGNORED : whyNotFixed(each, hasFailed);
-    const notFixed = options.fix && done.length === 0 ? (options.keepDb && !hasFailed ? NOT_KEPT : why) : null;
+    const isBasisIgnored = basisOf(options) !== undefined && !hasFailed && ignoresBasis(each);
+    const notFixed = options.fix && done.length === 0 ? (isBasisIgnored ? BASIS_IGNORED : why) : null;
     if (options.json) {
       const together = cluster === undefined ? {} : { together: clusterJson(cluster, waysOfCluster(cluster)) };
       const fixed = options.fix ? { done, notFixed } : {};
@@ -259,7 +262,7 @@ async function read(
   platform: NodePlatform,
   dir: string,
   walDir: string | undefined,
-  sources: readonly string[],
+  salvage: Pick<SalvageOptions, "sources" | "basis">,
   searches: boolean,
 ): Promise<Examined> {
   const found = await withBar("Reading", (show) =>
@@ -270,7 +273,7 @@ async function read(
       },
     }),
   );
-  const facts = await withSalvageBars((onProgress) => withSalvageFacts(platform, found, { sources, onProgress }));
+  const facts = await withSalvageBars((onProgress) => withSalvageFacts(platform, found, { ...salvage, onProgress }));
   return { facts: searches ? facts : { ...facts, skipsSearch: true }, verdict: judge(facts) };
 }
 
@@ -278,7 +281,7 @@ async function read(
 async function fix(
   platform: NodePlatform,
   before: Examined,
-  consent: Pick<FixOptions, "acceptLoss" | "keepsDb">,
+  consent: Pick<FixOptions, "acceptLoss">,
   done: Done,
   examine: (dir: string) => Promise<Examined>,
 ): Promise<Examined> {

@@ -50,8 +50,12 @@ function reasonOf({ facts, verdict }: Examined): string | null {
 export const ignoresSources = ({ verdict: { lost, recovery } }: Examined): boolean =>
   lost !== null && recovery !== undefined && recovery.from !== "salvage";
 
-export const NOT_KEPT =
-  "--fix changed nothing: --keep-db is for a member that cannot start, and whose db has no damage except a wrong sum of its pages.";
+/** Whether the repair is no salvage of a wrong sum. Without a `db`, it may be the rest of one that was interrupted. */
+export const ignoresBasis = ({ facts, verdict }: Examined): boolean =>
+  facts.db.state !== "missing" && (verdict.recovery?.from !== "salvage" || facts.salvage!.report.basis === undefined);
+
+export const BASIS_IGNORED =
+  "--fix changed nothing: --keep-db and --all-pages are for a single member that needs a salvage, because the sum of its pages is wrong. Run the command without that flag.";
 
 export const SOURCES_IGNORED =
   "--fix changed nothing: this repair loses data, or may, and cannot use --from. Take a way below that uses your backup, or leave out --from.";

@@ -118,8 +118,8 @@ export function keyLossJson({ key, fate, revision }: KeyLoss): object {
   return { key: text, ...exact, fate, revision };
 }
 
-/** The report as a value for `JSON.stringify`. */
-export function salvageJson(report: SalvageReport): object {
+/** The report as a value for `JSON.stringify`. @param other that of the other basis */
+export function salvageJson(report: SalvageReport, other?: SalvageReport): object {
   const { loss } = report;
-  return { ...report, loss: loss && { ...loss, keys: loss.keys.map(keyLossJson) } };
+  return { ...report, otherKeyCount: other?.keyCount, loss: loss && { ...loss, keys: loss.keys.map(keyLossJson) } };
 }

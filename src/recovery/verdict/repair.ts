@@ -10,7 +10,6 @@ import { v2StoreAt } from "../restore/v2-content.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
-import { copyBase } from "../replay/base.js";
 import { confStateOfDatabase } from "../replay/configuration.js";
 import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../base/platform/index.js";
 import type { ConfState, Entry, HardState, Snapshot } from "../../base/proto/raft.js";
@@ -249,27 +248,6 @@ export async function moveAside(disk: Disk, path: string): Promise<string> {
   await disk.rename(path, aside);
   await disk.syncFolder(parentPath(path));
   return `Moved ${path} to ${aside}.`;
-}
-
-/** Keeps a durable copy of `db` under such a name. */
-export async function copyDatabaseAside(disk: Disk, dbPath: string): Promise<string> {
-  const temporary = dbPath + COPY;
-  const aside = await unusedAside(disk, dbPath);
-  try {
-    await copyBase(disk, dbPath, temporary);
-    const file = await disk.open(temporary, "write");
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await disk.rename(temporary, aside);
-  } catch (error) {
-    await disk.removeFile(temporary).catch(() => undefined); // the first failure is the one to report
-    throw error;
-  }
-  await disk.syncFolder(parentPath(dbPath));
-  return `Copied ${dbPath} to ${aside}.`;
 }
 
 async function unusedAside(disk: Disk, path: string): Promise<string> {

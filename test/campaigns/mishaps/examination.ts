@@ -181,7 +181,7 @@ export class Examination {
     }
     if (commands.some((command) => command.includes(" --fix"))) await this.#checkRepaired(who);
     const outcome = await this.#start({ joins: this.hasReplacedMember });
-    if (way.action === "keep-db") {
+    if (way.action === "keep-db" || way.action === "all-pages") {
       // It says that any key may be wrong, and promises only a member that starts.
       if (outcome.kind !== "serves") this.faults.push(`after ${who} the start fails: ${describe(outcome)}`);
       return this.#lossOf(outcome);

@@ -18,7 +18,7 @@ const CAUSES: readonly (readonly [causes: string, symptoms: string, only?: "own"
   ["quorum-(lost|unknown)|no-election", "no-leader|autopilot-no-quorum|writes-fail"],
   ["member-cut-off", "member-lags|writes-fail|autopilot-unreached", "own"],
   ["disk-stalled", "member-lags|stalls|writes-fail|disk-slow", "own"],
-  ["lost-write|db-damaged", "member-(down|lags|not-started|waits)|members-differ"],
+  ["lost-write|db-damaged", "member-(down|unreachable|lags|not-started|waits)|members-differ"],
   ["members-differ", "alarm-corrupt"],
   ["alarm-corrupt|autopilot-disk-full|disk-full", "alarm-nospace"],
   ["alarm-nospace", "near-quota"],

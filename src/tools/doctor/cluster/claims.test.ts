@@ -24,7 +24,7 @@ test("a member that was not asked is down only if the others show that they have
     assert.deepEqual([report.verdict, found(report)], ["incomplete", []]);
     assert.match(unchecked(report), /^m2 and m3: not asked \(members, leader, incidents, /m);
   }
-  assert.deepEqual(found(judge([{ connectedPeers: ["a2"] }, UNASKED, UNASKED])), ["warning member-down a3"]);
+  assert.deepEqual(found(judge([{ connectedPeers: ["a2"] }, UNASKED, UNASKED])), ["warning member-unreachable a3"]);
 });
 
 test("a member without a leader proves no lost quorum while the others were not asked", () => {
@@ -140,6 +140,10 @@ test("a leader's lost write explains a follower that waits, and a hash that diff
   const host = { peerUrls: ["https://m1:2380"], space: [], hasWrongSum: true };
   const leader = { host, hash: { value: 8, revision: 400, compactRevision: 300 }, connectedPeers: ["a2", "a3"] };
   const judged = judge([leader, {}, { member: { state: { unknown: "no answer" } } }]);
-  assert.deepEqual(found(judged), ["critical lost-write a1", "critical members-differ a1", "warning member-down a3"]);
+  assert.deepEqual(found(judged), [
+    "critical lost-write a1",
+    "critical members-differ a1",
+    "warning member-unreachable a3",
+  ]);
   assert.doesNotMatch(JSON.stringify(judged.findings), /cause is unknown|whose data is right/);
 });

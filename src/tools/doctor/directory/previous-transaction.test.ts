@@ -23,7 +23,6 @@ import { utf8FromText } from "../../../base/binary/text.js";
 import { openBolt } from "../../../storage/bolt/index.js";
 import { revisionBytes } from "../../../storage/mvcc/index.js";
 import { sealPage } from "../../../storage/bolt/format.js";
-import { fixDirectory } from "./fix.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 
@@ -230,13 +229,6 @@ test("whichever page of the last transaction keeps its older bytes, a start and 
       const disk = withDb(last, withOlderPage(all[i]!, last, id));
       const found = await examine(disk);
       assert.deepEqual([found.verdict.starts, found.verdict.lost], [true, null]);
-      await fixDirectory(machineOf(disk).platform, found, {
-        acceptLoss: true,
-        keepsDb: true,
-        examine: () => examine(disk),
-        keepOwner: () => false,
-        onDone: (sentence) => assert.fail(`--keep-db must leave a member that starts alone: ${sentence}`),
-      });
       assert.deepEqual(await served(disk.copy()), last.content);
       if (found.facts.db.state === "damaged") await fix(disk, found);
       assert.deepEqual(await served(disk), last.content);

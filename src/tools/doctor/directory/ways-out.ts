@@ -11,13 +11,15 @@ import { adviceFor } from "../../../recovery/verdict/other-location.js";
 import {
   areMembersInDoubt,
   isOnlyVoter,
-  lastKnownIndex,
+  judge,
   membersOf,
   type Recovery,
   type Verdict,
 } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import {
+  basisClause,
+  basisFlag,
   fromFlags,
   isSalvageUnplaced,
   laterWritesWays,
@@ -29,7 +31,7 @@ import { restoreWays, withBackupWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
 import type { KnownBackup } from "./ways/new-directory.js";
-import { behindBackup, byLoss, LOSES_NOTHING, losing, stateLoss, type WayOut } from "./ways/way-out.js";
+import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
 
 export { describeLoss, type WayOut } from "./ways/way-out.js";
 
@@ -59,10 +61,10 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Memb
   if (refusal?.code === "DATA_DIR_UNUSABLE" || conditionOf(conditions, "owner")) return [ownerWay(facts)];
   const full = conditionOf(conditions, "disk-full");
   if (full !== undefined) return spaceWays(facts, verdict, full.folder);
-  const ways = [...damageWays(facts, verdict, inferred, backup), ...keepWays(facts, verdict, backup)];
+  const ways = damageWays(facts, verdict, inferred, backup);
   const alarm = conditionOf(conditions, "alarm");
   const isAlarmNext = alarm !== undefined && verdict.kind === "blocked" && !conditionOf(conditions, "no-quorum");
-  return byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways);
+  return withOtherSalvage(byLoss(isAlarmNext ? [...ways, ...alarmWays(facts, alarm)] : ways), facts, inferred, backup);
 }
 
 function damageWays(
@@ -92,22 +94,26 @@ function damageWays(
   return [...replacements, ...ways.map((way) => ({ ...way, title: `Only if no other member is left: ${way.title}` }))];
 }
 
-/** For a `db` that is refused only for its sum. */
-function keepWays(facts: DirectoryFacts, { starts, memberCount }: Verdict, backup: KnownBackup | undefined): WayOut[] {
-  const kept = facts.db.state === "damaged" ? facts.db.ifKept : undefined;
-  if (starts || !facts.startsIfKept || kept === undefined) return [];
-  const when =
-    memberCount > 1 ? "Only if no other member has a whole db, because this one may then differ from them:" : "Or";
-  const way: WayOut = {
-    action: "keep-db",
-    title: `${when} keep db as it is, and replace only the sum of its pages`,
-    ...losing(
-      "keys",
-      `an unknown number of keys, leases, users and roles, up to all of them: as it is, db has revision ${kept.revision}`,
-    ),
-    commands: [`${checkCommand(facts)} --fix --accept-loss --keep-db`],
-  };
-  return [backup === undefined ? way : behindBackup(way, lastKnownIndex(facts), backup.index)];
+/** After a wrong sum, the salvage that was not preferred is offered as well: only the user knows how many keys there were. */
+function withOtherSalvage(
+  ways: WayOut[],
+  facts: DirectoryFacts,
+  inferred: Member | undefined,
+  backup: KnownBackup | undefined,
+): WayOut[] {
+  const { other, sources = [] } = facts.salvage ?? {};
+  if (other === undefined) return ways;
+  const otherFacts = { ...facts, salvage: { ...other, sources } };
+  const isSalvageOf = (each: DirectoryFacts, { title }: WayOut): boolean =>
+    basisClause(each) !== "" && title.includes(basisClause(each));
+  const found = damageWays(otherFacts, judge(otherFacts), inferred, backup).find((each) =>
+    isSalvageOf(otherFacts, each),
+  );
+  if (found === undefined) return ways;
+  const action = other.report.basis === "tree" ? "keep-db" : "all-pages";
+  const way: WayOut = found.action === "fix" ? { ...found, action } : found;
+  const at = ways.findIndex((each) => isSalvageOf(facts, each));
+  return at < 0 ? byLoss([...ways, way]) : ways.toSpliced(at + 1, 0, way);
 }
 
 /** Where a start succeeds although something may be lost, it keeps all that the files have. */
@@ -131,10 +137,12 @@ function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, ma
       : `walnut doctor ${source.compared.map(shellPath).join(" ")}${searchFlag(facts)}`;
   const isSalvage = recovery.from === "salvage";
   const keys = isSalvage ? facts.salvage!.report.loss : null;
-  const commands = [`${check}${isSalvage ? fromFlags(facts) : ""} --fix${lost === null ? "" : " --accept-loss"}`];
+  const fix = ` --fix${lost === null ? "" : " --accept-loss"}`;
+  const commands = [check + (isSalvage ? fromFlags(facts) + fix + basisFlag(facts) : fix)];
+  const title = titleOf(recovery) + (isSalvage ? basisClause(facts) : "");
   const way = {
     action: "fix",
-    title: titleOf(recovery) + (lost !== null && isOnlyVoter(facts) && membersOf(facts).length > 1 ? FOR_LEARNERS : ""),
+    title: title + (lost !== null && isOnlyVoter(facts) && membersOf(facts).length > 1 ? FOR_LEARNERS : ""),
     ...(keys === null ? stateLoss(lost) : salvageLoss(facts, keys, recovery.reach)),
     commands,
   } as const;

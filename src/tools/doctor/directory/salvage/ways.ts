@@ -1,7 +1,7 @@
 /** The ways out that salvage a damaged `db`. Pure. */
 import { shellPath } from "../../../../base/display/shell-word.js";
 import { joinPath } from "../../../../base/platform/index.js";
-import { lossSummary, type SalvageLoss } from "../../../../recovery/salvage/index.js";
+import { BASIS_FLAGS, BASIS_TEXTS, lossSummary, type SalvageLoss } from "../../../../recovery/salvage/index.js";
 import { identityOf, lossAfter, ownerOf, type Verdict } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
 import { restoreCommands, UNKNOWN_SEAT, unusedPath } from "../ways/new-directory.js";
@@ -10,6 +10,19 @@ import { commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "../
 /** The flags that name the same sources again, each with a space before it. */
 export function fromFlags({ salvage }: DirectoryFacts): string {
   return (salvage?.sources ?? []).map((path) => ` --from ${shellPath(path)}`).join("");
+}
+
+/** The flag that chooses the same basis again, with a space before it; empty if there is no choice. */
+export function basisFlag({ salvage }: DirectoryFacts): string {
+  const basis = salvage?.report.basis;
+  return basis === undefined ? "" : ` ${BASIS_FLAGS[basis]}`;
+}
+
+/** The end of a title, by which the two salvages of a wrong sum can be compared; empty if there is no choice. */
+export function basisClause({ salvage }: DirectoryFacts): string {
+  const { basis, keyCount = null } = salvage?.report ?? {};
+  if (basis === undefined || keyCount === null) return "";
+  return `. This takes ${keyCount} ${keyCount === 1 ? "key" : "keys"} ${BASIS_TEXTS[basis]}`;
 }
 
 /** What a cluster of one loses by a salvage: keys, and entries if the log is damaged, too. */
@@ -59,9 +72,14 @@ function newClusterWay(facts: DirectoryFacts, title: string, loss: StatedLoss): 
   const seat = self ?? UNKNOWN_SEAT;
   const path = unusedPath(facts, joinPath(directory, "recovered"), ".db");
   const flags = `${walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`}${fromFlags(facts)}`;
-  const salvage = `walnut db salvage ${shellPath(directory)}${flags} --accept-loss -o ${shellPath(path)}`;
+  const salvage = `walnut db salvage ${shellPath(directory)}${flags} --accept-loss${basisFlag(facts)} -o ${shellPath(path)}`;
   const token = `salvaged-${identityOf(facts).cluster ?? "cluster"}`;
   const { make, install } = restoreCommands(facts, { path, hasHash: true }, seat, [seat], token);
   const remarks = self === undefined ? ["Replace NAME and URLS with the name and the peer URLs of this member."] : [];
-  return { action: "salvage-new-cluster", title, ...loss, ...commandsOf(remarks, [salvage, ...make, ...install]) };
+  return {
+    action: "salvage-new-cluster",
+    title: title + basisClause(facts),
+    ...loss,
+    ...commandsOf(remarks, [salvage, ...make, ...install]),
+  };
 }

@@ -10,7 +10,7 @@ const LOSS_KINDS = ["nothing", "history", "possible", "keys", "entries", "since-
  *
  * - `history` no key, but old revisions or old entries of the log
  * - `possible` writes that no file shows, if there were any
- * - `keys` what a salvage of `db` reports, or what a `db` with a wrong sum lacks
+ * - `keys` what a salvage of `db` reports
  * - `entries` the writes of these entries
  * - `since-backup` all writes after the backup
  */
@@ -25,6 +25,7 @@ export type WayAction =
   | "start"
   | "fix"
   | "keep-db"
+  | "all-pages"
   | "use-found-files"
   | "change-leader"
   | "replace-member"

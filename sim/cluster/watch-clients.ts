@@ -203,7 +203,10 @@ export class WatchClient {
   #onNotice(open: Open, notice: WatchNotice, applied: number): void {
     if (open.isOver) return;
     const { revision, watchId, created, canceled, compactRevision, refusal } = notice;
-    if (created && canceled) {
+    if (refusal !== undefined) {
+      // A watcher that has lost its permission is owed no further events.
+      const denied = open.plans.get(watchId);
+      if (denied !== undefined) denied.record = undefined;
       this.#environment.scheduler.after(1, undefined, () => this.#onRefused(open, refusal));
       return;
     }
@@ -235,7 +238,7 @@ export class WatchClient {
     }
   }
 
-  /** The watcher was rejected: its client may not read the keys, or has no valid token. It gets one, and creates all watchers again. */
+  /** The watcher was rejected or ended: its client may not read the keys, or has no valid token. It gets one, and creates all watchers again. */
   #onRefused(open: Open, refusal: unknown): void {
     if (this.#open !== open || open.isOver) return;
     const code = refusal instanceof CodedError ? (refusal.code as string) : "";

@@ -152,10 +152,11 @@ export class SharedWatches {
     }
   }
 
-  /** A watch that was refused for an expired token is tried on a new stream. Any other one ends with this answer. */
+  /** A watch that was refused or ended for its token is tried on a new stream. Any other one ends with this answer. */
   async #onCanceled(stream: WatchStream, route: Route, answer: WatchResponse): Promise<void> {
-    const { subscription, refusals } = route;
-    const mayBeForToken = answer.created && refusals < TOKEN_RENEWALS_MAX;
+    const { subscription } = route;
+    const refusals = answer.created ? route.refusals : 0; // this stream had accepted the watch
+    const mayBeForToken = answer.cancelReason !== "" && refusals < TOKEN_RENEWALS_MAX;
     const isForToken = mayBeForToken && (await stream.hasStaleToken(answer.cancelReason));
     if (route.state.kind === "removed") return; // it was closed or has moved meanwhile
     if (isForToken) {

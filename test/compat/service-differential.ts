@@ -73,7 +73,8 @@ class ComparisonRun {
   readonly #servers: Pair<Server>;
   readonly #clients: Pair<EtcdClient>;
   readonly #jsonShare: number;
-  readonly #watch: WatchPair;
+  /** Set by `begin`. */
+  #watch: WatchPair | undefined;
   /** The tokens of both servers by user. Those of deleted users are kept, because both servers must reject them. */
   readonly #tokens = new Map<string, Pair<string>>();
   readonly errors = new Map<string, number>();
@@ -92,21 +93,18 @@ class ComparisonRun {
     this.#servers = servers;
     this.#clients = [servers[0].client, servers[1].client];
     this.#jsonShare = jsonShare;
-    this.#watch = new WatchPair(...this.#clients);
   }
 
   get events(): number {
-    return this.#watch.events;
+    return this.#watch?.events ?? 0;
   }
 
   close(): void {
-    this.#watch.close();
+    this.#watch?.close();
   }
 
-  /** Creates the watcher, users and roles, enables authentication and logs all users in. Random requests would take long for this. */
+  /** Creates users and roles, enables authentication, logs all users in and creates the watcher. Random requests would take long for this. */
   async begin(): Promise<void> {
-    await this.#watch.begin();
-    await this.#watch.watchAll();
     const roles = ROLES.slice(1);
     for (const [at, name] of roles.entries()) {
       await this.#auth("RoleAdd", { name }, undefined);
@@ -120,6 +118,21 @@ class ComparisonRun {
     await this.#auth("AuthEnable", {}, undefined);
     this.#authEnabled = true;
     for (const name of USERS) await this.#authenticate({ name, password: "one" });
+    await this.#beginWatch();
+  }
+
+  /** Walnut ends a watch with its permission, so the watcher has a user and a role that no random request changes. */
+  async #beginWatch(): Promise<void> {
+    const [name, root] = ["watcher", this.#tokens.get("root")];
+    const perm = { permType: 0, key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
+    await this.#auth("RoleAdd", { name }, root);
+    await this.#auth("RoleGrantPermission", { name, perm }, root);
+    await this.#auth("UserAdd", { name, password: "one" }, root);
+    await this.#auth("UserGrantRole", { user: name, role: name }, root);
+    await this.#authenticate({ name, password: "one" });
+    this.#watch = new WatchPair(...this.#clients, this.#tokens.get(name));
+    await this.#watch.begin();
+    await this.#watch.watchAll();
   }
 
   /** Makes a random request. @throws with both answers if they differ */
@@ -342,7 +355,7 @@ class ComparisonRun {
   }
 
   async #compareWatches(): Promise<void> {
-    const found = await this.#watch.agree(this.#view.revision);
+    const found = await this.#watch!.agree(this.#view.revision);
     if (found !== undefined) throw new Error(`${found.what}\nreference:  ${found.left}\nunder test: ${found.right}`);
   }
 

@@ -49,9 +49,10 @@ export class WatchPair {
   /** IDs of the watchers that can be canceled. */
   readonly live: number[] = [];
 
-  constructor(left: EtcdClient, right: EtcdClient) {
-    this.left = left.watch();
-    this.right = right.watch();
+  /** @param tokens of the left and the right server */
+  constructor(left: EtcdClient, right: EtcdClient, tokens?: readonly [string, string]) {
+    this.left = left.watch(tokens && { token: tokens[0] });
+    this.right = right.watch(tokens && { token: tokens[1] });
   }
 
   get both(): readonly [WatchStream, WatchStream] {

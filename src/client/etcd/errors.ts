@@ -28,6 +28,9 @@ export type EtcdErrorCode =
   | "LEASE_LOST"
   | "CLIENT_CLOSED";
 
+const NO_USER = ": user name is empty";
+const NO_USER_ADVICE = "the cluster requires a user: connect with the options user and password";
+
 /** A call, a watch or a lease has failed. `cause` has the server's answer, if there was one. */
 export class EtcdError extends CodedError<EtcdErrorCode> {
   override readonly name = "EtcdError";
@@ -54,9 +57,7 @@ function describe(error: RpcError, isRead: boolean): [code: EtcdErrorCode, detai
   if (error instanceof UnreachableError) return ["NOT_CONNECTED", `no connection to ${error.reason}`];
   if (error instanceof LoginError) return ["LOGIN_FAILED", text];
   if (isClosed(error)) return ["CLIENT_CLOSED", text];
-  if (text.endsWith(": user name is empty")) {
-    return ["PERMISSION_DENIED", "the cluster requires a user: connect with the options user and password"];
-  }
+  if (text.endsWith(NO_USER)) return ["PERMISSION_DENIED", NO_USER_ADVICE];
   if (text.endsWith("has been compacted")) return ["REVISION_COMPACTED", text];
   const isDenied = status === GrpcStatus.permissionDenied || status === GrpcStatus.unauthenticated;
   if (isDenied || /^auth: (permission denied|invalid auth token)$/.test(text)) return ["PERMISSION_DENIED", text];
@@ -78,6 +79,7 @@ export function cancellationOf({ compactRevision, cancelReason }: WatchResponse,
     // A server gives no reason for a compaction. `watch-restores.ts` does.
     return new EtcdError("REVISION_COMPACTED", `${cancelReason || missing}: read the keys again, then watch`);
   }
-  const code = cancelReason.includes("permission denied") ? "PERMISSION_DENIED" : "CALL_REJECTED";
+  if (cancelReason.endsWith(NO_USER)) return new EtcdError("PERMISSION_DENIED", NO_USER_ADVICE);
+  const code = /permission denied|invalid auth token/.test(cancelReason) ? "PERMISSION_DENIED" : "CALL_REJECTED";
   return new EtcdError(code, cancelReason || "the server canceled the watch");
 }

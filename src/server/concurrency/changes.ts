@@ -53,7 +53,7 @@ export class Changes implements WatchStreamReceiver {
   }
 
   /**
-   * @throws ConcurrencyError where the caller may not watch, RequestError when the member stops or the caller cancels
+   * @throws ConcurrencyError where the caller may not watch, AuthError when it loses that permission, RequestError when the member stops or the caller cancels
    */
   async next(): Promise<ChangeBatch> {
     for (;;) {
@@ -92,9 +92,10 @@ export class Changes implements WatchStreamReceiver {
     this.#wake();
   }
 
-  onNotice({ canceled, compactRevision, refusal }: WatchNotice): void {
+  onNotice({ created, canceled, compactRevision, refusal }: WatchNotice): void {
     if (!canceled) return;
     if (compactRevision !== 0) this.#batches.push({ kind: "compacted" });
+    else if (!created) this.#end ??= { error: refusal }; // the caller has lost its permission
     else
       this.#end ??= { error: new ConcurrencyError("WATCH_REFUSED", "the keys may not be watched", { cause: refusal }) };
     this.#wake();

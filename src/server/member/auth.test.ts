@@ -27,6 +27,7 @@ import {
   machineOf,
   type Machine,
 } from "./testing/fixture.js";
+import type { WatchStreamReceiver } from "./watches/watch-contract.js";
 
 const credentialsOf = ({ platform }: Machine): Credentials => ({
   hasher: plainHasher,
@@ -185,6 +186,72 @@ test("a watch needs read permission for its whole range, also for an open-ended 
   assert.equal(fixture.member.access.mustRead(alice, bytesOf("a/1"), bytesOf("")), undefined, "at once");
   assert.equal(await watchWith({}), "AUTH_USER_EMPTY");
   assert.equal(await watchWith({ token: "x" }), "AUTH_TOKEN_INVALID");
+  await stopMember(fixture);
+});
+
+/** Watches the keys from `a/` to `a0`. @returns what it receives after its creation: `event`, or the code of an error */
+function watchAs({ member }: AuthFixture, context: CallContext): string[] {
+  const received: string[] = [];
+  const codeOf = (error: unknown): string => (error as CodedError<string>).code;
+  const receiver: WatchStreamReceiver = {
+    isReady: true,
+    onEvents: () => received.push("event"),
+    onNotice: ({ canceled, refusal }) => canceled && received.push(codeOf(refusal)),
+    onEnd: (error) => received.push(`end: ${codeOf(error)}`),
+  };
+  const filters = { withoutPuts: false, withoutDeletes: false, withPrevious: false };
+  const request = { ...filters, startRevision: 0, inFragments: false, reportsProgress: false, watchId: 0 };
+  member.watches
+    .open(receiver, { requiresLeader: false }, context)
+    .create({ ...request, span: { key: "a/", end: "a0" } });
+  return received;
+}
+
+const RANGE = { key: bytesOf("a/"), rangeEnd: bytesOf("a0") };
+
+for (const [kind, request, expected] of [
+  ["authRoleRevokePermission", { role: "role", ...RANGE }, DENIED],
+  ["authRoleGrantPermission", { name: "role", perm: { permType: PermissionType.WRITE, ...RANGE } }, DENIED],
+  ["authRoleDelete", { role: "role" }, DENIED],
+  ["authUserRevokeRole", { name: "alice", role: "role" }, DENIED],
+  ["authUserChangePassword", { name: "alice", password: "new", hashedPassword: "" }, "AUTH_TOKEN_INVALID"],
+  ["authUserDelete", { name: "alice" }, `end: ${DENIED}`],
+] as const) {
+  test(`${kind} ends the watch that it denies, and no other`, async () => {
+    const fixture = await guardedMember();
+    const root = await fixture.login("root");
+    const [ofAlice, ofRoot] = [watchAs(fixture, await fixture.login("alice")), watchAs(fixture, root)];
+    await fixture.call(kind, request, root);
+    await timePassesUntil(fixture, fixture.member.writes.put(putRequest("a/1", "secret"), root));
+    assert.deepEqual([ofAlice, ofRoot], [[expected], ["event"]]);
+    await stopMember(fixture);
+  });
+}
+
+test("a watch outlives the expiry of its token, and changes that leave its permission", async () => {
+  const fixture = await guardedMember();
+  const alice = await fixture.login("alice");
+  const received = watchAs(fixture, alice);
+  await timePassesUntil(fixture, new Promise<void>((resolve) => void fixture.clock.after(310_000, resolve)));
+  assert.equal(await fixture.outcome(() => fixture.member.access.requireUser(alice)), "AUTH_TOKEN_INVALID");
+  const root = await fixture.login("root");
+  const perm = { permType: PermissionType.READ, ...RANGE };
+  await fixture.call("authRoleGrantPermission", { name: "role", perm }, root);
+  await timePassesUntil(fixture, fixture.member.writes.put(putRequest("a/1", "1"), root));
+  assert.deepEqual(received, ["event"]);
+  await stopMember(fixture);
+});
+
+test("enabling authentication ends the open watches, except those whose certificate names a permitted user", async () => {
+  const machine = machineOf(new SimDisk());
+  const fixture = authFixtureOf(await startMember(machine, { clientCertAuth: true }, credentialsOf(machine)));
+  for (const name of ["root", "alice"]) await fixture.call("authUserAdd", userAdd(name));
+  await fixture.call("authUserGrantRole", { user: "root", role: "root" });
+  const callers = [{}, { token: "old.1" }, { commonName: "alice" }, { commonName: "nobody" }, { commonName: "root" }];
+  const received = callers.map((context) => watchAs(fixture, context));
+  await fixture.call("authEnable", {});
+  await timePassesUntil(fixture, fixture.member.writes.put(putRequest("a/1", "secret"), { commonName: "root" }));
+  assert.deepEqual(received, [["AUTH_USER_EMPTY"], ["AUTH_TOKEN_INVALID"], [DENIED], [DENIED], ["event"]]);
   await stopMember(fixture);
 });
 

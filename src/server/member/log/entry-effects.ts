@@ -76,8 +76,8 @@ export class EntryEffects implements ApplierEvents {
     this.#d.versions.onTermBegun(term);
   }
 
-  onUserDeleted(): void {
-    this.#d.watches.endForDeletedUsers(this.#d.current.tables.auth);
+  onAccessChanged(): void {
+    this.#d.watches.reviewPermissions();
   }
 
   onCompaction(revision: number, isOfAutopilot: boolean): void {

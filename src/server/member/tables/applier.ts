@@ -74,7 +74,7 @@ import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome, OutcomeReceiver } from "./outcome.js";
 import { ATTRIBUTES_PATH, CLUSTER_VERSION_PATH } from "../../../storage/membership/logged-members.js";
 import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
-import { type AuthApplier, callerOf } from "./auth-applier.js";
+import { type AuthApplier, callerOf, mayWithdrawAccess } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
 import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota, noSpaceAlarm } from "./quota.js";
 import type { OwnVersion } from "../cluster/own-version.js";
@@ -112,7 +112,8 @@ export interface ApplierEvents {
   onQuotaExceeded(): void;
   onLeaseGranted(seconds: number): void;
   onLeaseRevoked(id: bigint): void;
-  onUserDeleted?(): void;
+  /** Users or roles have changed, so that a caller may have lost a permission. */
+  onAccessChanged?(): void;
   /** The history before this revision was compacted. */
   onCompaction?(revision: number, isOfAutopilot: boolean): void;
   /** This member was removed from the cluster and must stop. */
@@ -504,7 +505,7 @@ export class Applier {
     if (request.alarm !== undefined) return { kind: "answer", response: this.#applyAlarm(request.alarm) };
     const caller = callerOf(request);
     const answer = auth.apply(request, caller, entry.index);
-    if (request.authUserDelete !== undefined) this.#events.onUserDeleted?.();
+    if (mayWithdrawAccess(request)) this.#events.onAccessChanged?.();
     if (answer !== undefined) return { kind: "answer", response: answer };
     this.#assertNotCorrupt();
     if (request.compaction !== undefined) {

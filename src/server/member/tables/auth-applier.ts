@@ -41,6 +41,22 @@ const FOR_ADMINS: readonly AuthRequestKind[] = [
 
 const KINDS: readonly AuthRequestKind[] = [...FOR_ADMINS, "authUserGet", "authRoleGet"];
 
+/** Requests that can take access away. A granted permission replaces one for the same range, so `write` can replace `read`. */
+const WITHDRAWING: readonly AuthRequestKind[] = [
+  "authEnable",
+  "authUserDelete",
+  "authUserChangePassword",
+  "authUserRevokeRole",
+  "authRoleDelete",
+  "authRoleGrantPermission",
+  "authRoleRevokePermission",
+];
+
+/** Whether somebody may be denied after this request what was permitted before it. */
+export function mayWithdrawAccess(request: InternalRaftRequest): boolean {
+  return WITHDRAWING.some((kind) => request[kind] !== undefined);
+}
+
 /** Whether `AuthApplier` applies the request. */
 export function isAuthRequest(request: InternalRaftRequest): boolean {
   if (hasBarePassword(request)) return false;

@@ -43,7 +43,7 @@ export interface CurrentTablesDependencies {
 export interface TablesObservers {
   readonly outcomes: OutcomeReceiver;
   readonly effects: ApplierEvents;
-  readonly watches: Pick<WatchStreams, "attach" | "detach" | "endForDeletedUsers">;
+  readonly watches: Pick<WatchStreams, "attach" | "detach" | "reviewPermissions">;
 }
 
 export class CurrentTables {
@@ -226,7 +226,7 @@ export class CurrentTables {
       this.#tables = tables;
       own.onDatabase(backend);
       this.#applier = this.#makeApplier(tables, { ...snapshot.metadata, progress });
-      watches.endForDeletedUsers(tables.auth);
+      watches.reviewPermissions();
       watches.attach(tables.store);
     } catch (error) {
       await backend.close().catch(() => undefined); // the first failure is the one to report

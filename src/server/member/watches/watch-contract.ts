@@ -25,7 +25,7 @@ export interface WatchNotice {
   readonly canceled: boolean;
   /** If not 0, the watcher ended because the revisions before this one are compacted. */
   readonly compactRevision: number;
-  /** The error if the watcher was not created; otherwise undefined. */
+  /** The error if the watcher was not created, or has lost its permission; otherwise undefined. */
   readonly refusal: unknown;
 }
 
@@ -40,6 +40,16 @@ export interface WatchStreamReceiver {
   onBacklog?(isFull: boolean): void;
   /** The stream has ended, because the member stops or has no leader. No calls follow. */
   onEnd(error: unknown): void;
+}
+
+/** Decides which keys the caller of one stream may watch. */
+export interface WatchPermission {
+  /** For a new watcher. Throws or rejects with a coded error if the caller may not read the keys. */
+  mayWatch(span: KeySpan): void | Promise<void>;
+  /** For a watcher that was permitted: the error with which it must end now, if any. */
+  maybeDenial(span: KeySpan): Error | undefined;
+  /** The error with which the whole stream must end, because its user was deleted. */
+  maybeStreamDenial(): Error | undefined;
 }
 
 export interface WatchStreamOptions {

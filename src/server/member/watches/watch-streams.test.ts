@@ -11,7 +11,13 @@ import { LeaderLoss } from "../cluster/leader-loss.js";
 import { noMetrics } from "../metrics.js";
 import { RequestError } from "../errors.js";
 import { putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
-import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "./watch-contract.js";
+import type {
+  WatchCreation,
+  WatchNotice,
+  WatchPermission,
+  WatchStream,
+  WatchStreamReceiver,
+} from "./watch-contract.js";
 import { WatchStreams, type WatchStreamsDependencies } from "./watch-streams.js";
 
 const ONE: KeySpan = { key: "a", end: undefined };
@@ -53,6 +59,16 @@ class RecordingReceiver implements WatchStreamReceiver {
   }
 }
 
+/** Permits whatever `rules` does not deny. */
+const accessWith = (rules: Partial<WatchPermission>): WatchStreamsDependencies["access"] => ({
+  watchPermissionOf: () => ({
+    mayWatch: () => undefined,
+    maybeDenial: () => undefined,
+    maybeStreamDenial: () => undefined,
+    ...rules,
+  }),
+});
+
 interface Fixture {
   readonly s: StoreFixture;
   readonly clock: SimClock;
@@ -78,7 +94,7 @@ async function fixture(
     progressMs: 60_000,
     leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
     stall: { onFallenBehind: () => () => undefined },
-    access: { mayWatch: () => undefined },
+    access: accessWith({}),
     member: { fail: (error) => failures.push(error) },
     ...options,
   });
@@ -115,11 +131,11 @@ test("watcher IDs are assigned from 0 or chosen by the client, and are free agai
 
 test("invalid watch requests are rejected with their first error, and the stream stays open", async (t) => {
   const { stream, received, s } = await fixture(t, {
-    access: {
+    access: accessWith({
       mayWatch: ({ key }) => {
         if (key === "secret") throw new RequestError("SERVER_NOT_SUPPORTED", "no");
       },
-    },
+    }),
   });
   stream.create(creation({ span: { key: "b", end: "a" } }));
   stream.create(creation({ span: { key: "b", end: "b" } }));
@@ -135,6 +151,66 @@ test("invalid watch requests are rejected with their first error, and the stream
     "0 created @1",
     "0 +c@2 @2",
   ]);
+});
+
+const DENIAL = new RequestError("SERVER_NOT_SUPPORTED", "no");
+
+test("a watcher that is denied gets no event before the review reaches it, and the others of its stream go on", async (t) => {
+  let checks = 0;
+  const maybeDenial = ({ key }: KeySpan): Error | undefined => {
+    checks++;
+    return key === "open" ? undefined : DENIAL;
+  };
+  const { streams, stream, received, s, clock } = await fixture(t, { access: accessWith({ maybeDenial }) });
+  s.put("behind");
+  for (const key of ["open", "written", "quiet"]) stream.create(creation({ span: { key, end: undefined } }));
+  stream.create(creation({ span: { key: "behind", end: undefined }, startRevision: 2 }));
+  received.lines.length = 0;
+  streams.reviewPermissions();
+  assert.equal(checks, 0, "the change itself does no work for each watcher");
+  s.put("written");
+  s.put("open");
+  await settle();
+  stream.requestProgress();
+  assert.deepEqual(received.lines.splice(0).sort(), [
+    "0 +open@4 @4",
+    "1 canceled @3 SERVER_NOT_SUPPORTED",
+    "2 canceled @4 SERVER_NOT_SUPPORTED",
+    "3 canceled @4 SERVER_NOT_SUPPORTED",
+  ]);
+  clock.advance(100);
+  await settle();
+  checks = 0;
+  s.put("open");
+  assert.deepEqual(received.lines, ["-1 progress @4", "0 +open@5 @5"]);
+  assert.equal(checks, 0, "after the review, events are not checked");
+});
+
+test("a review yields to other work, is repeated for a change behind it, and reads no closed tables", async (t) => {
+  const checked: string[] = [];
+  const maybeDenial = ({ key }: KeySpan): undefined => {
+    checked.push(key);
+    clock.advance(2);
+    if (checked.length === 2) streams.reviewPermissions();
+    if (checked.length === 4) void clock.yield().then(() => streams.detach());
+  };
+  const { streams, stream, s, clock } = await fixture(t, { access: accessWith({ maybeDenial }) });
+  for (const key of "abc") stream.create(creation({ span: { key, end: undefined } }));
+  streams.reviewPermissions();
+  for (let turn = 0; turn < 10; turn++) await settle();
+  assert.equal(checked.join(""), "abca");
+  streams.reviewPermissions();
+  streams.attach(s.store);
+  for (let turn = 0; turn < 10; turn++) await settle();
+  assert.equal(checked.join(""), "abcaabc");
+});
+
+test("a watcher whose permission ends while its token is checked is not created", async (t) => {
+  const access = accessWith({ mayWatch: () => Promise.resolve(), maybeDenial: () => DENIAL });
+  const { stream, received } = await fixture(t, { access });
+  stream.create(creation());
+  await settle();
+  assert.deepEqual(received.lines, ["-1 created canceled @1 SERVER_NOT_SUPPORTED"]);
 });
 
 test("past events are sent after the creation response, in a later turn, with the store's revision", async (t) => {
@@ -305,7 +381,7 @@ test("a watcher that resumes after a restart misses no events", async () => {
 });
 
 test("a client with many requests that wait for a permission check is paused, not ended", async (t) => {
-  const { streams } = await fixture(t, { access: { mayWatch: () => Promise.resolve() } });
+  const { streams } = await fixture(t, { access: accessWith({ mayWatch: () => Promise.resolve() }) });
   let isPaused = false;
   const received = Object.assign(new RecordingReceiver(), { onBacklog: (isFull: boolean) => void (isPaused = isFull) });
   const stream = streams.open(received, { requiresLeader: false }, {});

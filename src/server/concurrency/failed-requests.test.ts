@@ -104,7 +104,7 @@ test("a candidate that loses its permission while it waits leaves the queue", as
   hooks.beforeTxn = (context) => (context?.isMember === true ? undefined : Promise.reject(refusal));
   hooks.receiver!.onNotice({ revision: 1, watchId: 0, created: false, canceled: true, compactRevision: 0, refusal });
   await settled();
-  assert.deepEqual([second.state, await keys()], ["WATCH_REFUSED", ["n/1=v"]]);
+  assert.deepEqual([second.state, await keys()], ["AUTH_PERMISSION_DENIED", ["n/1=v"]]);
 });
 
 test("a candidate whose wait fails for lack of a leader keeps its place", async (t) => {

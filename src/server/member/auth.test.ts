@@ -232,7 +232,7 @@ test("a watch outlives the expiry of its token, and changes that leave its permi
   const fixture = await guardedMember();
   const alice = await fixture.login("alice");
   const received = watchAs(fixture, alice);
-  await timePassesUntil(fixture, new Promise<void>((resolve) => void fixture.clock.after(310_000, resolve)));
+  fixture.clock.advance(310_000);
   assert.equal(await fixture.outcome(() => fixture.member.access.requireUser(alice)), "AUTH_TOKEN_INVALID");
   const root = await fixture.login("root");
   const perm = { permType: PermissionType.READ, ...RANGE };

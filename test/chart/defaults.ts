@@ -25,7 +25,7 @@ export async function testDefaults(
     const secrets = await read("secrets", ...GENERATED);
     return Object.fromEntries(secrets.map(({ metadata, data }) => [metadata.name, decoded(data)]));
   };
-  const stop = (): Promise<string> => plane.kubectl(["delete", "statefulset/walnut", "--wait=false"]);
+  const stop = (): Promise<string> => plane.kubectl(["delete", "statefulset/walnut", "--cascade=foreground"]);
 
   await t.test("gives a release with only a certificate for clients a password, and TLS for peers", async (sub) => {
     await install({ tls: { client: { secretName: "client" } } });

@@ -96,7 +96,7 @@ export async function testUpgradesOfProtections(
   });
 
   await t.test("protects that release once its members are stopped", async () => {
-    await plane.kubectl(["delete", "statefulset/open-walnut", "--wait=false"]);
+    await plane.kubectl(["delete", "statefulset/open-walnut", "--cascade=foreground"]);
     await deploy("open", CHART, { insecure: false }, "--reset-then-reuse-values");
     assert.match(JSON.stringify(await podOf("open")), /--peer-client-cert-auth.*--initial-root-password-file/);
     await plane.kubectl(["get", "secrets", "open-walnut-authorities", "open-walnut-root"]);
@@ -108,6 +108,18 @@ export async function testUpgradesOfProtections(
     await assert.rejects(attempt("half", values), /would enable authentication.*add insecure=true/);
     await attempt("half", { ...values, insecure: true });
     await attempt("half", { ...values, ...PASSWORD });
+  });
+
+  await t.test("takes pods that have lost their StatefulSet for a running release", async () => {
+    await plane.until("half has a pod", () => plane.succeeds("get", "pod/half-walnut-0"));
+    await plane.kubectl(["delete", "statefulset/half-walnut", "--cascade=orphan"]);
+    await assert.rejects(attempt("half", {}), /would enable authentication/);
+    assert.deepEqual(await lostBy(attempt("half", { insecure: true })), [
+      "client-certificates",
+      "client-tls",
+      "peer-tls",
+    ]);
+    await attempt("half", { insecure: true }, "--reset-then-reuse-values");
   });
 
   await t.test("keeps a secure release of 0.7.0 as it is, without a new value", async () => {
@@ -166,7 +178,7 @@ export async function testUpgradesOfProtections(
   });
 
   await t.test("is not sent such an upgrade while the members are stopped, either", async () => {
-    await plane.kubectl(["delete", "statefulset/all-walnut", "--wait=false"]);
+    await plane.kubectl(["delete", "statefulset/all-walnut", "--cascade=foreground"]);
     assert.deepEqual(await lostBy(attempt("all", { ...all, tls: { client: OWN_TLS.client } })), ["peer-tls"]);
     await attempt("all", all);
   });

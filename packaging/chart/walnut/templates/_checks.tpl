@@ -10,15 +10,28 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- if include "walnut.isOfOtherChart" . -}}
 {{- include "walnut.checkTakeover" (list $root . $new) -}}
 {{- end -}}
-{{- include "walnut.checkProtections" (list $root . $new) -}}
-{{- include "walnut.checkAuthorities" (list $root . $new) -}}
-{{- include "walnut.checkPassword" (list $root .) -}}
+{{- include "walnut.checkProtections" (list $root .spec.template $new) -}}
+{{- include "walnut.checkCredentials" (list $root .spec.template $new.spec.template) -}}
 {{- include "walnut.checkMembers" (list $root . $new) -}}
 {{- include "walnut.checkNoPodIsDown" (list $root . $new) -}}
 {{- else -}}
 {{- include "walnut.checkName" (list $root $new) -}}
-{{- include "walnut.checkProtections" (list $root dict $new) -}}
+{{- $orphan := include "walnut.orphanedPod" $root | fromJson -}}
+{{- include "walnut.checkProtections" (list $root $orphan $new) -}}
+{{- with $orphan }}{{ include "walnut.checkCredentials" (list $root . $new.spec.template) }}{{ end -}}
 {{- end -}}
+{{- end -}}
+
+{{/* A pod that still runs after its StatefulSet was deleted with --cascade=orphan, as JSON; an empty object if there is none. */}}
+{{- define "walnut.orphanedPod" -}}
+{{- $orphan := dict -}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-members" (include "walnut.name" .)) -}}
+{{- range splitList "\n" (trim .data.members) -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (splitList "=" . | first) -}}
+{{- if and $pod (not $pod.metadata.deletionTimestamp) }}{{ $orphan = $pod }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $orphan -}}
 {{- end -}}
 
 {{/* Takes a StatefulSet. Not empty if this chart has not made it. */}}
@@ -103,11 +116,24 @@ So until it is installed, it takes each one that looks like etcd or Walnut for i
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) | floor | int64 -}}
 {{- end -}}
 
-{{/* Takes a StatefulSet. Says from which Secret its members issue certificates, and for which ports. */}}
+{{/* Takes the root, and the templates of the installed and the new pods. */}}
+{{- define "walnut.checkCredentials" -}}
+{{- include "walnut.checkAuthorities" . -}}
+{{- include "walnut.checkPassword" (initial .) -}}
+{{- end -}}
+
+{{/* Takes the template of a pod, and the name of a volume. Returns the name of its Secret; empty if there is none. */}}
+{{- define "walnut.secretOfVolume" -}}
+{{- range (first .).spec.volumes -}}
+{{- if eq .name (last $) }}{{ (.secret).secretName | default "" }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the template of a pod. Says from which Secret its member issues certificates, and for which ports. */}}
 {{- define "walnut.authoritiesOf" -}}
-{{- with dig "annotations" "walnut/authorities" "" .metadata -}}
+{{- with include "walnut.secretOfVolume" (list . "authorities") -}}
 {{- $ports := list -}}
-{{- $settings := include "walnut.settingsOf" $.spec.template | fromJson -}}
+{{- $settings := include "walnut.settingsOf" $ | fromJson -}}
 {{- if get $settings "ca-key-file" }}{{ $ports = append $ports "clients" }}{{ end -}}
 {{- if get $settings "peer-ca-key-file" }}{{ $ports = append $ports "peers" }}{{ end -}}
 {{ . }} for {{ join " and " $ports }}
@@ -116,7 +142,7 @@ none
 {{- end -}}
 {{- end -}}
 
-{{/* Takes the root, the installed StatefulSet and the new one. The first new pod would not be trusted by the other pods, or by the clients. */}}
+{{/* The first new pod would not be trusted by the other pods, or by the clients. */}}
 {{- define "walnut.checkAuthorities" -}}
 {{- $root := index . 0 -}}
 {{- $old := include "walnut.authoritiesOf" (index . 1) -}}
@@ -130,13 +156,10 @@ none
 {{- end -}}
 {{- end -}}
 
-{{/* Takes the root and the installed StatefulSet. A generated password would lock out the clients of an open cluster, or not be that of root. */}}
+{{/* A generated password would lock out the clients of an open cluster, or not be that of root. */}}
 {{- define "walnut.checkPassword" -}}
 {{- $root := first . -}}
-{{- $old := "" -}}
-{{- range (last .).spec.template.spec.volumes -}}
-{{- if eq .name "root" }}{{ $old = (.secret).secretName }}{{ end -}}
-{{- end -}}
+{{- $old := include "walnut.secretOfVolume" (list (last .) "root") -}}
 {{- $value := include "walnut.valueName" (list $root "auth.rootPasswordSecretName") -}}
 {{- if not (include "walnut.generatesPassword" $root) -}}
 {{- else if not $old -}}

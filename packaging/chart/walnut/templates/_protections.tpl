@@ -73,20 +73,22 @@ peer-policy: networkPolicy.clients or networkPolicy.enabled
 {{- end -}}
 {{- end -}}
 
-{{/* Takes the root and the installed StatefulSet, which is empty while the members are stopped. The list of members then has the record. */}}
+{{/* Takes the root and the template of the installed pods, which is empty while the members are stopped. The list of members then has the record. */}}
 {{- define "walnut.installedProtections" -}}
 {{- $root := first . -}}
 {{- $release := $root.Release -}}
 {{- $name := include "walnut.name" $root -}}
-{{- $policies := list (printf "%s-peers" $name) -}}
 {{- with last . -}}
-{{- include "walnut.protectionsOfPod" .spec.template -}}
-{{- if include "walnut.isOfOtherChart" . }}{{ $policies = append $policies $name }}{{ end -}}
+{{- include "walnut.protectionsOfPod" . -}}
 {{- else -}}
 {{- dig "metadata" "annotations" "walnut/protections" "" (lookup "v1" "ConfigMap" $release.Namespace (printf "%s-members" $name)) -}}
 {{- end -}}
 {{- /* No accident sets this value, and whoever sets it may lack the permission to read policies. */ -}}
 {{- if and $release.IsUpgrade (ne (toString ($root.Values.networkPolicy).enabled) "false") -}}
+{{- $policies := list (printf "%s-peers" $name) -}}
+{{- with lookup "apps/v1" "StatefulSet" $release.Namespace $name -}}
+{{- if include "walnut.isOfOtherChart" . }}{{ $policies = append $policies $name }}{{ end -}}
+{{- end -}}
 {{- range $policies -}}
 {{- $policy := lookup "networking.k8s.io/v1" "NetworkPolicy" $release.Namespace . -}}
 {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $policy) $release.Name }} {{ include "walnut.protectionsOfPolicy" $policy }}{{ end -}}
@@ -94,7 +96,7 @@ peer-policy: networkPolicy.clients or networkPolicy.enabled
 {{- end -}}
 {{- end -}}
 
-{{/* Takes the root, the installed StatefulSet and the new one. */}}
+{{/* Takes the root, the template of the installed pods, and the new StatefulSet. */}}
 {{- define "walnut.checkProtections" -}}
 {{- $root := index . 0 -}}
 {{- $policy := include "walnut.networkPolicy" $root | fromYaml -}}

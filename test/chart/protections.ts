@@ -54,7 +54,11 @@ test("a backup needs a key, or the word none", async () => {
     { backup: { url }, extraEnv: [{ name: "WALNUT_BACKUP_RECIPIENT", value: "" }] },
   ])
     await assert.rejects(render(values), advice);
-  await assert.rejects(render({ backup: { url, recipients: ["none", "age1x"] } }), /both none and a key/);
+  for (const backup of [
+    { url, recipients: ["none", "age1x"] },
+    { ...BACKUP, recipients: ["none"] },
+  ])
+    await assert.rejects(render({ backup }), /both the recipient none and a key/);
   const valueFrom = { secretKeyRef: { name: "keys", key: "public" } };
   await render({ backup: { url }, extraEnv: [{ name: "WALNUT_BACKUP_RECIPIENT", valueFrom }] });
   const { spec } = mustFind(await render({ backup: { url, recipients: ["none"] } }), "StatefulSet").spec.template;

@@ -24,8 +24,8 @@
 {{- if and (not $backup.url) (or $backup.recipients (and (not .Values.awaitRestore) (or $backup.credentialsSecretName $backup.identitySecretName))) }}
 {{- fail "backup has credentials or keys, but no url: nothing would be backed up" }}
 {{- end }}
-{{- if and (has "none" ($backup.recipients | default list)) (without $backup.recipients "none") }}
-{{- fail "backup.recipients has both none and a key: remove one of them" }}
+{{- if and (has "none" ($backup.recipients | default list)) (or (without $backup.recipients "none") $backup.identitySecretName) }}
+{{- fail "backup has both the recipient none and a key: remove none to encrypt the backup, or remove the key" }}
 {{- end }}
 {{- /* Secrets by their folder in /etc/walnut. They are mounted whole: a file mounted with subPath is never renewed. */}}
 {{- $secrets := dict "authorities" $authorities "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $rootSecret "jwt" $auth.jwt.secretName }}

@@ -79,12 +79,13 @@ test("members that join a copy leave the source's backup alone, and the source's
   assert.deepEqual(fingerprint(site.path("backup")), before);
 });
 
-test("a restore to an earlier moment prints commands that repeat the later changes of users and roles", async (t) => {
+test("a restore to an earlier moment repeats the later withdrawals of access, and prints the grants", async (t) => {
   const site = await production(t);
   site.env = { ETCDCTL_CLUSTER_DIR: "prod" };
   await site.must(`walnut user add --no-password -- "-it's gone"; walnut role add shop
     walnut role grant-permission shop readwrite /shop/ --prefix; walnut put mark 1
-    walnut user delete -- "-it's gone"; walnut role grant-permission shop read /shop/ --prefix`);
+    walnut user delete -- "-it's gone"; walnut role grant-permission shop read /shop/ --prefix
+    walnut user add --no-password -- "-it's new"`);
   const state = "walnut user list; walnut role get shop";
   const newest = await site.must(state);
   await site.stop("m1");
@@ -97,6 +98,7 @@ test("a restore to an earlier moment prints commands that repeat the later chang
     ["member", "member.kept-20260101T000000Z"],
   );
   await site.start("m1");
+  assert.equal(await site.must(state), newest.replace("-it's new\n", ""));
   assert.notEqual(await site.must(state), newest);
   await site.must(
     said

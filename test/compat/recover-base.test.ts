@@ -54,7 +54,8 @@ test(
     const pasted = await paste("new.db");
     assert.equal(pasted.code, 0, pasted.stderr);
     const { client, address } = await servers.start(etcd("newest"), config);
-    assert.equal(await client.revision(), revision);
+    assert.match(pasted.stdout, new RegExp(`the database at revision ${revision}$`, "m"));
+    assert.ok((await client.revision()) >= revision + 1e9);
     const { stdout } = await run(etcd("newest").etcdctl, [
       `--endpoints=${address}`,
       "get",

@@ -172,19 +172,25 @@ test("without --data-dir, the directory is NAME.etcd, as with etcdctl", { skip: 
   }
 });
 
-test("three members restored from one snapshot form a cluster", { skip: skipReason() }, async (t) => {
-  const testServers = TestServers.for(t);
-  const { file, ...source } = await snapshot();
-  const memberConfigs = await testServers.threeMemberConfigs();
-  for (const memberConfig of memberConfigs) await restore([file, ...restoreFlags(memberConfig, memberConfigs)]);
-  const binaries = [etcd("3.5.16"), etcd("newest"), etcd("3.5.16")];
-  const { members: servers } = await Cluster.start(testServers, binaries, { memberConfigs });
-  for (const { client } of servers) assert.deepEqual(await contentsOf(client), source);
-  await servers[0]!.client.put("after", "1");
-  for (const { client } of servers) {
-    assert.equal((await contentsOf(client)).revision, source.revision + 1);
-  }
-});
+test(
+  "three members restored from one snapshot form a cluster, at one raised revision",
+  { skip: skipReason() },
+  async (t) => {
+    const testServers = TestServers.for(t);
+    const { file, ...source } = await snapshot();
+    const memberConfigs = await testServers.threeMemberConfigs();
+    for (const memberConfig of memberConfigs) await restore([file, ...restoreFlags(memberConfig, memberConfigs)]);
+    const binaries = [etcd("3.5.16"), etcd("newest"), etcd("3.5.16")];
+    const { members: servers } = await Cluster.start(testServers, binaries, { memberConfigs });
+    const { hash } = await contentsOf(servers[0]!.client);
+    const revision = source.revision + 1e9;
+    for (const { client } of servers) assert.deepEqual(await contentsOf(client), { keys: source.keys, hash, revision });
+    await servers[0]!.client.put("after", "1");
+    for (const { client } of servers) {
+      assert.equal((await contentsOf(client)).revision, revision + 1);
+    }
+  },
+);
 
 test("snapshot status prints the same as etcdutl", { skip: skipReason() }, async () => {
   const { file } = await snapshot();

@@ -217,9 +217,9 @@ test("without a majority, the db of a damaged member comes before a survivor tha
 
 test("all members of a new cluster are restored with one number, from the clock", async () => {
   const disk = await cluster("aged");
-  for (const directory of [M1, M2]) await disk.removeFile(layoutOf(directory).dbPath);
-  const { commands } = clusterWays(await together(disk), CLOCK).find(({ action }) => action === "new-cluster")!;
-  const bumps = commands.flatMap((line) => /--bump-revision=\d{13} --mark-compacted/.exec(line) ?? []);
+  for (const directory of [M1, M2]) await disk.removeTree(layoutOf(directory).walDir);
+  const { template } = clusterWays(await together(disk), CLOCK).find(({ action }) => action === "new-cluster")!;
+  const bumps = template!.flatMap((line) => /--bump-revision=\d{13} --mark-compacted/.exec(line) ?? []);
   assert.deepEqual(bumps, [bumps[0], bumps[0], bumps[0]]);
 });
 

@@ -82,7 +82,8 @@ async function olderJoins(testServers: TestServers, binary: ServerBinary): Promi
 }
 
 async function upgrade(testServers: TestServers, binary: ServerBinary): Promise<string> {
-  const cluster = await Cluster.start(testServers, [older(), binary, binary]);
+  const allowed = { ...binary, env: { ...binary.env, WALNUT_ALLOW_ETCD_DIFFERENCES: "true" } };
+  const cluster = await Cluster.start(testServers, [older(), allowed, allowed]);
   for (const member of cluster.members) await versionDecided(member, "3.4.0");
   for (const member of cluster.members) await member.client.put(`through/${member.name}`, "mixed");
   const [first] = cluster.members;

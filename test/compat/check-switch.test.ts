@@ -11,7 +11,7 @@ import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { etcd, reference, type ServerBinary, skipReason, walnut } from "../support/binaries.js";
 import { assertProblems, checkSwitch, inShell, underWrites } from "../support/check-switch.js";
 import { Running } from "../support/running.js";
-import { filesBelow, type Server, type StartOptions, TestServers } from "../support/servers.js";
+import { filesBelow, runToEnd, type Server, type StartOptions, TestServers } from "../support/servers.js";
 
 const options = { skip: skipReason() || skipWithoutOlder() };
 
@@ -181,6 +181,16 @@ test("etcd 3.5.16 with authentication is named before and after the switch of on
   );
 
   await before.stop();
+  assert.match(anonymous.switch[1]!.title, /WALNUT_ALLOW_ETCD_DIFFERENCES=true/);
+  for (const attempt of ["first", "second"]) {
+    const { log } = await runToEnd(walnut(), before.memberConfig, start);
+    assert.ok(
+      log.join("\n").includes(`ETCD_INCOMPATIBLE: ${anonymous.findings[0]!.summary}`),
+      `${attempt}: ${log.join("\n")}`,
+    );
+  }
+  const flags = [...start.flags, "--allow-etcd-differences"];
+  await (await servers.start(walnut(), before.memberConfig, { ...start, flags })).stop();
   const after = await servers.start(walnut(), before.memberConfig, start);
   await logs(after, "upgrade that member to etcd 3.5.30");
   await fetch(`http://${after.address}/v3/cluster/member/list`, { method: "POST", body: "{}" });

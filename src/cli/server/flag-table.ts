@@ -23,6 +23,12 @@ const MEMBER = {
     ...TEXT,
     help: "Version of etcd to act as: 3.5, 3.6 or 3.7. Without this flag, a new cluster starts as 3.6, and an existing or restored cluster keeps its version. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
   },
+  "allow-etcd-differences": {
+    ...OFF,
+    ...OWN,
+    option: "member.allowEtcdDifferences",
+    help: "Start for the first time beside a release of etcd that `walnut check switch` rejects for this cluster, although the members' data can then diverge. The variable is WALNUT_ALLOW_ETCD_DIFFERENCES.",
+  },
   "wal-dir": {
     ...TEXT,
     help: "Path of a separate directory for the write-ahead log; inside the data directory if empty.",
@@ -420,7 +426,7 @@ const AUTHENTICATION = {
   "initial-root-password-file": {
     ...OWN,
     ...TEXT,
-    help: "Path of a file with a password for root. If the cluster has never had authentication, the member adds the user root and enables authentication before it serves clients. An existing password is never changed. The variable is WALNUT_INITIAL_ROOT_PASSWORD_FILE.",
+    help: "Path of a file with a password for root. If the cluster has never had authentication, the member adds the user root and enables authentication before it serves clients. An existing password is never changed. If authentication stays disabled, the start fails. The value none starts without a password, also with --cluster-dir. The variable is WALNUT_INITIAL_ROOT_PASSWORD_FILE.",
   },
 } as const satisfies ServerFlags;
 

@@ -21,13 +21,15 @@ const IMAGE = `localhost/walnut:${VERSION}`;
 /** The check has counted on them for the native library. */
 const FOLDER_VARIABLES = ["TMPDIR", "TMP", "TEMP", "RUNTIME_DIRECTORY", "HOME"];
 
+const STOP_CLIENTS =
+  "Stop all clients that lack the role root. Then add WALNUT_ALLOW_ETCD_DIFFERENCES=true to the variables of this member, or Walnut refuses to start";
+
 /** @param uid the user who runs the commands */
 export function planSwitch(facts: SwitchFacts, { findings }: ClusterReport<string>, uid: number): Plan {
   const { member } = facts;
   // One way out of this finding is to stop the clients, which no check can see.
-  const isBlocked = findings.some(
-    ({ severity, code }) => severity === "critical" && code !== "etcd-applies-differently",
-  );
+  const critical = findings.filter(({ severity }) => severity === "critical");
+  const isBlocked = critical.some(({ code }) => code !== "etcd-applies-differently");
   if (isBlocked || !isKnown(member) || member.own === undefined) return { switch: [], goBack: [] };
   const { cluster, own } = member;
   const contact = own.isLearner ? cluster.contacts().slice(0, 1) : [own];
@@ -42,7 +44,11 @@ export function planSwitch(facts: SwitchFacts, { findings }: ClusterReport<strin
       cluster.command(["doctor"], contact, { flags: user }),
     );
   const restart = planRestart(facts, uid);
-  return { switch: [save, ...restart.switch, verify("with")], goBack: [...restart.goBack, verify("without")] };
+  const precautions = critical.length === 0 ? [] : [step(STOP_CLIENTS)];
+  return {
+    switch: [save, ...precautions, ...restart.switch, verify("with")],
+    goBack: [...restart.goBack, verify("without")],
+  };
 }
 
 function planRestart({ etcd, service, program }: SwitchFacts, uid: number): Plan {

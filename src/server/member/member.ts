@@ -22,6 +22,7 @@ import { withoutPasswords } from "./access/without-passwords.js";
 import type { Recording } from "./incidents/recorder.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot } from "./start/boot.js";
+import { checkPeerReleases, hasServedBefore } from "./start/first-start.js";
 import type { BootHooks, Booted, BootProgress } from "./start/booted.js";
 import { MemberError, RequestError } from "./errors.js";
 import { noMetrics, type Metrics } from "./metrics.js";
@@ -260,6 +261,9 @@ export class Member implements MemberServices, FailureHandler {
       for (const code of hooks.settingWarnings?.() ?? []) metrics.set("walnut_switch_warning", 1, { code });
     });
     await this.#context.hooks.onBooted?.(this);
+    const checksReleases = await this.#mustCheckReleases();
+    // Before any entry is applied, so that etcd can take the directory back.
+    if (checksReleases && booted.kind === "restart") await checkPeerReleases(this.#parts);
     if (this.quotas !== undefined) await this.quotas.start();
     if (options.initialCorruptCheck) await corruption.checkAtStart();
     if (this.#parts.recorder !== undefined) await this.#parts.recorder.start();
@@ -283,9 +287,17 @@ export class Member implements MemberServices, FailureHandler {
     await started;
     if (lifecycle.hasFailed) throw lifecycle.failure;
     hooks.signal?.throwIfAborted();
+    if (checksReleases) await checkPeerReleases(this.#parts); // only now is the state of the cluster known
     this.#warnOfV2Keys();
     if (hooks.initialRootPassword !== undefined) await this.#setUpAuth(hooks.initialRootPassword);
     this.#parts.recorder?.onServing();
+  }
+
+  /** A member without a record of events, as in a simulation, cannot tell its first start from later ones. */
+  async #mustCheckReleases(): Promise<boolean> {
+    const { platform, options, booted, recording } = this.#context;
+    if (options.allowEtcdDifferences === true || recording === undefined) return false;
+    return !(await hasServedBefore(platform.disk, booted.layout));
   }
 
   #warnOfV2Keys(): void {

@@ -1,4 +1,4 @@
-/** The file in which a member keeps its recent events. etcd ignores it, and nothing depends on it. */
+/** The file in which a member keeps its recent events. etcd ignores it. Without it, a start counts as Walnut's first on this directory. */
 import { type EventRecord, parseEventRecord } from "../../base/incidents/events.js";
 import { type Disk, DiskError, joinPath } from "../../base/platform/disk.js";
 import { textFromUtf8 } from "../../base/binary/text.js";

@@ -1,0 +1,85 @@
+/**
+ * Refuses Walnut's first start on a data directory beside a release of etcd that `walnut check switch` rejects for this cluster.
+ *
+ * Invariant: only an answer refuses a start, and only until the member has served once. A later restart must not cost the cluster its majority.
+ */
+import type { Clock, Disk } from "../../../base/platform/index.js";
+import { AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import { applyDifferences, maybeTooOld, type MixedCluster, SERVERS } from "../../../base/versions/index.js";
+import { maybeReadEvents } from "../../../storage/data-directory/events-file.js";
+import type { Layout } from "../../../storage/data-directory/index.js";
+import { type Member, memberIdText } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { PeerTransport } from "../../../storage/membership/peer-transport.js";
+import { MemberError } from "../errors.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+
+/** How long a member that hangs may delay a check. */
+const ANSWER_MS_MAX = 2_000;
+
+export interface FirstStartDependencies {
+  readonly memberId: bigint;
+  readonly clock: Pick<Clock, "after">;
+  readonly transport: Pick<PeerTransport, "fetchVersions"> | undefined;
+  readonly membership: Pick<Membership, "members" | "clusterVersion">;
+  readonly current: Pick<CurrentTables, "read">;
+}
+
+interface Peer {
+  readonly name: string;
+  readonly release: string;
+}
+
+/** Whether Walnut has served clients from this directory before. */
+export async function hasServedBefore(disk: Disk, layout: Layout): Promise<boolean> {
+  const record = await maybeReadEvents(disk, layout);
+  return record?.events.some((event) => event.kind === "start" && event.isWaiting !== true) === true;
+}
+
+/** @throws MemberError `ETCD_INCOMPATIBLE` */
+export async function checkPeerReleases(d: FirstStartDependencies): Promise<void> {
+  const members = d.membership.members();
+  const answers = await Promise.all(members.filter(({ id }) => id !== d.memberId).map((each) => maybePeer(d, each)));
+  const cluster = await d.current.read(({ auth, alarms }) => ({
+    hasAuth: auth.isEnabled,
+    hasNoSpace: alarms.has(AlarmType.NOSPACE),
+    hasLearner: members.some(({ isLearner }) => isLearner),
+    clusterVersion: d.membership.clusterVersion,
+  }));
+  const peers = answers.filter((peer) => peer !== undefined);
+  rejectCritical(peers, cluster);
+}
+
+async function maybePeer({ clock, transport }: FirstStartDependencies, member: Member): Promise<Peer | undefined> {
+  if (transport === undefined) return undefined;
+  const release = await new Promise<string | undefined>((resolve) => {
+    const timer = clock.after(ANSWER_MS_MAX, () => resolve(undefined));
+    void transport
+      .fetchVersions(member.peerUrls)
+      .catch(() => undefined) // a refusal tells no more than silence
+      .then((versions) => {
+        timer.cancel();
+        resolve(versions?.server);
+      });
+  });
+  return release === undefined ? undefined : { name: member.name || memberIdText(member.id), release };
+}
+
+function rejectCritical(peers: readonly Peer[], cluster: MixedCluster): void {
+  // A member of Walnut reports the release that it acts as.
+  const others = peers.filter(({ release }) => !Object.values(SERVERS).some((own) => own.release === release));
+  const releases = others.map(({ release }) => release);
+  const critical =
+    maybeTooOld(releases, 1 + peers.length) ??
+    applyDifferences(others, cluster, describe).find(({ severity }) => severity === "critical");
+  if (critical === undefined) return;
+  throw new MemberError(
+    "ETCD_INCOMPATIBLE",
+    `${critical.summary} ${critical.advice}. To start Walnut beside that release anyway, set --allow-etcd-differences`,
+  );
+}
+
+function describe(peers: readonly Peer[]): string {
+  const releases = new Set(peers.map(({ release }) => release));
+  return `etcd ${[...releases].join(" or ")} on ${peers.map(({ name }) => name).join(" and ")}`;
+}

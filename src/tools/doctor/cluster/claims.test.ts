@@ -24,7 +24,7 @@ test("a member that was not asked is down only if the others show that they have
     assert.deepEqual([report.verdict, found(report)], ["incomplete", []]);
     assert.match(unchecked(report), /^m2 and m3: not asked \(members, leader, incidents, /m);
   }
-  assert.deepEqual(found(judge([{ connectedPeers: ["a2"] }, UNASKED, UNASKED])), ["warning member-unreachable a3"]);
+  assert.deepEqual(found(judge([{ connectedPeers: ["a2"] }, UNASKED, UNASKED])), ["warning member-down a3"]);
 });
 
 test("a member without a leader proves no lost quorum while the others were not asked", () => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../../sim/index.js";
 import type { Basis } from "../../../../recovery/salvage/index.js";
+import { purgeLog } from "../../../../recovery/salvage/testing/campaign.js";
 import { judge } from "../../../../recovery/verdict/judge.js";
 import { installSalvage } from "../../../../recovery/verdict/salvage/install.js";
 import { withSalvageFacts } from "../../../../recovery/verdict/salvage/read-salvage.js";
@@ -20,7 +21,7 @@ import {
 import { sealPage } from "../../../../storage/bolt/format.js";
 import { changeSum } from "../../../../storage/bolt/testing/change-sum.js";
 import { layoutOf } from "../../../../storage/data-directory/index.js";
-import { examine, purge, segmentsOf } from "../testing/examine.js";
+import { examine, segmentsOf } from "../testing/examine.js";
 import { waysOut } from "../ways-out.js";
 
 const { dbPath } = layoutOf(DATA_DIR);
@@ -41,8 +42,10 @@ async function afterDeletion(): Promise<{ disk: SimDisk; db: Buffer }> {
   await timePassesUntil(running, writes.deleteRange(deletion));
   const { header } = await timePassesUntil(running, writes.put(putRequest(`key-${PUTS - 1}`, "new")));
   await timePassesUntil(running, writes.compact({ revision: header!.revision, physical: true }));
+  // Entries that change nothing, so that the deletion leaves the log while the free pages stay as they are.
+  for (let i = 0; i < 50; i++) await timePassesUntil(running, writes.deleteRange(deleteRequest("none".repeat(100))));
   await stopMember(running);
-  await purge(running.disk);
+  await purgeLog(running.disk, 1);
   return { disk: running.disk, db: Buffer.from(running.disk.readAll(dbPath).subarray(0, 256 * PAGE)) };
 }
 

@@ -1,0 +1,80 @@
+/** The gap that a raise of the revision leaves in the log. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { raiseIfNoted } from "../../../../recovery/verdict/raise.js";
+import {
+  DATA_DIR,
+  machineOf,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  tinyOptions,
+} from "../../../../server/member/testing/fixture.js";
+import { layoutOf, noteLoss } from "../../../../storage/data-directory/index.js";
+import { memberIdText } from "../../../../storage/membership/member.js";
+import type { Member } from "../../../../server/member/index.js";
+import type { StoredMember } from "../../../service/index.js";
+import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
+import { MemoryStore } from "../../testing/memory-store.js";
+import { compareMember, countWritesOfMember } from "./compare.js";
+
+const layout = layoutOf(DATA_DIR);
+type Disk = BackupFixture["running"]["disk"];
+
+async function raised(disk: Disk): Promise<Disk> {
+  const machine = machineOf(disk);
+  await noteLoss(disk, layout);
+  await timePassesUntil(machine, raiseIfNoted(machine.platform, layout, { segmentBytes: tinyOptions.segmentBytes }));
+  return disk;
+}
+
+const filesOf = ({ clusterId, log }: Member): StoredMember => ({
+  ...layout,
+  clusterId: memberIdText(clusterId),
+  last: log.last,
+});
+
+/** What a member that starts on this disk learns from the backup. */
+async function seenFrom(disk: Disk, { store }: BackupFixture) {
+  const running = await startMember(machineOf(disk, 3));
+  const [d, files] = [dependenciesOf(running, new MemoryStore(store.objects)), filesOf(running.member)];
+  const { relation } = await timePassesUntil(running, compareMember(d, files));
+  const { own, backup } = await timePassesUntil(running, countWritesOfMember(d, files));
+  await stopMember(running);
+  return { relation, own, backup };
+}
+
+async function backedUp(): Promise<BackupFixture> {
+  const f = await BackupFixture.start();
+  await f.write(3);
+  await f.pass(1);
+  return f;
+}
+
+test("the backup goes on in a new timeline after a raise, reports no loss, and still counts the writes of both histories", async () => {
+  const first = await backedUp();
+  await first.stop();
+  const { disk } = first.running;
+  const other = await BackupFixture.start({ machine: machineOf(disk.copy(), 4) });
+  await other.put(5);
+  await other.stop();
+
+  const f = await BackupFixture.start({ machine: machineOf(await raised(disk), 2), objects: first.store.objects });
+  await f.put(1);
+  await f.pass(12);
+  await f.write(2);
+  await f.pass(1);
+  await f.assertComplete();
+  assert.deepEqual([f.backup.state.timeline, f.backup.state.gaps, f.problems()], [2, 0, []]);
+  assert.deepEqual(await seenFrom(other.running.disk, f), { relation: "forked", own: 5, backup: 3 });
+  await f.stop();
+});
+
+test("a write of the backup at the index of a raise shows another history", async () => {
+  const f = await backedUp();
+  const old = f.running.disk.copy();
+  await f.write(1);
+  await f.pass(1);
+  assert.deepEqual(await seenFrom(await raised(old), f), { relation: "forked", own: 0, backup: 1 });
+  await f.stop();
+});

@@ -43,6 +43,12 @@ test("without counts the revisions decide, and equal sides still agree", () => {
   assert.deepEqual([outcome(A, B, 0, 0), outcome(B, A, 0, 0)], AGREED);
 });
 
+test("without counts, a raise of the revision does not count as writes", () => {
+  const raised = { ...A, revision: 2e9 + 3, raises: [{ index: 11, from: 10, to: 2e9 }] };
+  const longer = { ...B, revision: 14 };
+  assert.deepEqual([outcome(longer, raised), outcome(raised, longer)], AGREED);
+});
+
 test("without counts, the writes that a waiting member has not applied add to its revision", () => {
   const facts = { dataDir: "/d", own: { ...A, revision: 15 }, unappliedWrites: 8 };
   const wait = conflictWait(facts, answerOf({ ...B, revision: 20 }), { ownWrites: 13, other: {}, toldMs: 1 });

@@ -85,7 +85,7 @@ async function play(servers: TestServers, { members = 1, hasBackup = false, goOn
   const backup = `${dataDir}.backup`;
   mkdirSync(backup);
   for (const machine of machines) {
-    machine.flags = [...TIMES, `--initial-cluster=${listOf(machines)}`, "--autopilot"];
+    machine.flags = [...TIMES, "--emulate=3.5", `--initial-cluster=${listOf(machines)}`, "--autopilot"];
     if (hasBackup) machine.flags = [...machine.flags, `--backup-url=file://${backup}`, "--backup-recipient=none"];
     machine.start();
   }
@@ -106,7 +106,7 @@ async function play(servers: TestServers, { members = 1, hasBackup = false, goOn
     cpSync(dataDir, `${dataDir}.earlier`, { recursive: true });
     survivor.start();
     await fleet.untilVoters(machines);
-    await etcd.put("lost", "2");
+    const lost = await etcd.put("lost", "2");
     await untilBothHave({ kept: "1", lost: "2" });
     if (hasBackup) await untilBackedUp(fleet);
     await Promise.all(machines.map((machine) => machine.end()));
@@ -115,9 +115,8 @@ async function play(servers: TestServers, { members = 1, hasBackup = false, goOn
 
     await goOn(survivor);
     await fleet.untilVoters([survivor]);
-    await etcd.put("later", "3");
+    assert.ok((await etcd.put("later", "3")).revision > lost.revision);
     await untilBothHave({ kept: "1", later: "3" });
-    if (hasBackup) await untilBackedUp(fleet);
 
     await survivor.end("SIGTERM");
     const { client } = await servers.start(realEtcd("newest"), survivor.config, { flags: TIMES });

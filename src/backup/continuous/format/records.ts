@@ -72,7 +72,10 @@ export interface TimelineRecord {
   readonly start: Position;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
-  /** After a restore by a command: the clients' writes that the cluster has had before its first snapshot, if its log showed them. */
+  /**
+   * The clients' writes that the cluster has had before its first snapshot, if its log showed them: since a restore by a command or, with the
+   * cause `gap`, since the end of the timeline that a raise of the revision has ended.
+   */
   readonly earlyWrites?: number | undefined;
 }
 

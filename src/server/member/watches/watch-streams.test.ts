@@ -225,6 +225,16 @@ test("past events are sent after the creation response, in a later turn, with th
   assert.deepEqual(received.lines, ["0 created @4", "0 +a@2 +a@3 @4", "0 +a@5 @5"]);
 });
 
+test("a watch of a raised history that was given up ends as compacted, and one that is only ahead waits", async (t) => {
+  const { stream, received, s } = await fixture(t);
+  s.put("a");
+  stream.create(creation({ startRevision: 1_000_000_002, watchId: 7 }));
+  stream.create(creation({ startRevision: 100_000_000, watchId: 8 }));
+  stream.cancel(7);
+  await settle();
+  assert.deepEqual(received.lines, ["7 created @2", "7 canceled @0 compacted 2", "8 created @2", "7 canceled @2"]);
+});
+
 test("a compacted start revision is reported after the creation response; the watch ID stays in use until it is canceled", async (t) => {
   const { stream, received, s } = await fixture(t);
   for (let i = 0; i < 5; i++) s.put("a");

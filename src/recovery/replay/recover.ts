@@ -116,12 +116,14 @@ async function writeWithAccess(d: RecoverDependencies, options: RecoverOptions, 
   const recovered = await writeFromBest(d, options, database);
   if (options.to === undefined) return recovered;
   const scratch = `${database}.newest`;
-  const newest = await unlessRefused(() => maybeNewestAccess(d, options, scratch)).finally(async () => {
+  try {
+    const newest = await unlessRefused(() => maybeNewestAccess(d, options, scratch));
+    // A damaged log can end before the database whose history was used.
+    const isLater = newest !== undefined && newest.authRevision >= (await readAccess(d, database)).authRevision;
+    return isLater ? { ...recovered, access: await withdrawAccessIn(d, database, newest, options) } : recovered;
+  } finally {
     for (const path of [scratch, liveCopyOf(scratch)]) await d.disk.removeFile(path).catch(() => undefined); // it may not exist
-  });
-  // A damaged log can end before the database whose history was used.
-  const isLater = newest !== undefined && newest.authRevision >= (await readAccess(d, database)).authRevision;
-  return isLater ? { ...recovered, access: await withdrawAccessIn(d, database, newest, options) } : recovered;
+  }
 }
 
 /** The users and roles at the end of the log, as far as that can be read. A given base may be too old to get there. */

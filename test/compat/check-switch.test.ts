@@ -188,6 +188,7 @@ test("etcd 3.5.16 with authentication is named before and after the switch of on
       log.join("\n").includes(`ETCD_INCOMPATIBLE: ${anonymous.findings[0]!.summary}`),
       `${attempt}: ${log.join("\n")}`,
     );
+    assert.doesNotMatch(log.join("\n"), /added remote peer/, "it is refused before it takes part");
   }
   const flags = [...start.flags, "--allow-etcd-differences"];
   await (await servers.start(walnut(), before.memberConfig, { ...start, flags })).stop();

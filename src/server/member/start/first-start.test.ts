@@ -23,7 +23,8 @@ async function check(peers: readonly string[], { hasAuth = false, hasNoSpace = f
     memberId: 0n,
     clock,
     transport: { fetchVersions },
-    membership: { members: () => members, clusterVersion: "3.5.0" },
+    membership: { clusterVersion: "3.5.0" },
+    steering: { logged: () => ({ members }) },
     current: { read: async (read: (of: typeof tables) => unknown) => read(tables) },
   };
   await timePassesUntil({ clock }, checkPeerReleases(dependencies as unknown as FirstStartDependencies));

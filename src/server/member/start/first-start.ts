@@ -11,6 +11,7 @@ import type { Layout } from "../../../storage/data-directory/index.js";
 import { type Member, memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { PeerTransport } from "../../../storage/membership/peer-transport.js";
+import type { Steering } from "../cluster/steering.js";
 import { MemberError } from "../errors.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 
@@ -21,7 +22,8 @@ export interface FirstStartDependencies {
   readonly memberId: bigint;
   readonly clock: Pick<Clock, "after">;
   readonly transport: Pick<PeerTransport, "fetchVersions"> | undefined;
-  readonly membership: Pick<Membership, "members" | "clusterVersion">;
+  readonly membership: Pick<Membership, "clusterVersion">;
+  readonly steering: Pick<Steering, "logged">;
   readonly current: Pick<CurrentTables, "read">;
 }
 
@@ -38,7 +40,7 @@ export async function hasServedBefore(disk: Disk, layout: Layout): Promise<boole
 
 /** @throws MemberError `ETCD_INCOMPATIBLE` */
 export async function checkPeerReleases(d: FirstStartDependencies): Promise<void> {
-  const members = d.membership.members();
+  const { members } = d.steering.logged(); // after a boot, the changes since the last snapshot are not applied yet
   const answers = await Promise.all(members.filter(({ id }) => id !== d.memberId).map((each) => maybePeer(d, each)));
   const cluster = await d.current.read(({ auth, alarms }) => ({
     hasAuth: auth.isEnabled,
@@ -81,5 +83,6 @@ function rejectCritical(peers: readonly Peer[], cluster: MixedCluster): void {
 
 function describe(peers: readonly Peer[]): string {
   const releases = new Set(peers.map(({ release }) => release));
-  return `etcd ${[...releases].join(" or ")} on ${peers.map(({ name }) => name).join(" and ")}`;
+  const names = peers.map(({ name }) => name).sort();
+  return `etcd ${[...releases].join(" or ")} on ${names.join(" and ")}`;
 }

@@ -185,7 +185,7 @@ test("etcd 3.5.16 with authentication is named before and after the switch of on
   for (const attempt of ["first", "second"]) {
     const { log } = await runToEnd(walnut(), before.memberConfig, start);
     assert.ok(
-      log.join("\n").includes(`ETCD_INCOMPATIBLE: ${anonymous.findings[0]!.summary}`),
+      log.join("\n").includes(`CLUSTER_INCOMPATIBLE: ${anonymous.findings[0]!.summary}`),
       `${attempt}: ${log.join("\n")}`,
     );
     assert.doesNotMatch(log.join("\n"), /added remote peer/, "it is refused before it takes part");

@@ -37,7 +37,7 @@ test("a first start is refused beside a release that is critical for this cluste
     [["hangs", "3.5.16"], { hasAuth: true }, /etcd 3.5.16 on m2 accepts transactions.*--allow-etcd-differences/],
     [["3.5.33"], { hasNoSpace: true }, /counts for the quota/],
   ] as const)
-    await assert.rejects(check(peers, state), { code: "ETCD_INCOMPATIBLE", message });
+    await assert.rejects(check(peers, state), { code: "CLUSTER_INCOMPATIBLE", message });
 });
 
 test("a difference that does not apply, a member of Walnut, and a member that does not answer refuse nothing", async () => {

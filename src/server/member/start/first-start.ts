@@ -38,7 +38,7 @@ export async function hasServedBefore(disk: Disk, layout: Layout): Promise<boole
   return record?.events.some((event) => event.kind === "start" && event.isWaiting !== true) === true;
 }
 
-/** @throws MemberError `ETCD_INCOMPATIBLE` */
+/** @throws MemberError `CLUSTER_INCOMPATIBLE` */
 export async function checkPeerReleases(d: FirstStartDependencies): Promise<void> {
   const { members } = d.steering.logged(); // after a boot, the changes since the last snapshot are not applied yet
   const answers = await Promise.all(members.filter(({ id }) => id !== d.memberId).map((each) => maybePeer(d, each)));
@@ -76,7 +76,7 @@ function rejectCritical(peers: readonly Peer[], cluster: MixedCluster): void {
     applyDifferences(others, cluster, describe).find(({ severity }) => severity === "critical");
   if (critical === undefined) return;
   throw new MemberError(
-    "ETCD_INCOMPATIBLE",
+    "CLUSTER_INCOMPATIBLE",
     `${critical.summary} ${critical.advice}. To start Walnut beside that release anyway, set --allow-etcd-differences`,
   );
 }

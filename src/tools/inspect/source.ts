@@ -33,7 +33,7 @@ export type Source =
  * @throws DiskError if the path cannot be examined
  */
 export async function findSource(disk: Disk, given: string, path: string = given): Promise<Source> {
-  if (/^https?:\/\//.test(given)) return { kind: "server", given };
+  if (/^(https?|unixs?):\/\//.test(given)) return { kind: "server", given };
   if (isBackupUrl(given)) return { kind: "backup", given };
   const found = await disk.stat(path);
   if (found === undefined) return { kind: "unknown", given, path, exists: false };

@@ -6,7 +6,7 @@ import test from "node:test";
 import { PrivateSocket } from "./private-socket.js";
 
 test("a parent that is too long, odd or not writable is passed over; without another, the error names the way out", async (t) => {
-  const folder = mkdtempSync("/tmp/walnut-parents-");
+  const folder = mkdtempSync(join("/tmp", "parents-")); // not TMPDIR, which may be too long itself
   t.after(() => rmSync(folder, { recursive: true }));
   const [longest, tooLong, odd] = [`${folder}/`.padEnd(73, "a"), `${folder}/`.padEnd(74, "b"), join(folder, "a,b%")];
   for (const path of [longest, tooLong, odd]) mkdirSync(path);

@@ -82,7 +82,7 @@ for (const worker of [false, true]) {
     });
   });
 
-  test(`${where}: a backup that fails is a warning, even in a short run, and one that works is none`, async (t) => {
+  test(`${where}: a backup that fails is a warning, even in a short run; a stop is no failure`, async (t) => {
     const [folder, warnings] = [folderFor(t), warningsFor(t)];
     const write = (name: string): Promise<void> => {
       const backup = { url: `file://${folder}/${name}`, recipients: ["none"] };
@@ -92,7 +92,7 @@ for (const worker of [false, true]) {
     };
     mkdirSync(join(folder, "store"));
     await write("store");
-    assert.deepEqual(warnings, []);
+    assert.doesNotMatch(warnings.join("\n"), /failed/); // the stop may come before the first snapshot, and then says so
     await write("missing");
     assert.match(warnings.join("\n"), /^WalnutWarning: the backup failed.*missing/m);
   });

@@ -4,6 +4,7 @@ import { layoutOf } from "../../storage/data-directory/index.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { Member, MemberOptions } from "../../server/member/index.js";
 import type { BackupSource, UploadRole, LogEnd, SourceStatus } from "./contract.js";
+import { BackupError } from "./errors.js";
 
 /** Heartbeats without a message from the leader, after which a follower stands in. An election takes too long for a loss of 2 s at most. */
 const SILENT_TICKS_MAX = 2;
@@ -57,13 +58,25 @@ export function sourceOfMember(
       });
     },
     async *snapshot() {
-      yield* (await member.files.copyDatabase(new Uint8Array(mebibytes(1)))).chunks;
+      try {
+        yield* (await member.files.copyDatabase(new Uint8Array(mebibytes(1)))).chunks;
+      } catch (error) {
+        throwFailureOf(member, error);
+      }
     },
     hash: async () => {
-      const { hash, hashRevision: revision, compactRevision } = await member.maintenance.hashKv({ revision: 0 });
+      const hashing = member.maintenance
+        .hashKv({ revision: 0 })
+        .catch((error: unknown) => throwFailureOf(member, error));
+      const { hash, hashRevision: revision, compactRevision } = await hashing;
       return { hash, revision, compactRevision };
     },
   };
+}
+
+/** A stop closes `db` under a read. That is no failure of the disk or of the backup, and must not be reported as one. */
+function throwFailureOf(member: Member, error: unknown): never {
+  throw member.isStopped ? new BackupError("BACKUP_STOPPED", "the member has stopped", { cause: error }) : error;
 }
 
 function roleOf({ leadership }: Member): UploadRole {

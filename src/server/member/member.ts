@@ -493,6 +493,11 @@ export class Member implements MemberServices, FailureHandler {
     this.#context.hooks.onFailure(error);
   }
 
+  /** Whether `stop` has been called. */
+  get isStopped(): boolean {
+    return this.#stopped !== undefined;
+  }
+
   /** Stops gracefully; a second call waits for the first. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();

@@ -89,7 +89,7 @@ function readsLogOrFile(words: string, withLog: Cell, alone: Cell): Row {
 /** @param archived the output for the archive's snapshot */
 function readsDatabase(words: string, newest: RegExp, archived: RegExp): Row {
   const result = prints(newest);
-  const server = refuses(URL, "a database file", "walnut snapshot save FILE --endpoints=http");
+  const server = refuses(URL, "a database file", "walnut snapshot save FILE --endpoints=unix:");
   const archive = prints(archived, NEWEST_SNAPSHOT);
   const backup = refuses(BACKUP, "a database file", "walnut recover file:\\S+ --to end");
   return { words, directory: result, db: result, snapshot: result, archive, server, backup, ...noDb() };

@@ -53,7 +53,8 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
   "a repair that keeps a db with a wrong sum": {
     goOn(survivor) {
-      const { dbPath } = layoutOf(survivor.config.dataDir);
+      const { dbPath, walDir } = layoutOf(survivor.config.dataDir);
+      rmSync(walDir, { recursive: true }); // it would rebuild db
       writeFileSync(dbPath, changeSum(readFileSync(dbPath), "wrong"));
       return repair(survivor, "--keep-db");
     },

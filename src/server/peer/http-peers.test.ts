@@ -497,6 +497,18 @@ test("a snapshot that cannot be saved, or whose database cannot be read, is repo
   assert.deepEqual(b.member.snapshots, []);
 });
 
+test("the sender learns that its snapshot was rejected as damaged, and not for another reason", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const [a, b] = await fixture.startPair();
+  await fixture.connected(a, b);
+  for (const [damaged, reason] of ["no space is left", "SNAPSHOT_DAMAGED: it has a wrong sum"].entries()) {
+    b.member.beforeReading = () => Promise.reject(new Error(reason));
+    a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), new Database(1000));
+    await a.member.until(() => a.member.snapshotsSent.length > damaged, "the end of the snapshot");
+    assert.equal(a.member.snapshotsDamaged, damaged);
+  }
+});
+
 test("snapshots to unknown and removed members, and at shutdown, are reported as failed", async (t) => {
   const fixture = PeerFixture.for(t);
   const [a, b] = await fixture.startPair();

@@ -140,9 +140,11 @@ export async function assertAccepted(
   peerId: bigint,
   response: IncomingMessage,
   url: string,
+  onRejected?: (body: string) => void,
 ): Promise<void> {
   const text = (await readText(response)).trimEnd();
   if (response.statusCode === 204) return;
+  onRejected?.(text);
   if (response.statusCode === 412 && text === CLUSTER_ID_MISMATCH) {
     // Supervisors match this text and level (docs/reference/log-lines.md).
     warnings.error("request sent was ignored due to cluster ID mismatch", {

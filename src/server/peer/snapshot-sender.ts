@@ -72,7 +72,6 @@ export class SnapshotSender {
       this.#picker.unreachable(url);
       this.#status.onFailedPost({ action: "post", source: "sendMsgSnap" }, describeError(error));
       notify.unreachable(message.to);
-      if (isRejectedAsDamaged(error)) notify.snapshotDamaged();
       notify.snapshotSent(message.to, false);
     }
     metrics.set("etcd_network_snapshot_send_inflights_total", this.#active.size - 1, { To: to });
@@ -97,13 +96,18 @@ export class SnapshotSender {
       try {
         await exchange.write(head);
         await this.#sendDatabase(reading, exchange);
-        await assertAccepted(this.#context, message.to, await exchange.answer(), url);
+        await assertAccepted(this.#context, message.to, await exchange.answer(), url, (body) => this.#onRejected(body));
       } finally {
         exchange.end();
       }
     } finally {
       await reading.release();
     }
+  }
+
+  /** The response of a Walnut has the code of its error. etcd checks no snapshot. */
+  #onRejected(body: string): void {
+    if (body.includes("SNAPSHOT_DAMAGED")) this.#context.notify.snapshotDamaged();
   }
 
   async #sendDatabase(reading: DatabaseReading, exchange: Exchange): Promise<void> {
@@ -116,11 +120,6 @@ export class SnapshotSender {
       await this.#context.clock.yield(); // so that heartbeats are not delayed
     }
   }
-}
-
-/** The receiver's response has the code of its error. etcd checks no snapshot. */
-function isRejectedAsDamaged(error: unknown): boolean {
-  return error instanceof PeerError && error.code === "PEER_REFUSED" && error.detail.includes("SNAPSHOT_DAMAGED");
 }
 
 /**

@@ -18,6 +18,7 @@ export class ScriptedMember implements PeerReceiver {
   readonly snapshotsSent: { readonly id: bigint; readonly delivered: boolean }[] = [];
   readonly entries: Entry[] = [];
   removedByOthers = 0;
+  snapshotsDamaged = 0;
   /** Number of messages and notifications. */
   notificationCount = 0;
   removed = new Set<bigint>();
@@ -141,6 +142,11 @@ export class ScriptedMember implements PeerReceiver {
 
   onSnapshotSent(id: bigint, delivered: boolean): void {
     this.snapshotsSent.push({ id, delivered });
+    this.#changed();
+  }
+
+  onSnapshotDamaged(): void {
+    this.snapshotsDamaged++;
     this.#changed();
   }
 

@@ -143,7 +143,14 @@ async function startOnPrivateSocket(
   try {
     await socket.removeLeftovers();
     const running = await startMember({ ...options, listenClientUrls: [socket.url] }, worker, host);
-    return { ...running, stop: () => running.stop().finally(() => socket.remove()) };
+    const stop = async (): Promise<void> => {
+      try {
+        await running.stop();
+      } finally {
+        await socket.remove();
+      }
+    };
+    return { ...running, stop };
   } catch (error) {
     await socket.remove();
     throw error;

@@ -46,7 +46,11 @@ async function afterDeletion(): Promise<{ disk: SimDisk; db: Buffer }> {
   for (let i = 0; i < 50; i++) await timePassesUntil(running, writes.deleteRange(deleteRequest("none".repeat(100))));
   await stopMember(running);
   await purgeLog(running.disk, 1);
-  return { disk: running.disk, db: Buffer.from(running.disk.readAll(dbPath).subarray(0, 256 * PAGE)) };
+  const db = Buffer.from(running.disk.readAll(dbPath).subarray(0, 256 * PAGE));
+  // The free pages with the tombstones are used again before those with the puts.
+  for (let at = 0; at < db.length; at += PAGE)
+    if (/t\n.old-/.test(db.toString("latin1", at, at + PAGE))) db.fill(0, at, at + PAGE);
+  return { disk: running.disk, db };
 }
 
 /** The first two ways out, and the number of keys that a member serves after the first. */

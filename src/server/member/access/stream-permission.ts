@@ -17,7 +17,9 @@ interface Callers {
 
 interface Login {
   readonly username: string;
-  readonly passwordHash: Uint8Array;
+  /** The auth revision of its token. A member that lags may not have reached it. */
+  readonly revision: number;
+  passwordHash: Uint8Array;
 }
 
 export class StreamPermission implements WatchPermission {
@@ -66,7 +68,12 @@ export class StreamPermission implements WatchPermission {
     if (this.#login !== undefined) return;
     // There is none if authentication was disabled while the token was checked.
     const user = this.#auth.user(caller.username);
-    if (user !== undefined) this.#login = { username: caller.username, passwordHash: Uint8Array.from(user.password) };
+    if (user === undefined) return;
+    this.#login = {
+      username: caller.username,
+      revision: caller.revision,
+      passwordHash: Uint8Array.from(user.password),
+    };
   }
 
   /** @throws AuthError `AUTH_TOKEN_INVALID` */
@@ -77,8 +84,11 @@ export class StreamPermission implements WatchPermission {
     if (login === undefined)
       throw new AuthError("AUTH_TOKEN_INVALID", "the token was sent before authentication was enabled");
     const user = this.#auth.user(login.username);
-    if (user !== undefined && !equalBytes(user.password, login.passwordHash))
-      throw new AuthError("AUTH_TOKEN_INVALID", `the password of ${login.username} was changed`);
+    if (user !== undefined && !equalBytes(user.password, login.passwordHash)) {
+      const isAfterLogin = this.#auth.revision > login.revision;
+      if (isAfterLogin) throw new AuthError("AUTH_TOKEN_INVALID", `the password of ${login.username} was changed`);
+      login.passwordHash = Uint8Array.from(user.password);
+    }
     return { username: login.username, revision: this.#auth.revision };
   }
 

@@ -170,9 +170,10 @@ for (const how of ["key is deleted", "server is gone"]) {
   test(`lock ends its job with the job's children and fails when its ${how}`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const server = await testServers.start(underTest(), await testServers.memberConfig());
-    // The job ends at SIGTERM, and leaves a child that only SIGKILL ends. The output stays open as long as that child lives.
+    // The job ends at SIGTERM, and leaves a child that only SIGKILL ends. Another has lost its parent before.
+    // The output stays open as long as either lives.
     const child = 'trap "echo asked" TERM; echo running; while :; do sleep 600 & wait; done';
-    const args = ["lock", "a", "--ttl=4", "--", "sh", "-c", 'sh -c "$0" & wait; echo finished', child];
+    const args = ["lock", "a", "--ttl=4", "--", "sh", "-c", '(sleep 600 &); sh -c "$0" & wait; echo finished', child];
     const holder = begin(t, walnutCommand, server.address, { args });
     await holder.printed(/running/);
     if (how === "server is gone") await server.kill();

@@ -54,6 +54,8 @@ export interface JobLimit {
   readonly signal: AbortSignal;
   /** The time from then until those that are left get SIGKILL. */
   readonly graceMs: number;
+  /** One of the additional variables, whose value no other command has. */
+  readonly uniqueVariable: string;
 }
 
 /** An SRV record. */
@@ -152,7 +154,9 @@ async function runCommand(
   if (IS_FIRST_PROCESS) interrupted?.addEventListener("abort", () => child.kill("SIGTERM"));
   let ending: Promise<void> | undefined;
   limit?.signal.addEventListener("abort", () => {
-    if (child.pid !== undefined) ending = endJob(new ProcessTree(child.pid), limit.graceMs);
+    const { uniqueVariable: name, graceMs } = limit;
+    const mark = name in env ? `${name}=${env[name]}` : undefined;
+    if (child.pid !== undefined) ending = endJob(new ProcessTree(child.pid, mark), graceMs);
   });
   const failure = await outcomeOf(command, child);
   await ending;

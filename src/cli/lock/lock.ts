@@ -57,10 +57,12 @@ async function runLocked(
   const stopTimer = io.every(Math.min(graceMs / 10, LOOK_MS_MAX), () => {
     if (session.msLeft <= graceMs) lose("session");
   });
-  const failure = await io.run(command, Object.fromEntries(missing), signal, { signal: lost.signal, graceMs });
+  const limit = { signal: lost.signal, graceMs, uniqueVariable: "ETCD_LOCK_KEY" };
+  const failure = await io.run(command, Object.fromEntries(missing), signal, limit);
   stopTimer();
   stopWatching();
   if (lost.signal.aborted) {
+    if (session.msLeft <= graceMs) session.orphan(); // the lease is about to expire, so do not wait for a member to revoke it
     const advice = "its work may be incomplete. A longer --ttl outlasts a longer outage";
     throw new CommandFailure(ExitCode.error, "the lock was lost while the command ran", { advice });
   }

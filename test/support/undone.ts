@@ -52,7 +52,7 @@ export async function checkUndo(server: Server, count: number): Promise<void> {
   assert.equal(undone.code, 0, undone.stderr);
   assert.match(undone.stdout, new RegExp(`${count - 3} keys restored, 2 skipped because they were changed later`));
   assert.equal((await contentsOf(server)).has(name(6)), false, "a key whose lease has ended stays away");
-  assert.match(undone.stderr, /--skip-expired=false restores/);
+  assert.match(undone.stderr, /--skip-expired=false restores it/);
   const withExpired = await runWalnut(...undo, "--skip-expired=false");
   assert.match(withExpired.stdout, /^1 key restored/m);
   assert.match(withExpired.stderr, /lease 1b5a does not exist any more/);

@@ -62,7 +62,8 @@ function refusal(url: string, look: Exclude<Look, { kind: "empty" }>): MemberErr
   if (look.kind === "failed") {
     return new MemberError("DATA_DIR_EMPTY", {
       finding: `this member has no data, and the backup at ${url} cannot be read and may hold data, ${noCluster} (${look.error.detail})`,
-      advice: "repair the store or, to begin a new, empty cluster, start once without --backup-url",
+      advice:
+        "repair the store, or for a new cluster create its bucket or folder. To begin an empty cluster without asking the store, start once without --backup-url",
     });
   }
   return new MemberError("DATA_DIR_EMPTY", {

@@ -61,6 +61,9 @@ const SKIP_TEXTS: Partial<Record<PutBackOutcome, string>> = {
   unknown: "old value unknown",
 };
 
+const ON_ENDED_LEASES =
+  "a key whose lease is gone is left out. --skip-expired=false restores it, but it then never expires, which is wrong for a lock";
+
 export class UndoReport {
   readonly #plan: Plan;
   readonly #options: ReportOptions;
@@ -77,6 +80,7 @@ export class UndoReport {
   };
   #changedLater = 0;
   #unknown = 0;
+  #leased = 0;
   #isListed = false;
   #lines: string[] = [];
 
@@ -157,10 +161,8 @@ export class UndoReport {
         `  ${commandOf(this.#options)} --endpoints ${shellWord(endpoint)}`,
       );
     }
-    if (this.#outcomes.expired > 0 && !this.#options.notSkipExpired)
-      note(
-        "--skip-expired=false restores keys whose lease is gone. They then never expire, so do not use it for locks",
-      );
+    const mayLeaveOut = (isWriting ? this.#outcomes.expired : this.#leased) > 0;
+    if (mayLeaveOut && !this.#options.notSkipExpired) note(ON_ENDED_LEASES);
     for (const text of [...this.#notesOnGap(), ...this.#plan.warnings.map((each) => this.#warningText(each))])
       note(text);
   }
@@ -169,6 +171,7 @@ export class UndoReport {
     const { before, isChangedLater } = change;
     this.#kinds[kindOf(change)]++;
     if (isChangedLater) this.#changedLater++;
+    if (typeof before !== "string" && before.lease !== 0n) this.#leased++;
     if (before === "unknown") this.#unknown++;
     else if (before !== "missing" && before.doubt !== undefined) this.#doubts[before.doubt]++;
   }

@@ -90,10 +90,7 @@ test("an unknown name is an error that names the nearest option", () => {
     const detail = `unknown option "${found}"; did you mean "${meant}"?`;
     assert.throws(() => read(options), { code: "OPTIONS_INVALID", detail });
   }
-  assert.throws(
-    () => read({ toString: 1 }),
-    /unknown option "toString"; docs\/develop\/embedding.md lists the options/,
-  );
+  assert.throws(() => read({ toString: 1 }), /unknown option "toString"; its type lists the options/);
 });
 
 test("the options of the client are passed on", () => {

@@ -44,7 +44,7 @@ export class ValueReader {
 
   #rejectName(name: string, table: Table, prefix: string): never {
     const meant = nearest(name, table, prefix, this.#root);
-    const advice = meant === undefined ? "docs/develop/embedding.md lists the options" : `did you mean "${meant}"?`;
+    const advice = meant === undefined ? "its type lists the options" : `did you mean "${meant}"?`;
     reject(`unknown option ${JSON.stringify(prefix + name)}; ${advice}`);
   }
 }

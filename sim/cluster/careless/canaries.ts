@@ -42,7 +42,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
   ]),
   canary("revisions-repeat", "`continue` does not raise the revision", "small-side-continues", [
     `${MEMBERS}/returns`,
-    "await noteLoss(disk, layout);",
+    "await noteLoss(disk, layout, committedTo);",
     "",
   ]),
   canary("existing-founds", "an empty member founds a cluster despite the state existing", "wiped-with-own-list", [

@@ -102,7 +102,7 @@ export class Returns {
             const objection = check && asksOwner(cause) ? await this.#maybeObjection(check, cause, seen) : undefined;
             if (cause === NO_QUORUM) orders.force = "order";
             else if (objection !== undefined) journal.onAction("members", "drop-order", objection);
-            else if (isOnlyVoter && !(await prepareRaise(run))) break;
+            else if (isOnlyVoter && !(await prepareRaise(run, final.index))) break;
             else if (cause === BACKUP_UNREAD) usesBackup = false;
             else if (cause === "no-answer") mayServeAlone = true;
             else await handOver(run, notes, own.clusterId, seen);
@@ -118,7 +118,7 @@ export class Returns {
             run.startAgain({ kind: "force" });
           return;
         case "force":
-          if (orders.force === "order" && !(await prepareRaise(run))) {
+          if (orders.force === "order" && !(await prepareRaise(run, final.index))) {
             orders.force = undefined;
             break;
           }
@@ -159,7 +159,7 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
 }
 
 /** Notes that the member goes on alone without writes that clients may have seen. @returns false if the order is dropped instead */
-async function prepareRaise({ context: { platform, options, journal } }: Run): Promise<boolean> {
+async function prepareRaise({ context: { platform, options, journal } }: Run, committedTo: number): Promise<boolean> {
   const { disk } = platform;
   const layout = layoutOf(options.dataDir, options.walDir);
   const lack = await maybeLackOfRoom(disk, layout);
@@ -167,7 +167,7 @@ async function prepareRaise({ context: { platform, options, journal } }: Run): P
     journal.onAction("members", "drop-order", `this member does not continue, because ${lack}`);
     return false;
   }
-  await noteLoss(disk, layout);
+  await noteLoss(disk, layout, committedTo);
   return true;
 }
 

@@ -1,7 +1,8 @@
 /**
  * The two files of a raise of the revision, which `recovery/verdict/raise.ts` carries out. etcd and earlier releases ignore both.
  *
- * - `member/raise-revision` is empty. It notes that the member goes on from a state that may lack acknowledged writes, until the raise is done.
+ * - `member/raise-revision` notes that the member goes on from a state that may lack acknowledged writes, until the raise is done. It is
+ *   empty, or has the index of the last entry that is known to be committed.
  * - `member/raises.json` lists the raises that were made here. Each leaves a gap in the log, which a reader could not tell from lost entries.
  */
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
@@ -29,10 +30,21 @@ const GROWTH = 0.25;
 const notePath = ({ memberDir }: Folder): string => joinPath(memberDir, "raise-revision");
 const listPath = ({ memberDir }: Folder): string => joinPath(memberDir, "raises.json");
 
-/** Call it before the step that gives the writes up, so that no crash separates the loss from the raise. @throws DiskError */
-export async function noteLoss(disk: Disk, layout: Layout): Promise<void> {
+/**
+ * Call it before the step that gives the writes up, so that no crash separates the loss from the raise.
+ *
+ * @param committedTo the last entry that no other history can have replaced; by default that holds for all
+ * @throws DiskError
+ */
+export async function noteLoss(disk: Disk, layout: Layout, committedTo?: number): Promise<void> {
   if (await disk.makeFolder(layout.memberDir)) await disk.syncFolder(layout.dataDir); // with --wal-dir, only the log may be left
-  await publishFile(disk, `${notePath(layout)}.tmp`, notePath(layout), () => Promise.resolve());
+  await publishText(disk, notePath(layout), committedTo === undefined ? "" : `${committedTo}\n`);
+}
+
+/** What `noteLoss` was given; Infinity by default. @throws DiskError */
+export async function readNotedCommit(disk: Disk, folder: Folder): Promise<number> {
+  const index = await maybeJsonOfFile(disk, notePath(folder));
+  return typeof index === "number" ? index : Infinity;
 }
 
 export async function isLossNoted(disk: Disk, folder: Folder): Promise<boolean> {
@@ -70,26 +82,33 @@ export async function maybeLackOfRoom(
 
 /** Oldest first. A damaged list counts as empty: it only serves to compare histories, and must not stop a member. @throws DiskError */
 export async function readRaises(disk: Disk, folder: Folder): Promise<readonly Raise[]> {
-  const found = await disk.stat(listPath(folder));
-  if (found === undefined) return [];
-  const file = await disk.open(listPath(folder), "read");
-  try {
-    const bytes = new Uint8Array(found.size);
-    const raises = maybeJson(textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))));
-    return fits(raiseList, raises) ? (raises as Raise[]) : [];
-  } finally {
-    await file.close();
-  }
+  const raises = (await maybeJsonOfFile(disk, listPath(folder))) ?? [];
+  return fits(raiseList, raises) ? (raises as Raise[]) : [];
 }
 
 /** Replaces the record of an attempt that a crash has kept from the log. @throws DiskError */
 export async function recordRaise(disk: Disk, folder: Folder, raise: Raise): Promise<void> {
   const earlier = (await readRaises(disk, folder)).filter(({ index }) => index < raise.index);
-  const content = utf8FromText(`${JSON.stringify([...earlier, raise])}\n`);
-  await publishFile(disk, `${listPath(folder)}.tmp`, listPath(folder), (file) => file.write([content], 0));
+  await publishText(disk, listPath(folder), `${JSON.stringify([...earlier, raise])}\n`);
 }
 
 /** The revision that a history would have without these raises. Only such revisions show which of two histories has had more writes. */
 export function revisionWithout(raises: readonly Raise[], revision: number): number {
   return raises.reduce((rest, { from, to }) => (to <= revision ? rest - (to - from) : rest), revision);
+}
+
+async function publishText(disk: Disk, path: string, text: string): Promise<void> {
+  await publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(text)], 0));
+}
+
+async function maybeJsonOfFile(disk: Disk, path: string): Promise<unknown> {
+  const found = await disk.stat(path);
+  if (found === undefined) return undefined;
+  const file = await disk.open(path, "read");
+  try {
+    const bytes = new Uint8Array(found.size);
+    return maybeJson(textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))));
+  } finally {
+    await file.close();
+  }
 }

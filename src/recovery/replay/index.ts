@@ -12,6 +12,7 @@ export {
   type ReplayTarget,
 } from "./replay.js";
 export {
+  asDamage,
   readAccess,
   withdrawAccessIn,
   type AccessOption,

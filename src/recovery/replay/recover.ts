@@ -12,7 +12,6 @@
 import { describeError } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import { rejectOldRoot, withDatabaseFile } from "../../storage/data-directory/index.js";
-import { unlessRefused } from "../../server/member/start/unless-refused.js";
 import type { PageSumRule } from "../../storage/bolt/load-state.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { Backend, MvccError } from "../../storage/mvcc/index.js";
@@ -42,6 +41,7 @@ import {
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
 import { scratchEngine, StateMachine } from "./state-machine.js";
 import {
+  asDamage,
   readAccess,
   withdrawAccessIn,
   type AccessOption,
@@ -114,10 +114,10 @@ export async function recover(d: RecoverDependencies, options: RecoverOptions): 
 
 async function writeWithAccess(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
   const recovered = await writeFromBest(d, options, database);
-  if (options.to === undefined) return recovered;
+  if (options.to === undefined || options.restoreAccess === true) return recovered;
   const scratch = `${database}.newest`;
   try {
-    const newest = await unlessRefused(() => maybeNewestAccess(d, options, scratch));
+    const newest = await maybeNewestAccess(d, options, scratch).catch((error: unknown) => void asDamage(error));
     // A damaged log can end before the database whose history was used.
     const isLater = newest !== undefined && newest.authRevision >= (await readAccess(d, database)).authRevision;
     return isLater ? { ...recovered, access: await withdrawAccessIn(d, database, newest, options) } : recovered;

@@ -1,17 +1,19 @@
 /**
  * Keeps an earlier state from giving back access that was withdrawn since. It compares two states, and reads no log, so it also finds the
- * changes in gaps and later timelines.
+ * changes in gaps.
  *
  * It grants nothing, because an intruder may have made the later grants. The one exception is root, without whom authentication cannot be enabled.
  */
 import { equalBytes } from "../../base/binary/bytes.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import type { BucketTable } from "../../base/collections/bucket-table.js";
-import { silentLog } from "../../base/platform/index.js";
+import { CodedError } from "../../base/errors.js";
+import { DiskError, silentLog } from "../../base/platform/index.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { Permission_Type, type Permission, type Role, type User } from "../../base/proto/generated/authpb/auth.js";
 import { AuthTables, PermittedRanges, ROOT } from "../../server/auth/index.js";
 import { databasePoint, META_KEYS, tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { BackendError } from "../../storage/mvcc/errors.js";
 import { Backend, BUCKETS } from "../../storage/mvcc/index.js";
 import { accessOf, type Access } from "../restore/index.js";
 import { NO_TOKENS, scratchEngine, type StateMachineDependencies } from "./state-machine.js";
@@ -36,6 +38,23 @@ export interface LaterAccess {
 export interface AccessOption {
   /** Leaves the users and roles as they were at the point. */
   readonly restoreAccess?: boolean | undefined;
+}
+
+/**
+ * For an error while the newest state is made. Damage after the point must not prevent a recovery. A disk that fails does, because another attempt
+ * can read more.
+ *
+ * @param isPassing whether the error has another cause that may pass
+ * @returns the error if it is one of damage @throws any other
+ */
+export function asDamage(error: unknown, isPassing = false): CodedError<string> {
+  if (!(error instanceof CodedError)) throw error;
+  if (!(isPassing || error instanceof DiskError || error instanceof BackendError)) return error;
+  error.addAdvice(
+    "The newest state was being read, to see which access was withdrawn since, and that needs room for its db. " +
+      "With --restore-access, the users and roles stay as they were at the point instead",
+  );
+  throw error;
 }
 
 const { READ, WRITE, READWRITE } = Permission_Type;

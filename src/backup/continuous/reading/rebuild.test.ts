@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { SimDisk } from "../../../../sim/index.js";
 import { concatBytes } from "../../../base/binary/bytes.js";
 import { readAccess } from "../../../recovery/replay/index.js";
-import { deleteRequest } from "../../../server/member/testing/fixture.js";
+import { DATA_DIR, deleteRequest, machineOf, timePassesUntil } from "../../../server/member/testing/fixture.js";
 import { checkBolt } from "../../../storage/bolt/index.js";
 import { changeSum } from "../../../storage/bolt/testing/change-sum.js";
 import { readDatabaseFacts } from "../../../storage/data-directory/index.js";
 import { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "../restore.js";
-import { BackupFixture, type FixtureOptions } from "../testing/fixture.js";
+import { MemoryStore } from "../testing/memory-store.js";
+import { BackupFixture, dependenciesOf, type FixtureOptions } from "../testing/fixture.js";
 import { Catalog } from "./catalog.js";
 
 test("a rebuilt database has the reported index, although the entries after its snapshot changed nothing", async () => {
@@ -125,4 +127,38 @@ test("a user that was deleted after the point stays deleted, also if the end of 
   assert.match((await restore(fixture, { point })).warnings.join(), /newest state cannot be read/);
   assert.deepEqual(await users(), []);
   await fixture.stop();
+});
+
+test("a user that only an earlier restore lacks is not taken for deleted", async () => {
+  const first = await BackupFixture.start();
+  await first.write(2);
+  const point = { index: first.running.member.observe().appliedIndex };
+  const add = (fixture: BackupFixture, name: string) => {
+    const user = { name, password: "", hashedPassword: "", options: { noPassword: true } };
+    return fixture.until(fixture.running.member.auth.call("authUserAdd", user));
+  };
+  await add(first, "shop");
+  await first.write(3);
+  await first.stop();
+
+  const machine = machineOf(new SimDisk(), 2);
+  const d = dependenciesOf(machine, new MemoryStore(first.store.objects));
+  const tooEarly = restoreBackup(d, await Catalog.open(d), {
+    dataDir: DATA_DIR,
+    walDir: undefined,
+    name: "default",
+    initialCluster: "default=http://localhost:2380",
+    initialClusterToken: "too early",
+    initialAdvertisePeerUrls: ["http://localhost:2380"],
+    segmentBytes: 4096,
+    point,
+  });
+  await timePassesUntil(machine, tooEarly);
+  const second = await BackupFixture.start({ machine, objects: first.store.objects });
+  for (const name of ["a", "b"]) await add(second, name);
+  await second.write(20);
+
+  const { access } = await restore(second, { timeline: 1 });
+  assert.deepEqual([[...access!.restored.users.keys()], [...access!.newest.users.keys()]], [["shop"], ["a", "b"]]);
+  await second.stop();
 });

@@ -1,7 +1,7 @@
 /** Makes the database from which a cluster goes on: the state at a point, without the access that was withdrawn since. */
 import { CodedError } from "../../../base/errors.js";
-import { DiskError } from "../../../base/platform/index.js";
 import {
+  asDamage,
   readAccess,
   withdrawAccessIn,
   type AccessOption,
@@ -16,15 +16,17 @@ import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./rebuild-po
 export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage"> & AccessOption;
 
 export interface RecoveredPoint extends RebuiltPoint {
-  /** Set if the backup has a later state that can be read. */
+  /** Set if the backup has another state that can be read. */
   readonly access: LaterAccess | undefined;
 }
 
-/** The newest users and roles that can be read, and the error that hides any newer ones. */
-interface Newest {
+/** The last users and roles of a timeline that can be read, and the error that hides any later ones. */
+interface End {
   readonly access: StoredAccess | undefined;
   readonly fault: CodedError<string> | undefined;
 }
+
+const NOT_READ: End = { access: undefined, fault: undefined };
 
 /** @throws as `rebuildPoint` */
 export async function recoverPoint(
@@ -33,31 +35,58 @@ export async function recoverPoint(
   options: RecoverPointOptions,
 ): Promise<RecoveredPoint> {
   const rebuilt = await rebuildPoint(d, catalog, options);
-  const isNewestTimeline = rebuilt.timeline === catalog.newest.timeline.number;
-  if (options.point === undefined && isNewestTimeline) return { ...rebuilt, access: undefined };
-  const { access: newest, fault } = await readNewest(d, catalog, options);
-  // Damage can end the newest state before a point that was reached from a snapshot with a wrong sum.
-  const isLater = newest !== undefined && (!isNewestTimeline || newest.index >= rebuilt.index);
-  const access = isLater ? await withdrawAccessIn(d, options.database, newest, options) : undefined;
+  const last = await lastOfHistory(catalog, rebuilt.timeline);
+  const isAtEnd = options.point === undefined && last === rebuilt.timeline;
+  const isNewest = last === catalog.newest.timeline.number;
+  if (isAtEnd && isNewest) return { ...rebuilt, access: undefined };
+
+  const later = isAtEnd ? NOT_READ : await readEnd(d, catalog, last, options);
+  const own = await readAccess(d, options.database);
+  // Damage can end the later state before a point that was reached from a snapshot with a wrong sum.
+  const newest = later.access !== undefined && later.access.authRevision >= own.authRevision ? later.access : own;
+  const access = await withdrawAccessIn(d, options.database, newest, options);
+
+  // Another history may have begun from an older state, with passwords that were changed since. So its differences are only shown.
+  const other = isNewest ? NOT_READ : await readEnd(d, catalog, catalog.newest.timeline.number, options);
+  const fault = later.fault ?? other.fault;
   const warnings = [...rebuilt.warnings];
   if (fault !== undefined)
     warnings.push(
       `the newest state cannot be read (${fault.code}), so its last changes of users and roles are unknown: check them with \`walnut user list\``,
     );
-  return { ...rebuilt, warnings, access };
+  if (other.access !== undefined)
+    warnings.push(
+      `timeline ${last + 1} may have begun from another state, so access that was withdrawn there or later is not withdrawn here`,
+    );
+  return { ...rebuilt, warnings, access: { ...access, newest: other.access ?? newest } };
 }
 
-/** Damage after the point must not prevent the recovery. A store or a disk that fails does, because another attempt can read more. */
-async function readNewest(d: BackupDependencies, catalog: Catalog, options: RecoverPointOptions): Promise<Newest> {
-  const { onProgress, acceptLoss } = options;
-  const database = `${options.database}.newest`;
+/** The last timeline that is known to go on from this one. After a person's restore or a hand-over, one can begin with any state. */
+async function lastOfHistory(catalog: Catalog, first: number): Promise<number> {
+  let last = first;
+  for (const number of await catalog.numbers()) {
+    if (number !== last + 1) continue;
+    const { cause, restore } = (await catalog.timeline(number)).timeline.record;
+    if (cause === "gap" || cause === "damage" || restore !== undefined) last = number;
+  }
+  return last;
+}
+
+/** @throws as `asDamage`, unless the result would only be shown */
+async function readEnd(
+  d: BackupDependencies,
+  catalog: Catalog,
+  timeline: number,
+  { onProgress, acceptLoss, restoreAccess, database: path }: RecoverPointOptions,
+): Promise<End> {
+  const database = `${path}.newest`;
   try {
-    const { damage } = await rebuildPoint(d, catalog, { database, onProgress, acceptLoss, stopsAtDamage: true });
+    const wanted = { database, timeline, onProgress, acceptLoss, stopsAtDamage: true };
+    const { damage } = await rebuildPoint(d, catalog, wanted);
     return { access: await readAccess(d, database), fault: damage };
   } catch (error) {
-    const mayPass = error instanceof DiskError || (error instanceof BackupError && !isUnreadable(error));
-    if (mayPass || !(error instanceof CodedError)) throw error;
-    return { access: undefined, fault: error };
+    if (restoreAccess === true && error instanceof CodedError) return { access: undefined, fault: error };
+    return { access: undefined, fault: asDamage(error, error instanceof BackupError && !isUnreadable(error)) };
   } finally {
     await d.disk.removeFile(database).catch(() => undefined); // it may not exist
   }

@@ -38,6 +38,8 @@ export interface SourceStatus {
   readonly revision?: number | undefined;
   /** This member's peer URLs, as its cluster has stored them. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** The client URLs that this member advertises. */
+  readonly clientUrls?: readonly string[] | undefined;
   /** The URLs that this member advertises, if none of them is among the stored ones. */
   readonly movedTo?: readonly string[] | undefined;
   /** The peer URLs at which this member and the voters connected to it run now. A clone's `voters` are still those of its original. */

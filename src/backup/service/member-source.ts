@@ -21,7 +21,8 @@ export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "takesOver">;
  */
 export function sourceOfMember(
   member: Member,
-  options: Pick<MemberOptions, "dataDir" | "walDir"> & Partial<Pick<MemberOptions, "initialAdvertisePeerUrls">>,
+  options: Pick<MemberOptions, "dataDir" | "walDir"> &
+    Partial<Pick<MemberOptions, "initialAdvertisePeerUrls" | "advertiseClientUrls">>,
   startFacts?: () => StartFacts | undefined,
 ): BackupSource {
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
@@ -48,6 +49,7 @@ export function sourceOfMember(
         term: appliedTerm,
         voters,
         peerUrls,
+        clientUrls: options.advertiseClientUrls,
         movedTo,
         presentUrls: [...(movedTo ?? peerUrls ?? []), ...member.steering.connectedUrls()],
         memberIds: members.map(({ id }) => memberIdText(id)),

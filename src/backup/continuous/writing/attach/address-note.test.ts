@@ -16,14 +16,18 @@ async function production(ownAddresses: () => readonly string[]): Promise<Backup
 }
 
 /** Stops the member, and starts a copy of its disk with the same settings, on a machine with these addresses. */
-async function startAgain(former: BackupFixture, addresses: readonly string[]): Promise<BackupFixture> {
+async function startAgain(
+  former: BackupFixture,
+  addresses: readonly string[],
+  settings: object = member,
+): Promise<BackupFixture> {
   await former.stop();
   const machine = machineOf(former.running.disk.copy(), former.running.member.observe().appliedIndex);
   machine.clock.jumpWall(former.running.clock.wallNow() - machine.clock.wallNow());
   const f = await BackupFixture.start({
     machine,
     objects: former.store.objects,
-    member,
+    member: settings,
     ownAddresses: () => addresses,
   });
   await f.put();
@@ -44,6 +48,15 @@ test("a clone whose machine lacks the member's address uploads nothing until a h
   const restarted = await startAgain(clone, ELSEWHERE);
   await restarted.assertComplete();
   await restarted.stop();
+});
+
+test("a member whose peer URL is the default is known by the address of its client URL", async () => {
+  const settings = { advertiseClientUrls: ["https://[2001:db8::1]:2379"] };
+  const owner = await BackupFixture.start({ member: settings, ownAddresses: () => HERE });
+  await owner.write(7);
+  const clone = await startAgain(owner, ELSEWHERE, settings);
+  assert.deepEqual(clone.problems(), ["BACKUP_OTHER_CLUSTER"]);
+  await clone.stop();
 });
 
 test("an address that has come late at the first start is noted too", async () => {

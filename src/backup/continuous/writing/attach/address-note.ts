@@ -17,7 +17,7 @@ const LOOK_MS = 5000;
 type Dependencies = Pick<BackupDependencies, "disk" | "clock" | "log" | "ownAddresses"> & {
   readonly source: Pick<BackupSource, "memberDir">;
 };
-type Advertised = Pick<SourceStatus, "movedTo" | "peerUrls">;
+type Advertised = Pick<SourceStatus, "movedTo" | "peerUrls" | "clientUrls">;
 
 export class AddressNote {
   readonly #d: Dependencies;
@@ -75,8 +75,16 @@ export class AddressNote {
 
 const canonical = (host: string): string => canonicalAddress(host) ?? host;
 
+/** A single member often leaves its peer URL at `localhost`. */
+function hostsOf({ movedTo, peerUrls = [], clientUrls = [] }: Advertised): string[] {
+  const ofPeer = addressesIn(movedTo ?? peerUrls);
+  return ofPeer.length > 0 ? ofPeer : addressesIn(clientUrls);
+}
+
 /** Each machine has the loopback addresses, so they are left out. A name is not resolved: its address may change without a move. */
-function hostsOf({ movedTo, peerUrls = [] }: Advertised): string[] {
-  const hosts = (movedTo ?? peerUrls).flatMap((url) => /^https?:\/\/\[?(.+?)\]?:\d+$/.exec(url)?.[1] ?? []);
-  return hosts.map(canonical).filter((host) => host !== "::1" && !host.startsWith("127."));
+function addressesIn(urls: readonly string[]): string[] {
+  const hosts = urls.flatMap((url) => /^https?:\/\/\[?(.+?)\]?:\d+$/.exec(url)?.[1] ?? []);
+  return hosts
+    .flatMap((host) => canonicalAddress(host) ?? [])
+    .filter((host) => host !== "::1" && !host.startsWith("127."));
 }

@@ -9,5 +9,8 @@ export async function raiseAtStart(platform: Platform, options: MemberOptions): 
   const { dataDir, walDir, forceNewCluster: isAboutToForce, segmentBytes } = options;
   const raise = await raiseIfNoted(platform, layoutOf(dataDir, walDir), { isAboutToForce, segmentBytes });
   if (raise === undefined) return;
-  platform.log.warn("raised the revision, because writes may be lost: watchers read their keys again", { ...raise });
+  platform.log.warn(
+    "raised the revision, because writes may be lost: watchers read their keys again. Save a snapshot, because the log cannot continue an earlier db",
+    { ...raise },
+  );
 }

@@ -137,6 +137,7 @@ function quorumAdvice(facts: DirectoryFacts, verdict: Verdict): string[] {
     "This directory does not show whether the others still exist. Give walnut doctor the directories of all members, or",
     "--endpoints while they run. If they have removed this member, it needs an empty data directory, also if it was added again.",
     "Only if a majority is lost for good, start the best survivor once with --force-new-cluster.",
+    "If its last start had that flag too, first delete member/autopilot.json.",
     "If it has --autopilot, run walnut autopilot continue on its directory instead.",
   ];
 }

@@ -61,7 +61,7 @@ function forceWay(cluster: ClusterVerdict, survivor: Examined): WayOut {
   const start = `${isRunning(survivor) ? "Restart" : "Start"} the member of ${survivor.facts.directory} once`;
   return {
     action: "force-new-cluster",
-    title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). Check that it is the only member, then ${ADD_OTHERS}${accessClause(self)}`,
+    title: `${start} with its usual flags and --force-new-cluster (with --autopilot, walnut autopilot continue on that directory does all of this). If its last start had that flag too, first delete member/autopilot.json. Check that it is the only member, then ${ADD_OTHERS}${accessClause(self)}`,
     ...lossFrom(cluster, keptBy(cluster, survivor)),
     needs: "running",
     commands: endpoints === "" ? [] : [`walnut member list ${endpoints}`],

@@ -51,7 +51,8 @@ export class CarryOver {
     }
     assertSum(this.#snapshot, `the snapshot from ${this.#from.name}`);
     rmSync(config.dataDir, { recursive: true });
-    await runTool(to, "etcdutl", ["snapshot", "restore", this.#snapshot, ...restoreFlags(config)]);
+    const flags = [...restoreFlags(config), "--bump-revision=0"]; // the next server must have the same revisions
+    await runTool(to, "etcdutl", ["snapshot", "restore", this.#snapshot, ...flags]);
   }
 }
 

@@ -62,7 +62,7 @@ function* rows(): SortedPairs {
 async function makeDirectory(folder: string): Promise<string> {
   const [first, dataDir] = [join(folder, "first"), join(folder, "data")];
   await (await Walnut.start({ dataDir: first })).stop();
-  run("snapshot", "restore", layoutOf(first).dbPath, "--skip-hash-check", "--data-dir", dataDir);
+  run("snapshot", "restore", layoutOf(first).dbPath, "--skip-hash-check", "--bump-revision=0", "--data-dir", dataDir);
   const { dbPath } = layoutOf(dataDir);
   const buckets = await withDatabaseFile(platform, dbPath, (read) => {
     const table = tableOf(read);

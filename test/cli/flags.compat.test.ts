@@ -301,13 +301,14 @@ test("unusual spellings that real etcd accepts are accepted", { skip: skipReason
   }
 });
 
-test("every flag in etcd's help has the same default", { skip: skipReason() }, async () => {
+test("every flag in etcd's help has the same default, unless that is unsafe", { skip: skipReason() }, async () => {
   const [command] = etcd("newest").command;
   const { stdout } = await run(command!, ["--help"]);
   const shown = [...stdout.matchAll(/^ +--([a-z0-9-]+) '(.*)'$/gm)].map(([, name, usual]) => [name!, usual!] as const);
   assert.ok(shown.length > 90, `${shown.length} flags`);
   // The help shows a different default for these.
   const different = new Set(["max-concurrent-streams", "initial-cluster", "experimental-downgrade-check-time"]);
+  different.add("cors"); // one of the safer defaults in docs/reference/versions.md
   for (const [name, usual] of shown) {
     assert.ok(isFlagName(name), name);
     const ours = name === "snapshot-count" ? String(SERVERS["3.5"].snapshotCount) : flagDescription(name).default;

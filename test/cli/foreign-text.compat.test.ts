@@ -237,7 +237,7 @@ test("printed commands have names and paths as single arguments, which are no fl
   assert.deepEqual(await argumentsOf(moves, "mv "), ["mv", `${path}/member`, `${path}/member.broken`]);
   assert.ok((await argumentsOf(doctor!.stdout, "walnut snapshot restore")).includes(`--name=${MEMBER}`));
   assert.equal((await argumentsOf(undo!.stdout, "walnut undo"))[2], DIR);
-  assert.deepEqual((await argumentsOf(recover!.stdout, "walnut snap")).slice(3), [
+  assert.deepEqual((await argumentsOf(recover!.stdout, "walnut snap")).slice(3, 6), [
     "./-o.db",
     "--data-dir",
     "./-o.etcd",

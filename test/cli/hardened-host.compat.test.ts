@@ -59,7 +59,10 @@ test("a snapshot is restored into a data directory that is a mount point, and is
   const { client, address } = await servers.start(walnut(), first, { wrap: mountedAt(first.dataDir) });
   await client.put("a", "1");
   const wrap = mountedAt(config.dataDir);
-  for (const words of [`save a.db --endpoints=${address}`, `restore a.db --data-dir=${config.dataDir}`]) {
+  for (const words of [
+    `save a.db --endpoints=${address}`,
+    `restore a.db --bump-revision=0 --data-dir=${config.dataDir}`,
+  ]) {
     const args = [...wrap.slice(1), ...walnut().command, "snapshot", ...words.split(" ")];
     const { code, stderr } = await run("unshare", args, { cwd: servers.folder });
     assert.equal(code, 0, stderr);

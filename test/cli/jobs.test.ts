@@ -37,13 +37,15 @@ for (const [kind, setUpDescriptors] of Object.entries({
   });
 }
 
-test("lock waits for its job and has its exit code, even if standard error is closed or has no reader", async (t) => {
+test("lock waits for its job, even if standard error is closed or has no reader", async (t) => {
   const { bash } = await setUp(t);
-  // The command has two things to report: the loss of the lock, and then the failure of the job.
-  const job = `sh -c '"$@" del "$ETCD_LOCK_KEY"; "$@" put a 1; exit 7' sh "$@"`;
+  // The command reports the loss of the lock before it ends the job, and its failure afterwards. The long TTL gives the job time to end.
+  const losing = `sh -c 'trap "echo ended; exit" TERM; "$@" del "$ETCD_LOCK_KEY" >/dev/null & sleep 600 & wait' sh "$@"`;
   for (const redirect of ["2>&-", "2>&3"]) {
-    const { stdout } = await bash(`exec 3> >(:); wait $!; "$@" lock l -- ${job} ${redirect}; echo "exit $?"`);
-    assert.equal(stdout, "1\nOK\nexit 7\n", redirect);
+    const lock = async (job: string): Promise<string> =>
+      (await bash(`exec 3> >(:); wait $!; "$@" lock l --ttl=600 -- ${job} ${redirect}; echo "exit $?"`)).stdout;
+    assert.equal(await lock(losing), "ended\nexit 1\n", redirect);
+    assert.equal(await lock("sh -c 'exit 7'"), "exit 7\n", redirect);
   }
 });
 

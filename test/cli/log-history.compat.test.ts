@@ -45,6 +45,7 @@ test("log and history read a member whose log does not have all keys", { skip: s
     "restore",
     dbOf(first.dataDir),
     "--skip-hash-check",
+    "--bump-revision=0",
     `--data-dir=${dataDir}`,
     "--name=m1",
     `--initial-cluster=m1=http://127.0.0.1:${config.peerPort}`,

@@ -199,8 +199,8 @@ interface Scene {
 export function scenesOf(event: Trial["event"]): Record<string, Scene> {
   // A crowd counts logins, so nothing else may change the users meanwhile.
   if (event === "none") return { crowd: { play: crowd, faults: ["none"] } };
-  // A watch that is interrupted during a compaction has to fail, as with any client.
-  const watchFaults = event === "compaction" ? ["none" as const] : LINK_FAULTS;
+  // A watch that is interrupted during a compaction has to fail, as with any client. The new password that ends a token interrupts it, too.
+  const watchFaults: readonly Fault[] = event === "compaction" ? ["none"] : [...LINK_FAULTS, "expired token"];
   return {
     wait: { play: wait, faults: [...LINK_FAULTS, ...KEY_FAULTS, "expired token"] },
     abort: { play: abort, faults: [...LINK_FAULTS, "none"] },
@@ -208,6 +208,6 @@ export function scenesOf(event: Trial["event"]): Record<string, Scene> {
     lose: { play: lose, faults: KEY_FAULTS },
     expire: { play: expire, faults: ["late answers"] },
     "time out": { play: timeOut, faults: ["lost answer"] },
-    watch: { play: watch, faults: [...watchFaults, "expired token"] },
+    watch: { play: watch, faults: watchFaults },
   };
 }

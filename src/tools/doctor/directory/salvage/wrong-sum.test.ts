@@ -80,6 +80,31 @@ test("the tree comes first, so that deleted keys stay deleted", async () => {
   });
 });
 
+test("the log supplies the newest keys, which an old last leaf lacks", async () => {
+  const { disk } = await afterDeletion();
+  const running = await startMember(machineOf(disk));
+  const { writes } = running.member;
+  const added = ["first", "second", "third", "newest"];
+  let earlier = Buffer.alloc(0);
+  for (const key of added) {
+    earlier = Buffer.from(disk.readAll(dbPath).subarray(0, 256 * PAGE));
+    await timePassesUntil(running, writes.put(putRequest(key, "v")));
+    await running.clock.run(1000);
+  }
+  // One more commit, so that the previous transaction has the same leaf, and a start cannot return to it.
+  await timePassesUntil(running, writes.deleteRange(deleteRequest("none")));
+  await stopMember(running);
+  const db = Buffer.from(disk.readAll(dbPath).subarray(0, 256 * PAGE));
+  const [oldId, id] = [Math.floor(earlier.indexOf("third") / PAGE), Math.floor(db.indexOf("newest") / PAGE)];
+  const leaf = db.subarray(id * PAGE, (id + 1) * PAGE);
+  earlier.copy(leaf, 0, oldId * PAGE);
+  leaf.writeBigUInt64LE(BigInt(id));
+  sealPage(leaf, id);
+  disk.writeAll(dbPath, db);
+  const { ways, served } = await salvage(disk);
+  assert.deepEqual([ways[0], served], [`fix ${KEYS + added.length} keys --keep-db`, KEYS + added.length]);
+});
+
 test("all pages come first if an old leaf in the place of a branch hides most keys", async () => {
   const { disk, db } = await afterDeletion();
   const pages = Array.from({ length: db.length / PAGE }, (_, id) => db.subarray(id * PAGE, (id + 1) * PAGE));

@@ -108,3 +108,16 @@ test("at the gateway, a watch is canceled, an observer ends, and a call that wai
   assert.match(received, /"canceled":true,"cancel_reason":"[^"]*permission denied"/);
   assert.doesNotMatch(received, /events/);
 });
+
+test("the gateway's response ends when its last watch loses the permission", { timeout: HANG_MS }, async (t) => {
+  const { url, root } = await start(t);
+  await root.users.enable();
+  const post = (path: string, body: object, headers = {}): Promise<Response> =>
+    fetch(`${url}/v3/${path}`, { method: "POST", body: JSON.stringify(body), headers });
+  const { token } = (await (await post("auth/authenticate", { name: "app", password: "app" })).json()) as {
+    token: string;
+  };
+  const response = await post("watch", { create_request: { key: btoa("billing/card") } }, { authorization: token });
+  await root.users.disallow("app", BILLING);
+  assert.match(await response.text(), /"created":true.*"canceled":true.*permission denied/s);
+});

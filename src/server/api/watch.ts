@@ -108,6 +108,7 @@ class WatchCall implements WatchStreamReceiver {
   readonly #fragmentBytesMax: number;
   /** Watchers that were created and not canceled by the client. */
   #watcherCount = 0;
+  #hasFinishedSending = false;
   #queueSizedFor = 0;
   #watch: WatchStream | undefined;
   #progress: ProgressRequests | undefined;
@@ -141,6 +142,7 @@ class WatchCall implements WatchStreamReceiver {
     if (this.#account !== undefined && this.#account.abandoned === undefined)
       this.#watchAccount = new WatchAccount(this.#account, watch);
     this.#stream.onMessage = (bytes) => this.#receive(watch, bytes);
+    this.#stream.onEnd = () => (this.#hasFinishedSending = true);
     this.#stream.onDrain = () => this.#resume(watch);
   }
 
@@ -258,6 +260,9 @@ class WatchCall implements WatchStreamReceiver {
       // After a compaction, the client still cancels the watcher itself.
       if (created !== canceled && compactRevision === 0) this.#watcherCount += created ? 1 : -1;
       if (!this.#hasQueueSpace) this.#stream.pause();
+      // Nothing more can happen on such a stream. Patroni ignores a cancellation, and would wait on it for ever.
+      const hasLostPermission = !created && refusal !== undefined;
+      if (hasLostPermission && this.#watcherCount === 0 && this.#hasFinishedSending) this.#stream.end(refusal);
     });
     this.#times.endNotice();
   }

@@ -2,7 +2,7 @@
  * Keeps a lease alive, for all three interfaces.
  *
  * Invariants:
- * - The lease is renewed after each third of its TTL; a line that fails is reopened.
+ * - The lease is renewed after each third of its TTL, unless its holder wants that more often; a line that fails is reopened.
  * - The TTL counts from when a renewal was sent, so the lease is lost here before it expires at the server: others may
  *   hold a lock that depends on it from then on. The loss is reported once, and not after `stop`.
  */
@@ -28,6 +28,8 @@ export interface LeaseHolder<Response> {
   onLoss(loss: LeaseLoss): void;
   /** The end of the lease after renewals that others have made for this holder, in monotonic milliseconds. */
   renewedUntil?(): number | undefined;
+  /** 3 by default. With more, the lease outlasts a longer outage. */
+  readonly renewalsPerTtl?: number | undefined;
   /** Replaces the timer between two renewals. @returns a function that stops it */
   startTimer?: (delayMs: number, run: () => void) => () => void;
 }
@@ -124,8 +126,12 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
 
   #send(attempt: Attempt): void {
     attempt.unanswered.push(monotonicNow());
-    this.#planRenewal(attempt, this.#ttlMs / 3);
+    this.#planRenewal(attempt, this.#intervalOf(this.#ttlMs));
     attempt.line?.send(this.#id);
+  }
+
+  #intervalOf(ttlMs: number): number {
+    return ttlMs / (this.#holder.renewalsPerTtl ?? 3);
   }
 
   #planRenewal(attempt: Attempt, delayMs: number): void {
@@ -148,7 +154,7 @@ export class LeaseRenewal<Response extends { readonly TTL: number | string }> {
     const ttlMs = ttlSeconds * 1000;
     const sentAt = attempt.unanswered.shift() ?? now; // a mock may answer unasked
     const isPlanned = this.#cancelNext !== undefined;
-    if (!isPlanned || ttlMs !== this.#ttlMs) this.#planRenewal(attempt, sentAt + ttlMs / 3 - now);
+    if (!isPlanned || ttlMs !== this.#ttlMs) this.#planRenewal(attempt, sentAt + this.#intervalOf(ttlMs) - now);
     if (now - sentAt >= ttlMs) return; // it proves nothing any more
     this.onRenewed(sentAt, ttlSeconds);
     this.#holder.onRenewed(response);

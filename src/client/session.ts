@@ -22,6 +22,8 @@ export interface SessionOptions {
   readonly ttlSeconds?: number | undefined;
   /** Uses an existing lease, for example that of a previous process. */
   readonly leaseId?: bigint | string | undefined;
+  /** For a new lease: see `LeaseHolder`. @internal */
+  readonly renewalsPerTtl?: number | undefined;
   /** Cancels the opening. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -35,21 +37,23 @@ export class Session {
   readonly ended: Promise<void>;
   readonly #ttlSeconds: number;
   readonly #covered: CoveredLease | undefined;
-  readonly #renewal = new LeaseRenewal<LeaseKeepAliveResponse>({
-    open: (listener) => this.client.renewals.open(listener),
-    onRenewed: ({ TTL }) => {
-      this.#covered?.onRenewed(TTL);
-      this.#onKnown?.();
-    },
-    onFailure: (error) => !isRejection(error),
-    onLoss: () => this.orphan(),
-    renewedUntil: () => this.#covered?.renewedUntil(),
-  });
+  readonly #renewal: LeaseRenewal<LeaseKeepAliveResponse>;
   readonly #end = manyListeners();
   /** Called when it is known until when the lease lasts. */
   #onKnown: (() => void) | undefined;
 
-  private constructor(client: Client, leaseId: bigint, ttlSeconds: number) {
+  private constructor(client: Client, leaseId: bigint, ttlSeconds: number, renewalsPerTtl?: number) {
+    this.#renewal = new LeaseRenewal({
+      renewalsPerTtl,
+      open: (listener) => client.renewals.open(listener),
+      onRenewed: ({ TTL }) => {
+        this.#covered?.onRenewed(TTL);
+        this.#onKnown?.();
+      },
+      onFailure: (error) => !isRejection(error),
+      onLoss: () => this.orphan(),
+      renewedUntil: () => this.#covered?.renewedUntil(),
+    });
     this.client = client;
     this.leaseId = leaseId;
     this.#ttlSeconds = ttlSeconds;
@@ -60,20 +64,26 @@ export class Session {
 
   /** @throws RpcError when the lease is not granted */
   static async open(client: Client, options: SessionOptions = {}): Promise<Session> {
-    const { ttlSeconds = 0, leaseId, signal } = options;
+    const { ttlSeconds = 0, leaseId, signal, renewalsPerTtl } = options;
     const ttl = ttlSeconds > 0 ? ttlSeconds : TTL_SECONDS_DEFAULT;
     if (leaseId !== undefined) return Session.of(client, { ID: exactLeaseId(leaseId), TTL: ttl }, -Infinity, signal);
     const grant = async (): Promise<Session> => {
       const sentAt = monotonicNow();
       const granted = await client.leaseGrant({ ID: 0n, TTL: ttl }, { timeoutMs: Infinity, signal });
-      return Session.of(client, granted, sentAt, signal);
+      return Session.of(client, granted, sentAt, signal, renewalsPerTtl);
     };
     return repeat(grant, signal, throwIfUnreachable);
   }
 
   /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. @internal */
-  static async of(client: Client, { ID, TTL }: Lease, sentAt: number, signal?: AbortSignal): Promise<Session> {
-    const session = new Session(client, ID, TTL);
+  static async of(
+    client: Client,
+    { ID, TTL }: Lease,
+    sentAt: number,
+    signal?: AbortSignal,
+    renewalsPerTtl?: number,
+  ): Promise<Session> {
+    const session = new Session(client, ID, TTL, renewalsPerTtl);
     try {
       const isFresh = monotonicNow() - sentAt < (TTL * 1000) / 3;
       if (isFresh) session.#renewal.onRenewed(sentAt, TTL);

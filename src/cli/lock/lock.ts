@@ -9,6 +9,8 @@ import { aborted, untilInterrupted } from "../command-line/interrupt.js";
 
 /** The share of the TTL that a job has between SIGTERM and SIGKILL. */
 const GRACE_SHARE = 0.1;
+/** Frequent, so that an outage begins with nearly the whole TTL left. */
+const RENEWALS_PER_TTL = 10;
 /** The longest interval between two looks at the time that the lease has left. */
 const LOOK_MS_MAX = 1_000;
 
@@ -172,7 +174,7 @@ async function withLease(
   work: (lease: Session, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   await untilInterrupted(io, async (signal) => {
-    const lease = await openLease(client, { ttlSeconds, signal }, io, globals);
+    const lease = await openLease(client, { ttlSeconds, signal, renewalsPerTtl: RENEWALS_PER_TTL }, io, globals);
     try {
       await work(lease, signal);
     } catch (error) {

@@ -7,6 +7,8 @@ const NUMBERS = [0n, -1n, 2n ** 31n, 2n ** 53n + 1n, 2n ** 63n - 1n];
 const UNSIGNED = NUMBERS.map((number) => BigInt.asUintN(64, number));
 /** As an ID, 0 lets the server choose one. 2^53 is what 2^53 + 1 becomes if it is rounded. */
 const IDS = [...NUMBERS.slice(1), 2n ** 53n];
+/** Unlike etcd, Walnut ends a watch from 2^31 as compacted, since that can be the revision of a raise (docs/reference/versions.md). */
+const START_REVISIONS = NUMBERS.map((number) => (number === 2n ** 31n ? 2n ** 28n : number));
 
 const STOCKS = { key: [3, { keyBytes: 40_000 }], value: [3, { valueBytes: 100_000 }], parts: [600, {}] } as const;
 
@@ -123,7 +125,7 @@ export const NUMBER_WORKS: readonly Work[] = [
   work("a watch", async (caller) => {
     const creations = [
       ...[0n, ...IDS].map((watch_id) => ({ ...ALL, watch_id })),
-      ...NUMBERS.map((start_revision, i) => ({ ...ALL, start_revision, watch_id: i + 1 })),
+      ...START_REVISIONS.map((start_revision, i) => ({ ...ALL, start_revision, watch_id: i + 1 })),
     ];
     const watchers = await Watchers.create(caller, creations);
     return watchers.events(IDS.length + 2, await caller.call("Put", { key: key(0) }));

@@ -230,9 +230,16 @@ test("a watch of a raised history that was given up ends as compacted, and one t
   s.put("a");
   stream.create(creation({ startRevision: 1_000_000_002, watchId: 7 }));
   stream.create(creation({ startRevision: 100_000_000, watchId: 8 }));
+  stream.create(creation({ startRevision: 2 ** 63, watchId: 9 }));
   stream.cancel(7);
   await settle();
-  assert.deepEqual(received.lines, ["7 created @2", "7 canceled @0 compacted 2", "8 created @2", "7 canceled @2"]);
+  assert.deepEqual(received.lines, [
+    "7 created @2",
+    "7 canceled @0 compacted 2",
+    "8 created @2",
+    "9 created @2",
+    "7 canceled @2",
+  ]);
 });
 
 test("a compacted start revision is reported after the creation response; the watch ID stays in use until it is canceled", async (t) => {

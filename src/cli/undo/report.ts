@@ -57,7 +57,6 @@ const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
 const SKIP_TEXTS: Partial<Record<PutBackOutcome, string>> = {
   newer: "changed again later, so it needs --force",
   expired: "its lease is gone",
-  lock: "the key of a lock, which nobody would release",
   uncertain: "old value from a request that may have failed, so it needs --include-uncertain",
   unknown: "old value unknown",
 };
@@ -76,7 +75,6 @@ export class UndoReport {
     newer: 0,
     created: 0,
     expired: 0,
-    lock: 0,
     uncertain: 0,
     unknown: 0,
   };
@@ -197,7 +195,7 @@ export class UndoReport {
   }
 
   #result(): string {
-    const { restored, newer, created, present, expired, lock, uncertain, unknown } = this.#outcomes;
+    const { restored, newer, created, present, expired, uncertain, unknown } = this.#outcomes;
     const parts = [
       `${counted(restored, "key")} restored, ${newer} skipped because ${newer === 1 ? "it was" : "they were"} changed later`,
     ];
@@ -207,7 +205,6 @@ export class UndoReport {
     const maker = this.#options.isSingle ? "it" : "the requests";
     add(present, "already had its old value", "already had their old values");
     add(expired, "left out because its lease is gone", "left out because their leases are gone");
-    add(lock, "left out because it is a lock", "left out because they are locks");
     add(uncertain, "left out because its old value is uncertain", "left out because their old values are uncertain");
     add(unknown, "without a known old value", "without known old values");
     add(created, `that ${maker} created stays`, `that ${maker} created stay`);
@@ -217,12 +214,12 @@ export class UndoReport {
   #summaryJson(): object {
     const { from, to, refusal, isIncomplete } = this.#plan;
     const { isSingle, isWriting } = this.#options;
-    const { restored, present, expired, lock, uncertain, newer } = this.#outcomes;
+    const { restored, present, expired, uncertain, newer } = this.#outcomes;
     return {
       ...(isSingle ? { ...from, refusal: refusal?.detail } : { from, to }),
       ...this.#kinds,
       newer: isWriting ? newer : this.#changedLater,
-      ...(isWriting ? { restored, present, expired, lock, uncertain } : {}),
+      ...(isWriting ? { restored, present, expired, uncertain } : {}),
       unknown: this.#unknown,
       incomplete: isIncomplete,
     };

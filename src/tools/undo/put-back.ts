@@ -3,7 +3,6 @@
  * if nothing has changed it since it was read, whatever happens to the other keys.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
-import { latin1FromBytes } from "../../base/binary/text.js";
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
@@ -43,8 +42,6 @@ export type PutBackOutcome =
   | "created"
   /** Its lease is gone, and it is not wanted without one. */
   | "expired"
-  /** It was a place in the queue of a lock, whose session lives. That session does not know of a key that comes back, so nobody would release it. */
-  | "lock"
   /** Its old value is from a request that may have failed, and is not wanted. */
   | "uncertain"
   /** Its old value is not known. */
@@ -151,7 +148,6 @@ export class PutBack {
   #decide({ change, old }: Restorable, current: KeyValue | undefined, lease: bigint): PutBackOutcome {
     if (current !== undefined && current.lease === lease && equalBytes(current.value, old.value)) return "present";
     if (old.doubt === "request" && !this.#options.includeUncertain) return "uncertain";
-    if (lease !== 0n && isOfLock(change.key, old)) return "lock";
     const isChangedLater = change.isChangedLater || this.#options.isDeletedSince?.(change.key) === true;
     if (!this.#options.force && (isChangedLater || !isAsLeft(change, current))) return "newer";
     return lease === old.lease || this.#options.outlivesLease(change.key) ? "restored" : "expired";
@@ -188,11 +184,6 @@ export class PutBack {
     if (!this.#reported.has(lease)) this.#options.onMissingLease(lease);
     this.#reported.add(lease);
   }
-}
-
-/** The key of a lock has no value, and ends with its lease's ID. */
-function isOfLock(key: Uint8Array, { value, lease }: Version): boolean {
-  return value.length === 0 && latin1FromBytes(key).endsWith(`/${lease.toString(16)}`);
 }
 
 /** Whether the key is still as the requests left it. */

@@ -296,12 +296,3 @@ test("the value of a request that may have failed is written only if it is asked
   assert.deepEqual(Object.keys(await f.values()), ["other"]);
   assert.deepEqual(await f.undo(deletion, { includeUncertain: true }), { price: "restored" });
 });
-
-test("a lock stays released although its lease lives, and a registration comes back", async () => {
-  const f = await UndoFixture.start();
-  await f.grant(0x1fn);
-  await f.put("nightly/1f", "", 0x1fn);
-  await f.put("service/1f", "10.0.0.7", 0x1fn);
-  await f.delete("a", "z");
-  assert.deepEqual(await f.undo(only({ revision: f.revision })), { "nightly/1f": "lock", "service/1f": "restored" });
-});

@@ -62,12 +62,13 @@ export async function recoverPoint(
 }
 
 /** The last timeline that is known to go on from this one. After a person's restore or a hand-over, one can begin with any state. */
-async function lastOfHistory(catalog: Catalog, first: number): Promise<number> {
+export async function lastOfHistory(catalog: Pick<Catalog, "numbers" | "timeline">, first: number): Promise<number> {
   let last = first;
   for (const number of await catalog.numbers()) {
     if (number !== last + 1) continue;
     const { cause, restore } = (await catalog.timeline(number)).timeline.record;
-    if (cause === "gap" || cause === "damage" || restore !== undefined) last = number;
+    const isAutomatic = cause === "restore" && restore !== undefined; // later timelines of that cluster repeat the field
+    if (cause === "gap" || cause === "damage" || isAutomatic) last = number;
   }
   return last;
 }

@@ -47,6 +47,7 @@ test("a store that fails or hangs is not taken for an empty one", async () => {
 
 test("a late member of a new cluster starts, although the others have begun the backup", async () => {
   assert.equal(await outcomeOf([BACKUP], { othersRun: async () => true }), "founds");
+  assert.equal(await outcomeOf(["hangs"], { othersRun: async () => true }), "founds");
 });
 
 test("a stop does not wait for a store that hangs", async () => {

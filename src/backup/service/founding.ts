@@ -32,7 +32,7 @@ export async function checkNoBackup(d: FoundingDependencies): Promise<void> {
   try {
     for (; ; await pause(clock)) {
       const look = await lookAtStore(d);
-      if (look.kind === "empty" || (await d.othersRun())) return;
+      if (look === "others-run" || look.kind === "empty" || (await d.othersRun())) return;
       const mayRecover = look.kind === "failed" && look.error.code === "BACKUP_UNREACHABLE";
       if (!mayRecover || clock.now() >= giveUpAt) throw refusal(backup.url, look);
     }
@@ -41,8 +41,8 @@ export async function checkNoBackup(d: FoundingDependencies): Promise<void> {
   }
 }
 
-/** A request may hang for minutes, and a stop must not wait for it. */
-async function lookAtStore({ clock, backup, signal }: FoundingDependencies): Promise<Look> {
+/** A request may hang for minutes, and neither a stop nor a cluster that needs this member may wait for it. */
+async function lookAtStore({ clock, backup, othersRun, signal }: FoundingDependencies): Promise<Look | "others-run"> {
   const pending = backup.find().catch((error: unknown): Look => {
     if (!(error instanceof CodedError)) throw error;
     return { kind: "failed", error };
@@ -51,6 +51,7 @@ async function lookAtStore({ clock, backup, signal }: FoundingDependencies): Pro
     const look = await Promise.race([pending, pause(clock)]);
     signal?.throwIfAborted();
     if (look !== undefined) return look;
+    if (await othersRun()) return "others-run";
   }
 }
 

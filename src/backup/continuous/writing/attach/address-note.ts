@@ -84,7 +84,5 @@ function hostsOf({ movedTo, peerUrls = [], clientUrls = [] }: Advertised): strin
 /** Each machine has the loopback addresses, so they are left out. A name is not resolved: its address may change without a move. */
 function addressesIn(urls: readonly string[]): string[] {
   const hosts = urls.flatMap((url) => /^https?:\/\/\[?(.+?)\]?:\d+$/.exec(url)?.[1] ?? []);
-  return hosts
-    .flatMap((host) => canonicalAddress(host) ?? [])
-    .filter((host) => host !== "::1" && !host.startsWith("127."));
+  return hosts.map(canonical).filter((host) => host !== "localhost" && host !== "::1" && !host.startsWith("127."));
 }

@@ -187,13 +187,6 @@ test("the executable on a machine without Node", async (t) => {
     assert.deepEqual(readdirSync(root.path("/tmp")), []);
   });
 
-  await t.test("a brief command writes no library", async () => {
-    const changedAt = (): bigint => statSync(root.path("/tmp"), { bigint: true }).mtimeNs;
-    const before = changedAt();
-    for (const command of ["version", "--help", "--endpoints=127.0.0.1:2379 get greeting"]) await walnut(command);
-    assert.equal(changedAt(), before);
-  });
-
   await t.test("top", async () => assert.match(await walnut("top --seconds=60"), /^greeting /m));
 
   await t.test("archive run", async () => {
@@ -206,6 +199,15 @@ test("the executable on a machine without Node", async (t) => {
     );
     await archiver.until(() => existsSync(root.path("/data/remote/carried.txt")));
     assert.equal((await archiver.stop()).code, 0, archiver.describe());
+  });
+
+  // A pipe needs the library, which keeps its mode (docs/decisions/standard-streams.md).
+  await t.test("a brief command whose output is no pipe writes no library", async () => {
+    const changedAt = (): bigint => statSync(root.path("/tmp"), { bigint: true }).mtimeNs;
+    const before = changedAt();
+    for (const command of ["version", "--help", "--endpoints=127.0.0.1:2379 get greeting"])
+      await root.run(["/bin/sh", "-c", `exec ${WALNUT} ${command} </dev/null >/dev/null 2>&1`], AS_USER);
+    assert.equal(changedAt(), before);
   });
 
   await t.test("SIGTERM stops the server", async () => {

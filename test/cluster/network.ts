@@ -121,8 +121,8 @@ async function runOn(
   } finally {
     await load.stop();
   }
-  // A put that its client has given up may still be on its way to the leader. One more through each member arrives after it.
-  for (const { client } of cluster.members) await client.put("last", "");
+  // A put that its client has given up may still be on its way to the leader. One more write through each member arrives after it.
+  for (const { client } of cluster.members) await client.call("DeleteRange", { key: Buffer.from("absent") });
   await cluster.sameContents("at the end");
   for (const { client, describe } of cluster.members) await ledger.checkAll(client, `${describe}, at the end`);
   print(`${ledger.acknowledged} of ${ledger.acknowledged} acknowledged puts exist on every member`);

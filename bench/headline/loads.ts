@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { Group as ControlGroup } from "../../test/campaigns/incidents/groups.js";
+import { Group as ControlGroup } from "../../test/campaigns/cluster/incidents/groups.js";
 import type { ServerBinary } from "../../test/support/binaries.js";
 import { all, Cluster, type ClusterOptions } from "../../test/support/cluster.js";
 import { failLeader } from "../../test/support/failover.js";

@@ -22,7 +22,7 @@ const LONGEST = [
   "test/compat/auth.test.ts",
   "test/package/from-git.test.ts",
   "test/package/examples.test.ts",
-  "test/campaigns/mishaps.test.ts",
+  "test/campaigns/recovery/mishaps.test.ts",
   "test/compat/hostile-clients.test.ts",
   "test/compat/global-flags.test.ts",
   "test/compat/handover.test.ts",

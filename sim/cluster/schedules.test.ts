@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { patchesOf } from "./canaries.js";
 import { LEASE_READS, ONLY_OWN_VOTE_AWAITED, TWO_CHANGES_BEHIND, VOTES_BEFORE_WRITE } from "./election-canaries.js";
 
-const MAIN = fileURLToPath(new URL("../../src/raft/testing/schedules/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../test/campaigns/simulated/schedules.js", import.meta.url));
 const LOADER = new URL("./canary-loader.js", import.meta.url).href;
 
 // To save time, each search begins near a seed that found the bug. With WALNUT_SEED it begins there, and may take minutes.

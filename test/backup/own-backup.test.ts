@@ -4,7 +4,7 @@ import { existsSync, mkdirSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
 import type { ActivityView, RangeView } from "../../src/tools/explorer/timeline/views.js";
-import { startOpen } from "../page/open-command.js";
+import { startOpen } from "../campaigns/page/open-command.js";
 import { PATIENTLY, SecureSite } from "../support/secure-site.js";
 import { fingerprint } from "../support/tree.js";
 

@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { VERSION } from "../../src/host/version.js";
-import type { Fleet, Machine } from "../cluster/autopilot/fleet.js";
-import { withFleet } from "../cluster/autopilot/scenario.js";
-import { untilBackedUp } from "../cluster/backup/scenario.js";
+import type { Fleet, Machine } from "../campaigns/cluster/autopilot/fleet.js";
+import { withFleet } from "../campaigns/cluster/autopilot/scenario.js";
+import { untilBackedUp } from "../campaigns/cluster/backup/scenario.js";
 import { Build } from "../released/build.js";
 import { PROJECT } from "../support/binaries.js";
 

@@ -1,8 +1,8 @@
-/** The process of `walnut open`. `test/page/` tests its page. */
+/** The process of `walnut open`. `test/campaigns/page/` tests its page. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { startOpen } from "../page/open-command.js";
+import { startOpen } from "../campaigns/page/open-command.js";
 import { walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 

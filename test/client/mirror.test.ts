@@ -1,4 +1,4 @@
-/** The mirror of a range. `test/campaigns/mirror.ts` makes the seeded run with more keys. */
+/** The mirror of a range. `test/campaigns/client/mirror.ts` makes the seeded run with more keys. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import test, { type TestContext } from "node:test";

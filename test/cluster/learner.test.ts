@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
-import { describeReport, joinLearner } from "./learner.js";
+import { describeReport, joinLearner } from "../campaigns/cluster/learner.js";
 
 test(
   "a learner on a slow link receives the database, catches up during writes and is promoted",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, testLinearizability } from "./linearizable.js";
+import { describeReport, testLinearizability } from "../campaigns/cluster/linearizable.js";
 
 test(
   "the responses to five clients are linearizable while members are killed and paused at random",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { etcd, skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, runMixed } from "./mixed.js";
+import { describeReport, runMixed } from "../campaigns/switching/mixed.js";
 
 const small = () => ({
   puts: Number(process.env["WALNUT_PUTS"] ?? 5_000),

@@ -2,7 +2,7 @@
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { skipNamespaces, type Wiring } from "../support/netns.js";
-import { runScenarios, SCENARIOS, type Scenario } from "./network.js";
+import { runScenarios, SCENARIOS, type Scenario } from "../campaigns/cluster/network.js";
 
 const skip = skipReason() || skipNamespaces();
 const scenarios = SCENARIOS.filter(({ inEveryRun }) => inEveryRun || process.env["WALNUT_SCENARIOS"] === "all");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { etcd, skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, roll } from "./rolling.js";
+import { describeReport, roll } from "../campaigns/switching/rolling.js";
 
 test(
   "three members change from real etcd to Walnut and back under load without losing a write",

@@ -5,7 +5,7 @@ import { Etcd } from "../../src/client/index.js";
 import { skipReason, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
 import { TestServers } from "../support/servers.js";
-import { fillAndFree } from "./space.js";
+import { fillAndFree } from "../campaigns/cluster/space.js";
 
 const SMALL = { quotaBytes: 4e6, liveBytes: 2e5, writtenBytes: 12e6, valueBytes: 40_000, inFlight: 16, staysMs: 0 };
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
-import { archiveUnderLoad } from "./archive.js";
+import { archiveUnderLoad } from "../campaigns/cluster/archive.js";
 
 test(
   "the archive has every acknowledged put after a kill of the archiver and one of etcd",

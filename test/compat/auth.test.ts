@@ -10,7 +10,7 @@ import { runToEnd, TestServers, type Server } from "../support/servers.js";
 import { describeMessage, encode } from "../support/messages.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../support/random.js";
-import { compareServices } from "./service-differential.js";
+import { compareServices } from "../campaigns/api/service-differential.js";
 import { CALLERS, cellName, missingAuthCalls, answerTable, ROWS } from "./auth-table.js";
 
 test("every call by every kind of caller gets the same answer as from etcd", { skip: skipReason() }, async (t) => {

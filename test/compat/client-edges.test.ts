@@ -6,12 +6,12 @@ import { HANG_MS, until } from "../../src/base/testing/until.js";
 import { type Client, Etcd, Mutex, PutRequest, Session, WatchCreateRequest } from "../../src/client/index.js";
 import { SharedWatches } from "../../src/client/shared-watches.js";
 import { Watch } from "../../src/client/watch.js";
-import { Relay } from "../campaigns/client-laws/relay.js";
+import { Relay } from "../campaigns/client/client-laws/relay.js";
 import { older, skipWithoutOlder } from "../cluster/versions.js";
 import { etcd as release, type ServerBinary, skipReason, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { skipWithout } from "../support/tools.js";
-import { NGINX, startNginx } from "./sweep/nginx.js";
+import { NGINX, startNginx } from "../campaigns/api/sweep/nginx.js";
 
 const skip = skipReason() || skipWithoutOlder() || skipWithout(NGINX, "nginx");
 const OFTEN = { intervalMs: 50, answerMs: 50 };

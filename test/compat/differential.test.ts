@@ -7,7 +7,7 @@ import { decode, describeMessage, encode, type Message } from "../support/messag
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
-import { compareFresh } from "./differential.js";
+import { compareFresh } from "../campaigns/api/differential.js";
 
 const REQUESTS = Number(process.env["WALNUT_REQUESTS"] ?? 2_000);
 

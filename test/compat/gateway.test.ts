@@ -14,7 +14,7 @@ import {
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { versionsSettled } from "../support/versions.js";
-import { compareGateways } from "./gateway-differential.js";
+import { compareGateways } from "../campaigns/api/gateway-differential.js";
 import { GATEWAY_TABLE } from "./gateway-table.js";
 
 const describeRequest = ({ method = "POST", path, headers, body = "" }: (typeof GATEWAY_TABLE)[number]): string =>

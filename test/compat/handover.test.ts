@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { handover, type HandoverOptions } from "./handover.js";
+import { handover, type HandoverOptions } from "../campaigns/switching/handover.js";
 
 const SWAPS = Number(process.env["WALNUT_SWAPS"] ?? 4);
 

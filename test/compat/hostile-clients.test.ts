@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { runHostileClients } from "./hostile-clients.js";
+import { runHostileClients } from "../campaigns/hostile/hostile-clients.js";
 
 test(
   "hostile clients leave a member's keys, memory and descriptors unchanged, and normal clients are served",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, killUnderLoad } from "./kill.js";
+import { describeReport, killUnderLoad } from "../campaigns/kills/kill.js";
 
 test(
   "after SIGKILL under load a member has every acknowledged put and no gap in its revisions",

@@ -12,7 +12,7 @@ import { describeMessage, type Message } from "../support/messages.js";
 import { TestServers } from "../support/servers.js";
 import { chooseSeed } from "../support/random.js";
 import { eventsOf, type WatchStream } from "../support/watch-stream.js";
-import { compareFreshWatches, describeComparison } from "./watch-differential.js";
+import { compareFreshWatches, describeComparison } from "../campaigns/api/watch-differential.js";
 
 const skip = skipReason();
 const text = (value: string): Uint8Array => Buffer.from(value, "latin1");

@@ -11,7 +11,7 @@ import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
 import { etcd, type ServerBinary } from "../support/binaries.js";
 import type { Exit } from "../support/running.js";
 import { filesBelow, runToEnd, type MemberConfig, type TestServers, type StartOptions } from "../support/servers.js";
-import { lastError } from "./strace.js";
+import { lastError } from "../campaigns/disk/strace.js";
 
 /** Behaviour of real etcd 3.5 with the same directory. Tests with etcd check that the scenario is set up correctly. */
 type EtcdResult = "refuses" | "serves";

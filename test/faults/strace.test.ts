@@ -4,7 +4,15 @@ import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { skipWithout } from "../support/tools.js";
-import { describeCalls, describeOutcome, KINDS, record, runWithFault, selectCalls, type Kind } from "./strace.js";
+import {
+  describeCalls,
+  describeOutcome,
+  KINDS,
+  record,
+  runWithFault,
+  selectCalls,
+  type Kind,
+} from "../campaigns/disk/strace.js";
 
 const FAULTS_PER_KIND = Number(process.env["WALNUT_FAULTS"] ?? 2);
 const skip = skipReason() || skipWithout("strace", "strace");

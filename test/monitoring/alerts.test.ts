@@ -1,4 +1,4 @@
-/** Each alert has a case, a page, a row in the manual and a check of `doctor`. `test/chart/alerts.ts` lets promtool run the cases. */
+/** Each alert has a case, a page, a row in the manual and a check of `doctor`. `test/campaigns/chart/alerts.ts` lets promtool run the cases. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { PACKAGES, PROJECT } from "../../packaging/release.js";
 import { until } from "../../src/base/testing/until.js";
-import { PROGRAMS } from "../chart/helm.js";
+import { PROGRAMS } from "../campaigns/chart/helm.js";
 import { ControlPlane } from "../support/control-plane.js";
 import { s3Environment } from "../support/s3-environment.js";
 import { Seaweedfs } from "../support/seaweedfs.js";

@@ -2,10 +2,10 @@
 import test, { describe, type TestContext } from "node:test";
 import { skipReason } from "../../support/binaries.js";
 import { chooseSeed } from "../../support/random.js";
-import { MISTAKES } from "./mistakes.js";
-import { besideEtcd } from "./replacing.js";
-import type { ScenarioOptions } from "./scenario.js";
-import { lostQuorum } from "./waiting.js";
+import { MISTAKES } from "../../campaigns/cluster/autopilot/mistakes.js";
+import { besideEtcd } from "../../campaigns/cluster/autopilot/replacing.js";
+import type { ScenarioOptions } from "../../campaigns/cluster/autopilot/scenario.js";
+import { lostQuorum } from "../../campaigns/cluster/autopilot/waiting.js";
 
 function optionsFor(t: TestContext): ScenarioOptions {
   const seed = chooseSeed(process.env["WALNUT_SEED"]);

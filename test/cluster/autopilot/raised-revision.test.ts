@@ -10,8 +10,8 @@ import { layoutOf } from "../../../src/storage/data-directory/index.js";
 import { etcd as realEtcd, skipReason } from "../../support/binaries.js";
 import { runWalnut } from "../../support/recovered.js";
 import { TestServers } from "../../support/servers.js";
-import { untilBackedUp } from "../backup/scenario.js";
-import { Fleet, listOf, type Machine } from "./fleet.js";
+import { untilBackedUp } from "../../campaigns/cluster/backup/scenario.js";
+import { Fleet, listOf, type Machine } from "../../campaigns/cluster/autopilot/fleet.js";
 
 const ALL = { prefix: "" };
 const TIMES = ["--election-timeout=500", "--heartbeat-interval=50"];

@@ -5,10 +5,10 @@ import test, { describe } from "node:test";
 import { walnut } from "../../support/binaries.js";
 import { runWalnut } from "../../support/recovered.js";
 import { run, type Output } from "../../support/tools.js";
-import { untilBackedUp } from "../backup/scenario.js";
-import { Acknowledged } from "./acknowledged.js";
-import { listOf, type Fleet, type Machine } from "./fleet.js";
-import { startAll, withFleet } from "./scenario.js";
+import { untilBackedUp } from "../../campaigns/cluster/backup/scenario.js";
+import { Acknowledged } from "../../campaigns/cluster/autopilot/acknowledged.js";
+import { listOf, type Fleet, type Machine } from "../../campaigns/cluster/autopilot/fleet.js";
+import { startAll, withFleet } from "../../campaigns/cluster/autopilot/scenario.js";
 
 const EXISTING = "--initial-cluster-state=existing";
 

@@ -2,10 +2,10 @@
 import test from "node:test";
 import { chooseSeed } from "../../support/random.js";
 import { skipWithoutSeaweedfs } from "../../support/seaweedfs.js";
-import type { Scenario } from "./scenario.js";
-import { Site } from "./site.js";
-import { totalLoss } from "./total-loss.js";
-import { twoClusters } from "./two-clusters.js";
+import type { Scenario } from "../../campaigns/cluster/backup/scenario.js";
+import { Site } from "../../campaigns/cluster/backup/site.js";
+import { totalLoss } from "../../campaigns/cluster/backup/total-loss.js";
+import { twoClusters } from "../../campaigns/cluster/backup/two-clusters.js";
 
 // Both mostly wait.
 test("clusters with a backup in S3", { concurrency: true, skip: skipWithoutSeaweedfs() }, (t) =>

@@ -1,5 +1,5 @@
 /**
- * Runs Go's bbolt for differential tests: a small program (`test/campaigns/bolt-go/main.go`) that checks, dumps and changes files.
+ * Runs Go's bbolt for differential tests: a small program (`test/campaigns/disk/bolt-go/main.go`) that checks, dumps and changes files.
  * Needs `go` and Debian's golang-github-coreos-bbolt-dev (or another GOPATH with go.etcd.io/bbolt).
  */
 import { execFileSync, spawnSync } from "node:child_process";
@@ -12,7 +12,7 @@ export type GoBolt =
   | { readonly kind: "missing"; readonly why: string };
 
 const GOPATH = process.env["BOLT_GOPATH"] ?? "/usr/share/gocode";
-const SOURCE = join(import.meta.dirname, "../../../../../test/campaigns/bolt-go/main.go");
+const SOURCE = join(import.meta.dirname, "../../../../../test/campaigns/disk/bolt-go/main.go");
 
 /** Builds the program, or returns why that is not possible. */
 export function findGoBolt(): GoBolt {

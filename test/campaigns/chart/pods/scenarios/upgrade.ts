@@ -1,0 +1,72 @@
+/** Upgrades a release of the released chart and image to those of this checkout. */
+import assert from "node:assert/strict";
+import { VERSION } from "../../../../../packaging/release.js";
+import { until } from "../../../../../src/base/testing/until.js";
+import { writeParent } from "../parent-chart.js";
+import { RELEASED } from "../released.js";
+import { ROOT, writeSecuredValues } from "../secured-values.js";
+import { DELETE_ALL_VOLUMES, IMAGES, REPOSITORY, ROLLOUT, type Site } from "../site.js";
+import { PATIENCE, withNewId, Workload, type Ids } from "../workload.js";
+
+const VOLUMES = "kubectl get pvc -o jsonpath={.items[*].spec.volumeName}";
+const LOGS = "kubectl logs statefulset/walnut --all-pods --tail=-1";
+const INSTALL = `helm install walnut ${RELEASED.chart} --values values.json`;
+const UPGRADE = "helm upgrade walnut packaging/chart/walnut";
+
+/** With the released defaults, which are open, and back. `--reuse-values` hides the defaults of all new values from the chart. */
+export async function upgrade(site: Site): Promise<void> {
+  site.write("values.json", { image: { repository: REPOSITORY } });
+  const load = new Workload(site, "walnut", {});
+  const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --reuse-values --set insecure=true`);
+  assert.deepEqual(await load.step("roll back", 3, () => site.shell("helm rollback walnut 1", ROLLOUT)), founders);
+  assertAllRun(site, RELEASED.version);
+}
+
+/** With TLS and a password. At the end, the members restore the backup that both versions have written. */
+export async function upgradeWithTls(site: Site): Promise<void> {
+  const { client } = await writeSecuredValues(site);
+  const load = new Workload(site, "walnut", { tls: { ca: client.authority }, user: ROOT });
+  const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --values values.json`);
+  // The changelog asks for this wait after an upgrade from a release before 0.4.0.
+  const hasNewTimeline = async (): Promise<boolean> => /began a (new )?timeline/.test(await site.shell(LOGS));
+  await until(hasNewTimeline, "the backup has a new timeline", { ...PATIENCE, everyMs: 2000 });
+  const restored = await load.step("delete all volumes", 3, () => site.shell(DELETE_ALL_VOLUMES, ROLLOUT));
+  assert.deepEqual(withNewId(founders, restored), ["walnut-0", "walnut-1", "walnut-2"]);
+}
+
+/** As a dependency. The released chart ignored the alias, so the objects must not get the name `walnut-etcd` now. */
+export async function upgradeWithAlias(site: Site): Promise<void> {
+  writeParent(site);
+  site.write("values.json", { etcd: { image: { repository: REPOSITORY } } });
+  const deploy = (chart: string): string => `rm -rf parent/charts/walnut
+cp -r ${chart} parent/charts/walnut
+helm upgrade --install walnut parent --values values.json`;
+  await installAndUpgrade(
+    site,
+    new Workload(site, "walnut", {}),
+    deploy(RELEASED.chart),
+    `${deploy("packaging/chart/walnut")} --set etcd.insecure=true`,
+  );
+}
+
+async function installAndUpgrade(
+  site: Site,
+  load: Workload,
+  installCommands: string,
+  upgradeCommands: string,
+): Promise<Ids> {
+  const { image, version } = RELEASED;
+  await site.shell(`${IMAGES} import ${image}`, `${IMAGES} tag localhost/walnut:${version} ${REPOSITORY}:${version}`);
+  const founders = await load.step(`install ${version}`, 3, () => site.shell(installCommands, ROLLOUT));
+  assertAllRun(site, version);
+  const volumes = await site.shell(VOLUMES);
+  const upgraded = await load.step(`upgrade to ${VERSION}`, 3, () => site.shell(upgradeCommands, ROLLOUT));
+  assertAllRun(site, VERSION);
+  assert.deepEqual(upgraded, founders);
+  assert.equal(await site.shell(VOLUMES), volumes);
+  return founders;
+}
+
+function assertAllRun(site: Site, version: string): void {
+  for (const { spec } of site.firstPods()) assert.equal(spec.containers[0]!.image, `${REPOSITORY}:${version}`);
+}

@@ -1,0 +1,23 @@
+/** The leadership moves again and again under writes, and then all disks are lost. No task of the backup fails, and every write is restored. */
+import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import { SeededRandom } from "../../../../src/base/testing/seeded-random.js";
+import type { Scenario } from "./scenario.js";
+import { checkRestoreAfterWipe, startLoad, startTrio, transferLeadership, untilUploadsGoOn } from "./trio.js";
+
+export const transfers: Scenario = async (site, options) => {
+  const fleet = await startTrio(site, options, site.flags("transfers"));
+  const load = startLoad(fleet, options.perSecond);
+  const random = new SeededRandom(options.seed);
+  for (let round = 1; round <= options.rounds; round++) {
+    await pause(random.between(0, 2000)); // so that the transfers meet each phase of an upload
+    await transferLeadership(fleet);
+    await untilUploadsGoOn(fleet, load);
+  }
+  await checkRestoreAfterWipe(fleet, load);
+  const verified = await site.command(["archive", "verify"], "transfers");
+  assert.equal(verified.code, 0, verified.stdout + verified.stderr);
+  options.print(
+    `${options.rounds} transfers and a wipe: no task failed, and all ${load.acknowledged.length} puts were restored`,
+  );
+};

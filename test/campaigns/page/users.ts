@@ -1,0 +1,116 @@
+/** The page with authentication, in a real browser: root's list of users, and what an application sees of Walnut and of real etcd. */
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { TestAuthority } from "../../../src/net/tls/testing/authority.js";
+import { HTML } from "../../../src/tools/explorer/testing/sample-keys.js";
+import { runInProcess } from "../../compat/command-lines.js";
+import { CHEAP_PASSWORDS } from "../../support/auth.js";
+import { reference } from "../../support/binaries.js";
+import { freePort } from "../../support/ports.js";
+import { SecureSite } from "../../support/secure-site.js";
+import { TestServers } from "../../support/servers.js";
+import { Chromium } from "./chromium.js";
+import { checkHarmless, checkWidths, has } from "./expressions.js";
+import { startOpen } from "./open-command.js";
+
+const browser = await Chromium.start();
+after(() => browser.close());
+
+const TABS = "[...document.querySelectorAll('#views a')].map((a) => a.textContent).join()";
+
+/** Runs commands of the client with these flags. */
+async function commands(flags: readonly string[], ...lines: readonly (readonly string[])[]): Promise<void> {
+  for (const line of lines) {
+    const { code, stderr } = await runInProcess({ args: [...flags, ...line] });
+    assert.equal(code, 0, stderr);
+  }
+}
+
+test("root sees users, permissions and certificates, and an application begins at its prefix", async (t) => {
+  const site = new SecureSite(t);
+  await site.init("", ["m1"]);
+  await site.start("m1", ["--cluster-dir=../prod"]);
+  const dir = `--cluster-dir=${site.path("prod")}`;
+  await site.must(`walnut certificate shop --readwrite=/shop/ --output=old ${dir}; walnut certificate shop ${dir}`);
+  await site.must(`walnut authority revoke old/cert.pem ${dir}`);
+  await commands(
+    [dir],
+    ["put", "/shop/cart", "1"],
+    ["user", "add", HTML, "--no-password"],
+    ["role", "add", HTML],
+    ["role", "grant-permission", HTML, "read", HTML],
+    ["role", "grant-permission", HTML, "write", "a", "c"],
+    ["user", "grant-role", HTML, HTML],
+  );
+
+  const root = await startOpen(dir);
+  t.after(() => root.stop());
+  const page = await browser.open(`${root.url}#/users`);
+  await page.until(has(".users th", HTML));
+  const row = (name: string): Promise<string> =>
+    page.evaluate(
+      `[...document.querySelectorAll(".users tr")].find((row) => row.dataset.id === ${JSON.stringify(name)}).textContent`,
+    );
+  assert.match(await row("shop"), /read and write \/shop\/valid [\da-f]+issued .*, expires .*revoked [\da-f]+issued /);
+  assert.match(await row("root"), /everything/);
+  assert.match(await row(HTML), /read .?<script>.* \(this key only\)write from a to before c/);
+  await checkWidths(page, "users");
+  await checkHarmless(page, root.url);
+
+  const files = { cacert: "ca", cert: "cert", key: "key" };
+  const flags = Object.entries(files).map(([flag, name]) => `--${flag}=${site.path("shop", name)}.pem`);
+  const shop = await startOpen(`--endpoints=${site.urls[0]}`, ...flags);
+  t.after(() => shop.stop());
+  const its = await browser.open(shop.url);
+  await its.until(`${has("h1", "/shop/")} && ${has(".listing a", "cart")} && ${has("#as-of", "Live")}`);
+  assert.equal(await its.evaluate(TABS), "Keys,Cluster");
+  await its.evaluate(`location.hash = "#/cluster"`);
+  await its.until(`${has(".members .badge", "leader")} && ${has(".checks li", "quorum")}`);
+  await checkWidths(its, "cluster of an application");
+  await checkHarmless(its, shop.url);
+});
+
+test("etcd: an application with several prefixes sees their list, and searches them all", async (t) => {
+  const [servers, authority] = [TestServers.for(t), TestAuthority.for(t)];
+  const [own, app] = [authority.issue(), authority.issue({ commonName: "app" })];
+  const [config, url] = [await servers.memberConfig(), `https://127.0.0.1:${await freePort()}`];
+  const [plain, ca] = [`http://127.0.0.1:${config.clientPort}`, authority.trustedAuthority.path];
+  const tls = [`--cert-file=${own.certificate.path}`, `--key-file=${own.key.path}`, `--trusted-ca-file=${ca}`];
+  await servers.start(reference(), config, {
+    flags: [`--listen-client-urls=${plain},${url}`, "--client-cert-auth", ...tls, ...CHEAP_PASSWORDS],
+  });
+  await commands(
+    [`--endpoints=${plain}`],
+    ...["/a/item", "/b/item", "/c/item"].map((key) => ["put", key, "1"]),
+    ["user", "add", "root:secret"],
+    ["user", "add", "app", "--no-password"],
+    ["role", "add", "app"],
+    ["role", "grant-permission", "app", "readwrite", "/a/", "--prefix"],
+    ["role", "grant-permission", "app", "write", "/b/", "--prefix"],
+    ["role", "grant-permission", "app", "read", "/c/", "--prefix"],
+    ["user", "grant-role", "app", "app"],
+    ["auth", "enable"],
+  );
+  const open = await startOpen(
+    `--endpoints=${url}`,
+    `--cacert=${ca}`,
+    `--cert=${app.certificate.path}`,
+    `--key=${app.key.path}`,
+  );
+  t.after(() => open.stop());
+  const page = await browser.open(open.url);
+  await page.until(has("h1", "Keys of app"));
+  assert.equal(
+    await page.evaluate("[...document.querySelectorAll('.permissions a')].map((a) => a.textContent).join()"),
+    "/a/,/c/",
+  );
+  await checkWidths(page, "permissions");
+  await page.tabTo(".permissions a");
+  await page.press("Enter");
+  await page.until(has(".listing a", "item"));
+  await page.evaluate(`location.hash = "#/search?text=item"`);
+  await page.until(has(".found a", "/a/item"));
+  await page.evaluate("document.querySelector('button.more').click()");
+  await page.until(`${has(".found a", "/c/item")} && ${has(".lead", "2 matches among all 2 keys")}`);
+  await checkHarmless(page, open.url);
+});

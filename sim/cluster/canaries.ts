@@ -147,7 +147,11 @@ export const CANARIES: readonly Canary[] = [
         "await writeZeros(file, end.offset, fileSize); await file.sync();",
         "await file.sync();",
       ),
-      change("src/storage/wal/open.js", "await file.truncate(offset); await file.sync(); //", "await file.sync(); //"),
+      change(
+        "src/storage/wal/repair.js",
+        "await file.truncate(offset); await file.sync(); //",
+        "await file.sync(); //",
+      ),
     ],
   },
   {
@@ -166,7 +170,7 @@ export const CANARIES: readonly Canary[] = [
     what: "entries that were overwritten below a snapshot reappear at the next start",
     changes: [
       change(
-        "src/storage/wal/open.js",
+        "src/storage/wal/read.js",
         "entries.length = Math.max(0, position); if (position < 0) return undefined;",
         "if (position < 0) return undefined; entries.length = position;",
       ),

@@ -2,8 +2,8 @@
 import { equalBytes } from "../../base/binary/bytes.js";
 import { joinPath } from "../../base/platform/disk.js";
 import { WalError } from "./errors.js";
-import { listSegments, type OnProgress, type ReadDependencies } from "./open.js";
-import { closeAll, openSegments, readLog, type RecordSink } from "./reader.js";
+import { listSegments } from "./folder.js";
+import { closeAll, openSegments, readLog, type OnProgress, type ReadDependencies, type RecordSink } from "./reader.js";
 import { segmentsWithoutGap } from "./segment-names.js";
 import type { WrittenLog } from "./writer.js";
 

@@ -14,13 +14,15 @@ import type { WalSnapshot } from "../../base/proto/wal.js";
 import { WalError } from "./errors.js";
 import { IndexRanges, type IndexRange } from "./index-ranges.js";
 import { TermRuns } from "./log-rules.js";
-import { listSegments, type OnProgress, type ReadDependencies } from "./open.js";
+import { listSegments } from "./folder.js";
 import {
   closeAll,
   openSegments,
   readLog,
   type DamagedTail,
   type LogCounts,
+  type OnProgress,
+  type ReadDependencies,
   type SegmentOffset,
   type RecordSink,
 } from "./reader.js";

@@ -4,23 +4,20 @@ export { judgeLogEnd, type EndVerdict, type LogEndFacts } from "./end-verdict.js
 export { WalError, type WalErrorCode, type WalPlace } from "./errors.js";
 export { type IndexRange } from "./index-ranges.js";
 export { parseSegmentName, segmentName, type SegmentName } from "./segment-names.js";
+export { type SnapshotPoint } from "./arguments.js";
+export { createWal } from "./create.js";
+export { listSegments, walExists } from "./folder.js";
+export { openWal, type OpenOptions } from "./open.js";
+export { readWal, type WalContents } from "./read.js";
+export { repairWal, type RepairReport } from "./repair.js";
+export { validSnapshotEntries, verifyWal, type VerifyReport } from "./verify.js";
 export {
-  createWal,
-  listSegments,
-  openWal,
-  readWal,
-  repairWal,
-  validSnapshotEntries,
-  verifyWal,
-  walExists,
+  type DamagedTail,
+  type DamageKind,
+  type LogCounts,
   type OnProgress,
-  type OpenOptions,
   type ReadDependencies,
-  type RepairReport,
-  type SnapshotPoint,
-  type VerifyReport,
-  type WalContents,
-} from "./open.js";
-export { type DamagedTail, type DamageKind, type LogCounts, type ReadProgress } from "./reader.js";
+  type ReadProgress,
+} from "./reader.js";
 export { scanWal, type ScannedRecord, type ScanOptions } from "./scan.js";
 export { WalWriter, type SaveOptions, type WalDependencies, type WalOptions } from "./writer.js";

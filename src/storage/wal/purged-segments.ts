@@ -1,6 +1,6 @@
 /** For readers beside a running server, which purges old segments at any time: also between their listing and their opening. */
 import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
-import { listSegments } from "./open.js";
+import { listSegments } from "./folder.js";
 import type { SegmentName } from "./segment-names.js";
 
 /**

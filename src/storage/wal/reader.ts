@@ -13,6 +13,7 @@ import { ENTRIES_BYTES_MAX, SEGMENT_BYTES } from "../../base/limits.js";
 import { mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { DiskFile } from "../../base/platform/disk.js";
+import type { Platform } from "../../base/platform/index.js";
 import type { EntryType, HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { findRecordsAfterDamage, type RecordsAfterDamage } from "./records-after-damage.js";
@@ -107,6 +108,12 @@ export interface ReadProgress {
   readonly entries: number;
 }
 
+/** Called regularly while a log is read. */
+export type OnProgress = (progress: ReadProgress) => void;
+
+/** What reading a log needs. */
+export type ReadDependencies = Pick<Platform, "disk" | "clock">;
+
 /** A place in a log, in bytes from the beginning of a segment. */
 export interface SegmentOffset {
   readonly segment: string;
@@ -116,7 +123,7 @@ export interface SegmentOffset {
 export interface ReadOptions {
   /** Index of the snapshot at which the log is opened: gaps before it do not matter. */
   readonly openAt: number;
-  readonly onProgress?: ((progress: ReadProgress) => void) | undefined;
+  readonly onProgress?: OnProgress | undefined;
   /** Size from which a segment is full: its writer leaves no zeros after the last record and starts a new one. `SEGMENT_BYTES` when omitted. */
   readonly segmentBytes?: number | undefined;
   /**

@@ -3,7 +3,7 @@ import test from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { EMPTY_CONF_STATE } from "../../../base/proto/raft.js";
 import { FiledEntry } from "../../../storage/wal/filed-entry.js";
-import { listSegments, openWal, readWal } from "../../../storage/wal/open.js";
+import { listSegments, openWal, readWal } from "../../../storage/wal/index.js";
 import {
   contentOf,
   DATA_DIR,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { PassingClock } from "../../../base/platform/testing/passing-clock.js";
-import { listSegments } from "../open.js";
+import { listSegments } from "../folder.js";
 import { segmentName } from "../segment-names.js";
 import { entry, FOLDER, state, valueOf } from "../testing/fixture.js";
 import { LogBuilder } from "../testing/log-builder.js";

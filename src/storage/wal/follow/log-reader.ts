@@ -11,7 +11,7 @@ import { kibibytes, mebibytes } from "../../../base/units.js";
 import { joinPath, type Clock, type Disk, type DiskFile } from "../../../base/platform/index.js";
 import { WalError } from "../errors.js";
 import { EntryFields } from "../log-rules.js";
-import { listSegments } from "../open.js";
+import { listSegments } from "../folder.js";
 import { maybeOpenSegment } from "../purged-segments.js";
 import { scanWal, type ScannedRecord } from "../scan.js";
 import { parseSegmentName, segmentsHolding, type SegmentName } from "../segment-names.js";

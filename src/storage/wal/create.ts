@@ -1,0 +1,117 @@
+/** Creates a log (etcd's `wal.Create`). It appears at once and whole: it is written in `FOLDER.tmp`, which is then renamed. */
+import { checkBytes } from "../../base/binary/bytes.js";
+import { describeError } from "../../base/errors.js";
+import { SEGMENT_BYTES } from "../../base/limits.js";
+import { DiskError, joinPath, parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { claimFile } from "../../base/platform/publish.js";
+import { checkLogPlace } from "./arguments.js";
+import { RecordEncoder } from "./encoder.js";
+import { WalError } from "./errors.js";
+import { walExists, withoutLastSlash } from "./folder.js";
+import { segmentName } from "./segment-names.js";
+import { removeStalePipelineFiles, writeZeros } from "./segment-pipeline.js";
+import { WalWriter, type WalDependencies, type WalOptions } from "./writer.js";
+
+/**
+ * Creates a log and opens it for writing. Its parent folder must exist.
+ *
+ * @param metadata written at the head of each segment; identifies the member and the cluster
+ * @throws WalError `WAL_EXISTS`, `WAL_LOCKED` while another call creates it, `WAL_WRITE_FAILED`; DiskError `DISK_UNSUPPORTED` for a mount point
+ */
+export async function createWal(
+  dependencies: WalDependencies,
+  folder: string,
+  metadata: Uint8Array,
+  options: WalOptions = {},
+): Promise<WalWriter> {
+  checkLogPlace("createWal", dependencies, folder);
+  const { disk } = dependencies;
+  checkBytes(metadata, "the metadata");
+  folder = withoutLastSlash(folder);
+  await requireFree(disk, folder);
+  const temporary = `${folder}.tmp`;
+  const name = segmentName(0, 0);
+  const segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
+  const encoder = new RecordEncoder(0);
+  encoder.crcRecord();
+  encoder.metadata(metadata);
+  encoder.snapshot({ index: 0, term: 0, confState: undefined });
+  let file: DiskFile | undefined;
+  let isNamed = false;
+  try {
+    if (!(await disk.makeFolder(temporary))) await requireOnlyLeftovers(disk, temporary);
+    file = await claimFile(disk, joinPath(temporary, name), "segment");
+    if (file === undefined)
+      throw new WalError("WAL_LOCKED", `${folder} is being created by another call`, { segment: name });
+    await requireFree(disk, folder);
+    await file.truncate(0); //                                    a crash during an earlier attempt may have left files
+    for (const left of await disk.list(temporary))
+      if (left.name !== name) await disk.removeTree(joinPath(temporary, left.name));
+    await writeZeros(file, encoder.length, segmentBytes); //      allocates the space: a full disk is detected here
+    await file.write([encoder.view()], 0);
+    await file.sync(); //                                         the head is durable before its name,
+    await disk.syncFolder(temporary); //                          and its name before the name of the folder
+    await disk.rename(temporary, folder);
+    isNamed = true;
+    await disk.syncFolder(parentPath(folder)); //                 from here on the log exists
+  } catch (error) {
+    encoder.release();
+    // Only the holder of the lock may remove anything. The first failure is the one to report.
+    if (isNamed) await setAside(disk, folder);
+    else if (file !== undefined) await disk.removeTree(temporary).catch(() => undefined);
+    await file?.close().catch(() => undefined);
+    if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") await requireFree(disk, folder); // a rival has won
+    if (error instanceof WalError) throw error;
+    throw new WalError(
+      "WAL_WRITE_FAILED",
+      `${folder} could not be created (${describeError(error)})`,
+      { segment: name },
+      { cause: error },
+    );
+  }
+  const start = {
+    segments: [{ name, sequence: 0, index: 0, file }],
+    metadata,
+    crc: encoder.crc,
+    offset: encoder.length,
+    fileSize: Math.max(segmentBytes, encoder.length),
+    hardState: undefined,
+    lastIndex: 0,
+  };
+  encoder.release();
+  return new WalWriter(dependencies, folder, start, options);
+}
+
+async function requireOnlyLeftovers(disk: Disk, temporary: string): Promise<void> {
+  const foreign = (await disk.list(temporary)).find(({ name }) => !/\.(wal|tmp)$/.test(name));
+  if (foreign === undefined) return;
+  const finding = `a log is created in ${temporary}, which contains ${foreign.name}`;
+  throw new WalError("WAL_EXISTS", { finding, advice: "move that folder away" });
+}
+
+/** The folder may exist without segments, as a crash leaves it; other files in it are not ours to remove. */
+async function requireFree(disk: Disk, folder: string): Promise<void> {
+  if ((await disk.stat(folder)) === undefined) return;
+  if ((await disk.isMountPoint?.(folder)) === true) {
+    const inside = joinPath(folder, "wal");
+    const detail = `cannot create a log in ${folder}: it is a mount point, and a log is created and repaired by renaming its folder; use a folder inside the volume, such as --wal-dir ${inside}`;
+    throw new DiskError("DISK_UNSUPPORTED", folder, detail);
+  }
+  if (!(await walExists(disk, folder))) await removeStalePipelineFiles(disk, folder);
+  const [occupant] = await disk.list(folder);
+  if (occupant === undefined) return;
+  const finding = `cannot create a log in ${folder}: it contains ${occupant.name}`;
+  const advice = "open that log, or move the folder away";
+  throw new WalError("WAL_EXISTS", { finding, advice });
+}
+
+/** A log whose creation failed after the rename may not be durable: the next start must not find it. */
+async function setAside(disk: Disk, folder: string): Promise<void> {
+  for (let i = 0; await disk.stat(folder).catch(() => undefined); i++) {
+    try {
+      await disk.rename(folder, `${folder}.broken.${i}`);
+    } catch (error) {
+      if (!(error instanceof DiskError) || error.code !== "DISK_EXISTS") return; // the disk has failed: nothing more can be done
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/** Finds and opens the segments in the folder of a log. */
+import { describeError } from "../../base/errors.js";
+import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { WalError } from "./errors.js";
+import { openSegments, type OpenSegment } from "./reader.js";
+import { segmentsAmong, segmentsFrom, type SegmentName } from "./segment-names.js";
+
+/** Whether there is a log: the folder holds a file that ends in `.wal` (etcd's `haveWAL`). */
+export async function walExists(disk: Disk, folder: string): Promise<boolean> {
+  if ((await disk.stat(folder))?.kind !== "folder") return false;
+  return (await disk.list(folder)).some(({ name }) => name.endsWith(".wal"));
+}
+
+/** The segments in a folder, oldest first; none when the folder does not exist. */
+export async function listSegments(disk: Disk, folder: string): Promise<SegmentName[]> {
+  try {
+    return segmentsAmong((await disk.list(folder)).map(({ name }) => name));
+  } catch (error) {
+    if (error instanceof DiskError && error.code === "DISK_NOT_FOUND") return [];
+    throw new WalError("WAL_READ_IO", `${folder} cannot be listed (${describeError(error)})`, {}, { cause: error });
+  }
+}
+
+/** The path of the folder itself, to which a suffix can be added. */
+export const withoutLastSlash = (folder: string): string => folder.replace(/(?<=[^/])(\/\.?)+$/, "");
+
+/** Opens the segments that hold all entries after `index`. */
+export async function openForReading(disk: Disk, folder: string, index: number): Promise<OpenSegment[]> {
+  const names = segmentsFrom(folder, await listSegments(disk, folder), index);
+  return openSegments(names, ({ name }) => disk.open(joinPath(folder, name), "read"));
+}
+
+/** Opens a segment for writing. @throws WalError `WAL_LOCKED` if another process has it */
+export async function openLocked(disk: Disk, folder: string, name: string): Promise<DiskFile> {
+  const file = await disk.open(joinPath(folder, name), "write");
+  if (file.tryLock("segment")) return file;
+  await file.close();
+  throw new WalError(
+    "WAL_LOCKED",
+    `${joinPath(folder, name)} is locked by another process (Walnut or etcd); stop that process first: only one may use a data directory`,
+    { segment: name },
+  );
+}
+
+/** The error for a disk that fails while a log is opened or repaired. */
+export function openFailure(folder: string, error: DiskError): WalError {
+  return new WalError(
+    "WAL_WRITE_FAILED",
+    `${folder} cannot be opened for writing (${error.message}); check the disk and start again`,
+    {},
+    { cause: error },
+  );
+}

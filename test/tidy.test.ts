@@ -25,7 +25,6 @@ const sources: readonly Source[] = FOLDERS.flatMap((folder) =>
 
 /** A tsconfig.json, as far as it matters here. Those of the project have no comments. */
 interface Config {
-  readonly compilerOptions?: { readonly types?: readonly string[]; readonly lib?: readonly string[] };
   readonly exclude?: readonly string[];
 }
 
@@ -37,11 +36,12 @@ const modules = readdirSync(join(PROJECT, "src"), { recursive: true, encoding: "
 const configOf = (module: string): Config =>
   JSON.parse(readFileSync(join(PROJECT, "src", module, "tsconfig.json"), "utf8")) as Config;
 
-/** A module is pure when its tsconfig includes neither Node's types nor those of a browser. */
-const pureModules = modules.filter((module) => {
-  const { types = [], lib } = configOf(module).compilerOptions ?? {};
-  return types.length === 0 && lib === undefined;
-});
+const architecture = readFileSync(join(PROJECT, "docs", "architecture.md"), "utf8");
+
+/** The last column of the table of modules says which are pure. */
+const pureModules = modules.filter((module) =>
+  architecture.split("\n").some((row) => row.startsWith(`| \`${module}/\` `) && /\| yes +\|$/.test(row)),
+);
 
 /** Folders that a pure module's tsconfig excludes: tests, and commands that belong to the module. */
 const excluded = pureModules.flatMap((module) =>
@@ -92,12 +92,15 @@ test("there are no default exports", () => {
   );
 });
 
-test("pure modules use no clock, no randomness and no process", () => {
-  const forbidden =
-    /\b(Date\.now|new Date|Math\.random|performance\.|setTimeout|setInterval|setImmediate|queueMicrotask|process\.|globalThis\.)/;
+test("pure modules use no clock, no randomness, no process and no I/O", () => {
+  const clock =
+    /\b(Date\.now|Date\(\)|performance\.|set(Timeout|Interval|Immediate)|queueMicrotask|AbortSignal\.timeout)/;
+  const random = /\b(Math\.random|crypto\.)/;
+  const io =
+    /(?<![.#\w])((process|globalThis|global|console)\.\w|(?<=(await|void|return|=|=>) )fetch\(|new (WebSocket|Worker|MessageChannel)\b)/;
   expectNone(
-    violations(isPure, forbidden),
-    "pass a Clock or a Random of platform/ to the constructor, so that tests can control it",
+    [clock, random, io].flatMap((forbidden) => violations(isPure, forbidden)),
+    "pass one of the interfaces of platform/ to the constructor, so that tests can control it",
   );
 });
 
@@ -125,13 +128,13 @@ test("real time comes from platform/node/real-time.ts: tests replace the global 
   expectNone(found, "pass a Clock, or import the timer from platform/node/real-time.js");
 });
 
-test("pure modules import neither Node's modules nor packages that need them", () => {
+test("pure modules import none of Node's modules that can do I/O", () => {
   const imports = sources
     .filter(({ path }) => isPure(path))
     .flatMap(({ path, lines }) =>
       lines
         .map((text, i) => ({ text, place: `${path}:${i + 1}` }))
-        .filter(({ text }) => /\bfrom "node:|import\("node:/.test(text)),
+        .filter(({ text }) => /(\bfrom |import\()"node:(?!(buffer|util|path\/posix)")/.test(text)),
     );
   const found = imports.map(({ text, place }) => `${place}: ${text.trim()}`);
   expectNone(found, "use one of the interfaces of platform/, which platform/node/ implements");
@@ -204,10 +207,7 @@ test("file names are in kebab case", () => {
 });
 
 test("every module is listed in docs/architecture.md", () => {
-  const page = join(PROJECT, "docs", "architecture.md");
-  assert.ok(existsSync(page), "write docs/architecture.md: the dependencies between modules, and a reading order");
-  const text = readFileSync(page, "utf8");
-  const found = modules.filter((module) => !text.includes(`\`${module}/\``));
+  const found = modules.filter((module) => !architecture.includes(`\`${module}/\``));
   expectNone(found, "add the module to the table there, with its responsibility");
 });
 

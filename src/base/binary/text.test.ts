@@ -21,3 +21,15 @@ test("UTF-8 is encoded and decoded as by the platform, malformed input included"
     { numRuns: 2000 },
   );
 });
+
+test("a byte-order mark in a key or a value is kept", () => {
+  assert.equal(textFromUtf8(Uint8Array.of(0xef, 0xbb, 0xbf, 0x61)), "\ufeffa");
+  assert.deepEqual(utf8FromText("\ufeffa"), Uint8Array.of(0xef, 0xbb, 0xbf, 0x61));
+});
+
+test("encoded text has a buffer of its own, which may be transferred to a thread", () => {
+  for (const text of ["a", "é".repeat(200)]) {
+    for (const bytes of [utf8FromText(text), bytesFromLatin1(text)])
+      assert.equal(bytes.buffer.byteLength, bytes.length);
+  }
+});

@@ -14,7 +14,7 @@
  * spans in words; a full shared block is at least half in use.
  */
 import { equalBytes } from "../binary/bytes.js";
-import { NATIVE_BYTES_MIN } from "../binary/native-bytes.js";
+import { NATIVE_BYTES_MIN } from "../binary/text.js";
 import { allocateInMemory, type Allocate } from "./allocate.js";
 import { invariant } from "../errors.js";
 import { keyWord } from "./sort-rows.js";

@@ -1,6 +1,5 @@
 /** Quotes words for a command line that users paste into a shell. The result is one line without control characters. */
 import { hasControls } from "./control-characters.js";
-import { utf8FromText } from "../binary/text.js";
 
 /** zsh expands a word that begins with `=`. */
 const PLAIN = /^(?!=)[\w@%+=:,./-]+$/;
@@ -42,7 +41,7 @@ function printedWord(word: string, toFormat: (body: string) => string): string {
 }
 
 function octalOf(character: string): string {
-  return [...utf8FromText(character)].map(octalOfByte).join("");
+  return [...new TextEncoder().encode(character)].map(octalOfByte).join("");
 }
 
 function octalOfByte(byte: number): string {

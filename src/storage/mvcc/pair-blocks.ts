@@ -4,7 +4,7 @@
  * A range copies its pairs into these blocks, because each may be on a page of 4 KB of its own: memory use then follows the size of the
  * response. The blocks are outside of the garbage-collected heap, and no object exists per pair; a pair is identified by its place.
  */
-import { NATIVE_BYTES_MIN } from "../../base/binary/native-bytes.js";
+import { NATIVE_BYTES_MIN } from "../../base/binary/text.js";
 import { compareBytes, EMPTY_BYTES, WireType } from "../../base/binary/bytes.js";
 import type { Steps } from "../../base/steps.js";
 import { decodeKeyValue, encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";

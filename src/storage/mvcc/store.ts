@@ -329,6 +329,16 @@ export class Store implements ReadView {
     return row === NO_ROW ? undefined : this.#index.mainOf(row);
   }
 
+  /** The revision of the pair that `pairBefore` would read if nothing were compacted. It reads only the index. */
+  revisionBefore(key: string, revision: number): { readonly main: number; readonly sub: number } | undefined {
+    let found: { readonly main: number; readonly sub: number } | undefined;
+    this.#index.visitAt({ key, end: undefined }, revision - 1, (_, main, sub) => {
+      found = { main, sub };
+      return false;
+    });
+    return found;
+  }
+
   /** The pair of a key at a revision. */
   #pairOf(row: number, main: number, sub: number, access: PairAccess): Uint8Array {
     const stored = this.#storedAt(main, sub, access === "newest" ? row : undefined, access === "replaced");

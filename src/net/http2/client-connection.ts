@@ -12,8 +12,17 @@ import { NumberTable } from "../../base/collections/number-table.js";
 import { answerHeadFlaw, answerTrailersFlaw } from "./answer-rules.js";
 import { BlockReader } from "./block-reader.js";
 import type { Http2ClientListener, EarlyEnd } from "./client-listener.js";
-import type { Http2Fault } from "./connection.js";
 import type { FieldBlock, OutgoingFields } from "./fields.js";
+import {
+  frameFlaw,
+  type Http2Fault,
+  LARGE_WINDOW,
+  leadingBytes,
+  paddingBytes,
+  SETTING_BYTES,
+  settingAt,
+  settingFlaw,
+} from "./frame-rules.js";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,
@@ -34,7 +43,7 @@ import { PartialFrame } from "./partial-frame.js";
 import { goawayPayload, settingsPayload } from "./payloads.js";
 import { RecentResets } from "./recent-resets.js";
 import { type Allocate, Sender } from "./sender.js";
-import { describeStranger, settingFlaw } from "./server-greeting.js";
+import { describeStranger } from "./server-greeting.js";
 import { Http2Stream } from "./stream.js";
 
 /** Adds what only streams of a client have. */
@@ -257,42 +266,34 @@ export class Http2ClientConnection<User> {
   }
 
   #readFrame(bytes: Uint8Array, at: number, length: number): void {
+    const flaw = frameFlaw(bytes, at, length, this.#blocks.streamId, this.#hasSettings);
+    if (flaw !== undefined) return this.fail(flaw.code, flaw.text);
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
     const streamId = uint31At(bytes, at + 5);
     const start = at + FRAME_HEADER_BYTES;
     const end = start + length;
-    if (this.#blocks.streamId !== 0 && (type !== FrameType.continuation || streamId !== this.#blocks.streamId)) {
-      return this.fail(ErrorCode.protocolError, "another frame within a field block");
-    }
-    if (!this.#hasSettings && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
-      return this.fail(ErrorCode.protocolError, "the first frame must be SETTINGS");
-    }
     switch (type) {
       case FrameType.headers:
         return this.#readHeaders(bytes, start, end, flags, streamId);
       case FrameType.data:
         return this.#readData(bytes, start, end, flags, streamId);
       case FrameType.windowUpdate:
-        return this.#readWindowUpdate(bytes, start, length, streamId);
+        return this.#readWindowUpdate(uint31At(bytes, start), streamId);
       case FrameType.rstStream:
-        return this.#readRstStream(bytes, start, length, streamId);
+        return this.#readRstStream(uint31At(bytes, start), streamId);
       case FrameType.ping:
-        return this.#readPing(bytes, start, end, flags, streamId);
+        return this.#readPing(bytes, start, end, flags);
       case FrameType.settings:
-        return this.#readSettings(bytes, start, end, flags, streamId);
+        return this.#readSettings(bytes, start, end, flags);
       case FrameType.continuation:
         return this.#readContinuation(bytes, start, end, flags);
-      case FrameType.priority:
-        if (streamId === 0) return this.fail(ErrorCode.protocolError, "PRIORITY on stream 0");
-        if (length !== 5) this.fail(ErrorCode.frameSizeError, `PRIORITY of ${length} bytes`);
-        return;
       case FrameType.goaway:
-        return this.#readGoaway(bytes, start, end, streamId);
+        return this.#readGoaway(bytes, start, end);
       case FrameType.pushPromise:
         return this.fail(ErrorCode.protocolError, "PUSH_PROMISE, which was disabled");
       default:
-      // Section 5.5: ignore unknown types.
+      // Section 5.5: ignore unknown types, like priorities.
     }
   }
 
@@ -300,15 +301,8 @@ export class Http2ClientConnection<User> {
 
   #readHeaders(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
     if (!this.#wasOpened(streamId)) return this.fail(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
-    let start = from;
-    let end = to;
-    if ((flags & Flag.padded) !== 0) {
-      if (start === end) return this.fail(ErrorCode.frameSizeError, "HEADERS without a padding length");
-      end -= bytes[start++]!;
-    }
-    if ((flags & Flag.priority) !== 0) start += 5;
-    if (start > to) return this.fail(ErrorCode.frameSizeError, "HEADERS too short for its priority");
-    if (start > end) return this.fail(ErrorCode.protocolError, "padding exceeds the frame");
+    const start = from + leadingBytes(FrameType.headers, flags);
+    const end = to - paddingBytes(flags, bytes, from);
     const endsStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) return this.#readBlock(streamId, endsStream, bytes, start, end);
     this.#blocks.begin(streamId, endsStream);
@@ -317,7 +311,6 @@ export class Http2ClientConnection<User> {
 
   #readContinuation(bytes: Uint8Array, start: number, end: number, flags: number): void {
     const { streamId, endsStream } = this.#blocks;
-    if (streamId === 0) return this.fail(ErrorCode.protocolError, "CONTINUATION without a field block");
     this.#appendBlock(bytes, start, end);
     if (this.#fault === undefined && (flags & Flag.endHeaders) !== 0) this.#readBlock(streamId, endsStream);
   }
@@ -378,13 +371,8 @@ export class Http2ClientConnection<User> {
 
   #readData(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
     if (!this.#wasOpened(streamId)) return this.fail(ErrorCode.protocolError, `DATA on stream ${streamId}`);
-    let start = from;
-    let end = to;
-    if ((flags & Flag.padded) !== 0) {
-      if (start === end) return this.fail(ErrorCode.frameSizeError, "DATA without a padding length");
-      end -= bytes[start++]!;
-      if (start > end) return this.fail(ErrorCode.protocolError, "padding exceeds the frame");
-    }
+    const start = from + leadingBytes(FrameType.data, flags);
+    const end = to - paddingBytes(flags, bytes, from);
     // Section 6.9.1: padding counts, and ignored data counts for the connection.
     const size = to - from;
     if (size > this.#receiveWindow) {
@@ -417,9 +405,7 @@ export class Http2ClientConnection<User> {
     this.#receivedBytes = 0;
   }
 
-  #readWindowUpdate(bytes: Uint8Array, start: number, length: number, streamId: number): void {
-    if (length !== 4) return this.fail(ErrorCode.frameSizeError, `WINDOW_UPDATE of ${length} bytes`);
-    const increment = uint31At(bytes, start);
+  #readWindowUpdate(increment: number, streamId: number): void {
     if (streamId === 0) {
       if (increment === 0) return this.fail(ErrorCode.protocolError, "WINDOW_UPDATE by 0");
       if (!this.#sender.growWindow(increment, WINDOW_BYTES_MAX)) this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
@@ -434,20 +420,16 @@ export class Http2ClientConnection<User> {
     }
   }
 
-  #readRstStream(bytes: Uint8Array, start: number, length: number, streamId: number): void {
-    if (length !== 4) return this.fail(ErrorCode.frameSizeError, `RST_STREAM of ${length} bytes`);
+  #readRstStream(code: number, streamId: number): void {
     if (!this.#wasOpened(streamId)) return this.fail(ErrorCode.protocolError, `RST_STREAM on stream ${streamId}`);
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
-    const code = uint31At(bytes, start);
     // Section 8.1: after a complete answer, a reset only ends the request.
     if (stream.remoteEnded) this.#close(stream);
     else this.#endEarly(stream, code === ErrorCode.refusedStream ? { kind: "refused" } : { kind: "reset", code });
   }
 
-  #readPing(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "PING on a stream");
-    if (end - start !== 8) return this.fail(ErrorCode.frameSizeError, `PING of ${end - start} bytes`);
+  #readPing(bytes: Uint8Array, start: number, end: number, flags: number): void {
     if ((flags & Flag.ack) !== 0) return this.#listener.onPong();
     this.#acknowledge(FrameType.ping, bytes.subarray(start, end));
   }
@@ -459,17 +441,11 @@ export class Http2ClientConnection<User> {
     this.#sender.control(type, Flag.ack, 0, payload);
   }
 
-  #readSettings(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "SETTINGS on a stream");
-    if ((flags & Flag.ack) !== 0) {
-      if (end > start) this.fail(ErrorCode.frameSizeError, "an acknowledgement of SETTINGS with a payload");
-      return;
-    }
-    if ((end - start) % 6 !== 0) return this.fail(ErrorCode.frameSizeError, `SETTINGS of ${end - start} bytes`);
+  #readSettings(bytes: Uint8Array, start: number, end: number, flags: number): void {
+    if ((flags & Flag.ack) !== 0) return;
     let window = this.#sender.initialWindow;
-    for (let at = start; at < end && this.#fault === undefined; at += 6) {
-      const id = (bytes[at]! << 8) | bytes[at + 1]!;
-      const value = uint31At(bytes, at + 2) + (bytes[at + 2]! >= 0x80 ? 0x8000_0000 : 0);
+    for (let at = start; at < end && this.#fault === undefined; at += SETTING_BYTES) {
+      const { id, value } = settingAt(bytes, at);
       this.#applySetting(id, value);
       if (id === SettingId.initialWindowSize) window = value;
     }
@@ -484,16 +460,14 @@ export class Http2ClientConnection<User> {
   }
 
   #applySetting(id: number, value: number): void {
-    const flaw = settingFlaw(id, value);
+    const flaw = settingFlaw("server", id, value);
     if (flaw !== undefined) this.fail(flaw.code, flaw.text);
     else if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
     else if (id === SettingId.maxConcurrentStreams) this.#streamsMax = value;
   }
 
   /** Section 6.8: streams after the last one in the frame were not processed; the others continue. */
-  #readGoaway(bytes: Uint8Array, start: number, end: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "GOAWAY on a stream");
-    if (end - start < 8) return this.fail(ErrorCode.frameSizeError, `GOAWAY of ${end - start} bytes`);
+  #readGoaway(bytes: Uint8Array, start: number, end: number): void {
     const lastId = uint31At(bytes, start);
     if (lastId > (this.#lastServedId ?? STREAM_ID_MAX)) {
       return this.fail(ErrorCode.protocolError, "a GOAWAY with a later stream than the one before");
@@ -548,4 +522,3 @@ export class Http2ClientConnection<User> {
 const NO_BYTES = new Uint8Array(0);
 const FAREWELL_BYTES_MAX = 256;
 const WRONG_LENGTH = "the content differs from the content-length";
-const LARGE_WINDOW = `a window larger than ${WINDOW_BYTES_MAX} bytes`;

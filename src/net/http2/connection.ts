@@ -19,11 +19,20 @@ import { HeaderMemory } from "../../base/header-memory.js";
 import { NumberTable } from "../../base/collections/number-table.js";
 import type { FieldBlock, OutgoingFields } from "./fields.js";
 import {
+  frameFlaw,
+  type Http2Fault,
+  LARGE_WINDOW,
+  leadingBytes,
+  paddingBytes,
+  SETTING_BYTES,
+  settingAt,
+  settingFlaw,
+} from "./frame-rules.js";
+import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,
   ErrorCode,
   Flag,
-  FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   frameLengthAt,
   FrameType,
@@ -64,12 +73,6 @@ export interface Http2Listener<User> {
   onDrain(stream: Http2Stream<User>): void;
   onPing(): void;
   onPong(payload: Uint8Array): void;
-}
-
-/** The reason for the end of a connection. */
-export interface Http2Fault {
-  readonly code: ErrorCode;
-  readonly text: string;
 }
 
 /**
@@ -490,40 +493,34 @@ export class Http2Connection<User> {
   }
 
   #readFrame(bytes: Uint8Array, at: number, length: number): void {
+    const flaw = frameFlaw(bytes, at, length, this.#blockStream, this.#hasSettings);
+    if (flaw !== undefined) return this.fail(flaw.code, flaw.text);
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
     const streamId = uint31At(bytes, at + 5);
     const start = at + FRAME_HEADER_BYTES;
     const end = start + length;
-    if (this.#blockStream !== 0 && (type !== FrameType.continuation || streamId !== this.#blockStream)) {
-      return this.fail(ErrorCode.protocolError, "another frame within a field block");
-    }
-    if (!this.#hasSettings && type !== FrameType.settings) {
-      return this.fail(ErrorCode.protocolError, "the first frame must be SETTINGS");
-    }
     switch (type) {
       case FrameType.headers:
         return this.#readHeaders(bytes, start, end, flags, streamId);
       case FrameType.data:
         return this.#readData(bytes, start, end, flags, streamId);
       case FrameType.windowUpdate:
-        return this.#readWindowUpdate(bytes, start, length, streamId);
+        return this.#readWindowUpdate(uint31At(bytes, start), streamId);
       case FrameType.rstStream:
-        return this.#readRstStream(length, streamId);
+        return this.#readRstStream(streamId);
       case FrameType.ping:
-        return this.#readPing(bytes, start, end, flags, streamId);
+        return this.#readPing(bytes, start, end, flags);
       case FrameType.settings:
-        return this.#readSettings(bytes, start, end, flags, streamId);
+        return this.#readSettings(bytes, start, end, flags);
       case FrameType.continuation:
         return this.#readContinuation(bytes, start, end, flags);
-      case FrameType.priority:
-        return this.#readPriority(length, streamId);
       case FrameType.goaway:
-        return this.#readGoaway(length, streamId);
+        return this.#readGoaway();
       case FrameType.pushPromise:
         return this.fail(ErrorCode.protocolError, "PUSH_PROMISE from a client");
       default:
-        // Section 5.5: ignore unknown types.
+        // Section 5.5: ignore unknown types, like priorities.
         return this.#spendControl(ControlCost.other);
     }
   }
@@ -546,17 +543,8 @@ export class Http2Connection<User> {
 
   #readHeaders(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
     if ((streamId & 1) === 0) return this.fail(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
-    let start = from;
-    let end = to;
-    if ((flags & (Flag.padded | Flag.priority)) !== 0) {
-      if ((flags & Flag.padded) !== 0) {
-        if (start === end) return this.fail(ErrorCode.frameSizeError, "HEADERS without a padding length");
-        end -= bytes[start]!;
-        start++;
-      }
-      if ((flags & Flag.priority) !== 0) start += 5;
-      if (start > end) return this.#failHeadersLength(from, to, flags);
-    }
+    const start = from + leadingBytes(FrameType.headers, flags);
+    const end = to - paddingBytes(flags, bytes, from);
     const endsStream = (flags & Flag.endStream) !== 0;
     if ((flags & Flag.endHeaders) !== 0) return this.#readBlock(streamId, bytes, start, end, endsStream);
     this.#blockStream = streamId;
@@ -567,17 +555,7 @@ export class Http2Connection<User> {
     this.#appendBlock(bytes, start, end);
   }
 
-  /**
-   * Section 6.2: a frame that is too short for its priority has an invalid size; excess padding is a protocol error.
-   */
-  #failHeadersLength(from: number, to: number, flags: number): void {
-    const fixed = ((flags & Flag.padded) !== 0 ? 1 : 0) + ((flags & Flag.priority) !== 0 ? 5 : 0);
-    if (to - from < fixed) this.fail(ErrorCode.frameSizeError, "HEADERS too short for its priority");
-    else this.fail(ErrorCode.protocolError, "padding exceeds the frame");
-  }
-
   #readContinuation(bytes: Uint8Array, start: number, end: number, flags: number): void {
-    if (this.#blockStream === 0) return this.fail(ErrorCode.protocolError, "CONTINUATION without a field block");
     this.#blockFrames++;
     if (this.#blockFrames > this.#limits.continuationsMax + this.#blockBytes / BYTES_PER_CONTINUATION) {
       return this.fail(ErrorCode.enhanceYourCalm, "too many CONTINUATION frames");
@@ -696,15 +674,8 @@ export class Http2Connection<User> {
   // ---- Other frames.
 
   #readData(bytes: Uint8Array, from: number, to: number, flags: number, streamId: number): void {
-    if (streamId === 0) return this.fail(ErrorCode.protocolError, "DATA on stream 0");
-    let start = from;
-    let end = to;
-    if ((flags & Flag.padded) !== 0) {
-      if (start === end) return this.fail(ErrorCode.frameSizeError, "DATA without a padding length");
-      end -= bytes[start]!;
-      start++;
-      if (start > end) return this.fail(ErrorCode.protocolError, "padding exceeds the frame");
-    }
+    const start = from + leadingBytes(FrameType.data, flags);
+    const end = to - paddingBytes(flags, bytes, from);
     // Section 6.9.1: padding counts, and ignored data counts for the connection.
     const size = to - from;
     if (size > this.#receiveWindow)
@@ -755,14 +726,12 @@ export class Http2Connection<User> {
     this.#receivedBytes = 0;
   }
 
-  #readWindowUpdate(bytes: Uint8Array, start: number, length: number, streamId: number): void {
-    if (length !== 4) return this.fail(ErrorCode.frameSizeError, `WINDOW_UPDATE of ${length} bytes`);
-    const increment = uint31At(bytes, start);
+  #readWindowUpdate(increment: number, streamId: number): void {
     this.#spendControl(ControlCost.other);
     if (streamId === 0) {
       if (increment === 0) return this.fail(ErrorCode.protocolError, "WINDOW_UPDATE by 0");
       if (!this.#sender.growWindow(increment, WINDOW_BYTES_MAX)) {
-        this.fail(ErrorCode.flowControlError, `a window larger than ${WINDOW_BYTES_MAX} bytes`);
+        this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
       }
       return;
     }
@@ -781,9 +750,7 @@ export class Http2Connection<User> {
     }
   }
 
-  #readRstStream(length: number, streamId: number): void {
-    if (length !== 4) return this.fail(ErrorCode.frameSizeError, `RST_STREAM of ${length} bytes`);
-    if (streamId === 0) return this.fail(ErrorCode.protocolError, "RST_STREAM on stream 0");
+  #readRstStream(streamId: number): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
       this.#checkIdle(streamId, "a RST_STREAM");
@@ -796,9 +763,7 @@ export class Http2Connection<User> {
     if (!stream.hasAnswered && !hasWaited) this.#spendReset();
   }
 
-  #readPing(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "PING on a stream");
-    if (end - start !== 8) return this.fail(ErrorCode.frameSizeError, `PING of ${end - start} bytes`);
+  #readPing(bytes: Uint8Array, start: number, end: number, flags: number): void {
     // grpc-go measures the bandwidth with a ping after each response that it receives.
     const followsData = this.#sender.dataFrames !== this.#dataFramesAtPing;
     this.#dataFramesAtPing = this.#sender.dataFrames;
@@ -809,33 +774,28 @@ export class Http2Connection<User> {
     this.#listener.onPing();
   }
 
-  #readSettings(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "SETTINGS on a stream");
-    if ((flags & Flag.ack) !== 0) return this.#readSettingsAck(end - start);
-    if ((end - start) % 6 !== 0) return this.fail(ErrorCode.frameSizeError, `SETTINGS of ${end - start} bytes`);
-    if ((end - start) / 6 > this.#limits.settingsMax) {
+  #readSettings(bytes: Uint8Array, start: number, end: number, flags: number): void {
+    if ((flags & Flag.ack) !== 0) return this.#readSettingsAck();
+    if ((end - start) / SETTING_BYTES > this.#limits.settingsMax) {
       return this.fail(ErrorCode.enhanceYourCalm, `more than ${this.#limits.settingsMax} settings in a frame`);
     }
     this.#hasSettings = true;
     this.#spendControl(ControlCost.settings * (this.#budgetedStreams / STREAMS_PER_BURST));
     let window = this.#sender.initialWindow;
-    for (let at = start; at < end && this.#fault === undefined; at += 6) {
-      const id = (bytes[at]! << 8) | bytes[at + 1]!;
-      const value = uint31At(bytes, at + 2) + (bytes[at + 2]! >= 0x80 ? 0x8000_0000 : 0);
+    for (let at = start; at < end && this.#fault === undefined; at += SETTING_BYTES) {
+      const { id, value } = settingAt(bytes, at);
       this.#applySetting(id, value);
       if (id === SettingId.initialWindowSize) window = value;
     }
     if (this.#fault !== undefined) return;
     // Apply it once for a frame, because it changes every stream: earlier values in the same frame have no effect.
     if (!this.#sender.setInitialWindow(window, this.streams(), WINDOW_BYTES_MAX)) {
-      return this.fail(ErrorCode.flowControlError, `a window larger than ${WINDOW_BYTES_MAX} bytes`);
+      return this.fail(ErrorCode.flowControlError, LARGE_WINDOW);
     }
     this.#sender.control(FrameType.settings, Flag.ack, 0, NO_BYTES);
   }
 
-  #readSettingsAck(length: number): void {
-    if (length !== 0) return this.fail(ErrorCode.frameSizeError, "an acknowledgement of SETTINGS with a payload");
-    if (!this.#hasSettings) return this.fail(ErrorCode.protocolError, "the first frame must be SETTINGS");
+  #readSettingsAck(): void {
     if (this.#settingsAcknowledged) return this.#spendControl(ControlCost.settings);
     this.#settingsAcknowledged = true;
     // Section 6.9.2: the client has shrunk the windows of its open streams, too. Give the difference back.
@@ -848,35 +808,13 @@ export class Http2Connection<User> {
   }
 
   #applySetting(id: number, value: number): void {
-    switch (id) {
-      case SettingId.headerTableSize:
-        return this.#sender.limitTable(value);
-      case SettingId.enablePush:
-        if (value > 1) this.fail(ErrorCode.protocolError, `SETTINGS_ENABLE_PUSH of ${value}`);
-        return;
-      case SettingId.initialWindowSize:
-        if (value > WINDOW_BYTES_MAX)
-          this.fail(ErrorCode.flowControlError, `a window larger than ${WINDOW_BYTES_MAX} bytes`);
-        return;
-      case SettingId.maxFrameSize:
-        if (value < DEFAULT_FRAME_BYTES_MAX || value > FRAME_BYTES_MAX) {
-          this.fail(ErrorCode.protocolError, `SETTINGS_MAX_FRAME_SIZE of ${value}`);
-        }
-        return;
-      default:
-      // Our output is below any limit on streams or lists; unknown settings are ignored (section 6.5.2).
-    }
+    const flaw = settingFlaw("client", id, value);
+    if (flaw !== undefined) this.fail(flaw.code, flaw.text);
+    // Our output is below any limit on streams or lists; unknown settings are ignored (section 6.5.2).
+    else if (id === SettingId.headerTableSize) this.#sender.limitTable(value);
   }
 
-  #readPriority(length: number, streamId: number): void {
-    if (streamId === 0) return this.fail(ErrorCode.protocolError, "PRIORITY on stream 0");
-    if (length !== 5) return this.fail(ErrorCode.frameSizeError, `PRIORITY of ${length} bytes`);
-    this.#spendControl(ControlCost.other);
-  }
-
-  #readGoaway(length: number, streamId: number): void {
-    if (streamId !== 0) return this.fail(ErrorCode.protocolError, "GOAWAY on a stream");
-    if (length < 8) return this.fail(ErrorCode.frameSizeError, `GOAWAY of ${length} bytes`);
+  #readGoaway(): void {
     this.#clientHasSentGoaway = true;
     this.#spendControl(ControlCost.settings);
   }

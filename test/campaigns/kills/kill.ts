@@ -1,118 +1,277 @@
 /**
- * SIGKILL under load: every acknowledged put must exist at its acknowledged revision; revisions must have no gap; no put may be
- * applied twice.
+ * Kills the leader of three members repeatedly under load: no acknowledged write is lost, revisions have no gap, and at the end all members
+ * have the same data.
  *
- *   npm run campaign -- kill [--kills 50] [--puts 1500] [--in-flight 100] [--server under-test] [--snapshot-count 2000]
+ *   npm run campaign -- leader-kill [--kills 100] [--server under-test] [--members 3] [--puts 800] [--rate 1000]
+ *        [--snapshot-count 2000] [--check-every 20] [--seed S]
+ *   npm run campaign -- leader-kill --etcdctl [--kills 5]
  *
- * Every put has a unique key, so the keys show the history of the store: sorted, their mod revisions must be 2, 3, 4, ... up
- * to the revision of the store. A put that was not acknowledged before the kill may exist or not.
+ * Several clients put through all members continuously. The leader is killed with SIGKILL after a random number of acknowledged puts. It is
+ * restarted immediately, or after the others have elected a new leader, at random. The cluster counts as unavailable from the kill until the
+ * first acknowledgement of a put that was sent after it.
+ *
+ * With `--etcdctl`, each put is a process of `etcdctl`, which also reads the keys at the end.
  */
 import { parseArgs } from "node:util";
-import { serverNamed, type ServerBinary } from "../../support/binaries.js";
-import { PutLedger, valueOf } from "../../support/ledger.js";
+import { etcd, serverNamed, type ServerBinary } from "../../support/binaries.js";
+import { all, Cluster } from "../../support/cluster.js";
+import { PutLedger } from "../../support/ledger.js";
+import { PutLoad } from "../../support/load.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../../support/random.js";
-import { TestServers, type Server } from "../../support/servers.js";
+import { TestServers } from "../../support/servers.js";
+import { run } from "../../support/tools.js";
 
-export interface KillOptions {
-  readonly binary: ServerBinary;
+export interface LeaderKillOptions {
+  readonly binaries: readonly ServerBinary[];
   readonly kills: number;
-  /** The server is killed after a random number of acknowledged puts in `[1, puts)`. */
+  /** The leader is killed after a random number of acknowledged puts in `[1, puts)` since the previous one has caught up. */
   readonly puts: number;
-  readonly inFlight: number;
+  readonly perSecond: number;
   readonly snapshotCount: number;
+  /** Number of kills between checks of the acknowledged puts and of the members' hashes. */
+  readonly checkEvery: number;
   readonly seed: number;
 }
 
-export interface KillReport {
+export interface LeaderKillReport {
   readonly kills: number;
   readonly attempted: number;
   readonly acknowledged: number;
-  /** Puts that exist but were not acknowledged. */
   readonly unacknowledgedKept: number;
   readonly revision: number;
-  readonly restartMsMax: number;
+  readonly hash: number;
+  /** For each kill, in milliseconds. */
+  readonly unavailableMs: readonly number[];
 }
 
-/** Kills a server repeatedly and checks the store after each start. @throws if a check fails */
-export async function killUnderLoad(options: KillOptions, report: (text: string) => void): Promise<KillReport> {
+const CLIENTS = 4;
+const IN_FLIGHT = 12;
+
+/** @throws on the first violation */
+export async function killLeaders(
+  options: LeaderKillOptions,
+  print: (text: string) => void,
+): Promise<LeaderKillReport> {
   return TestServers.with(async (testServers) => {
     const random = new SeededRandom(options.seed);
-    const memberConfig = await testServers.memberConfig();
-    const history = new PutLedger("kill/");
-    let server = await testServers.start(options.binary, memberConfig, options);
-    let restartMsMax = 0;
-    for (let kill = 1; kill <= options.kills; kill++) {
-      await writeUntilKilled(server, history, { ...options, killAfter: random.between(1, options.puts) }, kill);
-      server = await testServers.start(options.binary, memberConfig, options);
-      restartMsMax = Math.max(restartMsMax, Math.round(server.startedInMs));
-      await history.check(server.client, `after kill ${kill} of seed ${options.seed}`);
-      report(
-        `kill ${kill}: ${history.acknowledged} acknowledged puts exist, revision ${history.revision}, started in ${Math.round(server.startedInMs)} ms`,
-      );
+    const { snapshotCount } = options;
+    const cluster = await Cluster.start(testServers, options.binaries, { snapshotCount });
+    const ledger = new PutLedger("leader-kill/");
+    const { perSecond } = options;
+    const load = new PutLoad(ledger, {
+      addresses: () => cluster.addresses,
+      clients: CLIENTS,
+      inFlight: IN_FLIGHT,
+      perSecond,
+    });
+    const unavailableMs: number[] = [];
+    try {
+      for (let kill = 1; kill <= options.kills; kill++) {
+        await load.reach(load.acknowledged + random.between(1, options.puts));
+        const result = await killOneLeader(cluster, load, random.oneIn(2));
+        unavailableMs.push(result.unavailableMs);
+        print(`kill ${kill}: ${result.text}, ${ledger.acknowledged} puts acknowledged`);
+        if (kill % options.checkEvery === 0)
+          print(await checkUnderLoad(cluster, ledger, `after kill ${kill} of seed ${options.seed}`));
+      }
+    } finally {
+      await load.stop();
     }
-    await history.checkAll(server.client, "at the end");
-    const { attempted, acknowledged, unacknowledgedKept, revision } = history;
-    return { kills: options.kills, attempted, acknowledged, unacknowledgedKept, revision, restartMsMax };
+    for (const [ending, times] of load.endings) print(`${times} puts ended with ${ending}`);
+    const { revision, hash } = await checkAtRest(cluster, ledger, `at the end of seed ${options.seed}`);
+    const { attempted, acknowledged, unacknowledgedKept } = ledger;
+    return { kills: options.kills, attempted, acknowledged, unacknowledgedKept, revision, hash, unavailableMs };
   });
 }
 
-async function writeUntilKilled(
-  server: Server,
-  history: PutLedger,
-  options: { readonly inFlight: number; readonly killAfter: number },
-  round: number,
-): Promise<void> {
-  let number = 0;
-  let acknowledged = 0;
-  let killed: Promise<unknown> | undefined;
-  const writer = async (): Promise<void> => {
-    while (killed === undefined) {
-      const key = `kill/${round}/${number++}`;
-      history.attempt(key);
-      const revision = await server.client.put(key, valueOf(key)).catch(() => undefined);
-      if (revision === undefined) return;
-      history.acknowledge(key, revision);
-      if (++acknowledged >= options.killAfter) killed ??= server.kill();
-    }
-  };
-  await Promise.all(Array.from({ length: options.inFlight }, writer));
-  await killed;
-  if (acknowledged < options.killAfter)
-    throw new Error(`the server failed before the kill, after ${acknowledged} puts of round ${round}`);
+async function killOneLeader(
+  cluster: Cluster,
+  load: PutLoad,
+  restartNow: boolean,
+): Promise<{ unavailableMs: number; text: string }> {
+  const leader = await cluster.leader();
+  const killedAt = performance.now();
+  await leader.kill();
+  const [firstAt] = await all([load.firstFromNow(), restartNow ? cluster.restart(leader) : undefined]);
+  const unavailableMs = Math.round(firstAt - killedAt);
+  if (!restartNow) await cluster.restart(leader);
+  await cluster.caughtUp(leader);
+  const next = await cluster.leader();
+  const text = `${leader.describe} was killed and restarted ${restartNow ? "immediately" : "after the election"}, ${next.name} leads; unavailable ${unavailableMs} ms`;
+  return { unavailableMs, text };
 }
 
-export function describeReport(report: KillReport): string {
+async function checkUnderLoad(cluster: Cluster, ledger: PutLedger, where: string): Promise<string> {
+  for (const { client, describe } of cluster.running) await ledger.check(client, `${describe}, ${where}`);
+  const { revision, hash } = await cluster.sameHash(where);
+  return `${where}: acknowledged puts exist up to revision ${ledger.revision}, hashKV of all members at ${revision} is ${hash}`;
+}
+
+async function checkAtRest(
+  cluster: Cluster,
+  ledger: PutLedger,
+  where: string,
+): Promise<{ revision: number; hash: number }> {
+  await cluster.sameContents(where);
+  for (const { client, describe } of cluster.running) await ledger.checkAll(client, `${describe}, ${where}`);
+  return cluster.sameHash(where);
+}
+
+/** Median, 99th percentile and maximum. */
+function describeTimes(times: readonly number[]): string {
+  const sorted = [...times].sort((a, b) => a - b);
+  const at = (share: number): number =>
+    sorted[Math.min(sorted.length - 1, Math.ceil(share * sorted.length) - 1)] ?? NaN;
+  return `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, max ${at(1)} ms`;
+}
+
+export function describeReport(report: LeaderKillReport): string {
   return (
-    `${report.kills} kills: ${report.acknowledged} of ${report.acknowledged} acknowledged puts exist, revisions 2 to ${report.revision} without a gap, ` +
-    `${report.unacknowledgedKept} unacknowledged ones kept, ${report.attempted} attempted, slowest restart ${report.restartMsMax} ms`
+    `${report.kills} leaders killed: ${report.acknowledged} of ${report.acknowledged} acknowledged puts exist, revisions 2 to ${report.revision} without a gap, ` +
+    `${report.unacknowledgedKept} unacknowledged ones kept, ${report.attempted} attempted; hashKV of all members ${report.hash}; ` +
+    `unavailable ${describeTimes(report.unavailableMs)}`
   );
+}
+
+export interface EtcdctlReport {
+  readonly acknowledged: number;
+  readonly failed: number;
+  readonly unavailableMs: readonly number[];
+}
+
+const ETCDCTL_CLIENTS = 3;
+
+/** The same test with one `etcdctl` process for each put. @throws when an acknowledged put is missing */
+export async function killLeadersThroughEtcdctl(
+  options: { readonly binaries: readonly ServerBinary[]; readonly kills: number; readonly puts: number },
+  print: (text: string) => void,
+): Promise<EtcdctlReport> {
+  return TestServers.with(async (testServers) => {
+    const cluster = await Cluster.start(testServers, options.binaries);
+    const puts = new EtcdctlPuts(cluster.addresses);
+    const unavailableMs: number[] = [];
+    try {
+      for (let kill = 1; kill <= options.kills; kill++) {
+        await puts.more(options.puts);
+        const leader = await cluster.leader();
+        const killedAt = performance.now();
+        await leader.kill();
+        await puts.more(1, killedAt);
+        unavailableMs.push(Math.round(performance.now() - killedAt));
+        await cluster.restart(leader);
+        await cluster.caughtUp(leader);
+        print(
+          `kill ${kill}: ${leader.describe} was killed; unavailable ${unavailableMs.at(-1)} ms, ${puts.acknowledged.size} puts acknowledged`,
+        );
+      }
+    } finally {
+      await puts.stop();
+    }
+    await puts.check();
+    await cluster.sameContents("after the kills");
+    return { acknowledged: puts.acknowledged.size, failed: puts.failed, unavailableMs };
+  });
+}
+
+/** Clients that run `etcdctl put` continuously, through all members. */
+class EtcdctlPuts {
+  /** Keys and values of the puts that ended with exit code 0. */
+  readonly acknowledged = new Map<string, string>();
+  failed = 0;
+  readonly #endpoints: string;
+  readonly #clients: Promise<void>[];
+  #stopped = false;
+  #onPut: (begunAt: number) => void = () => {};
+
+  constructor(addresses: readonly string[]) {
+    this.#endpoints = `--endpoints=${addresses.join(",")}`;
+    this.#clients = Array.from({ length: ETCDCTL_CLIENTS }, async (_, client) => this.#client(client));
+  }
+
+  /** Waits for `count` more successful puts that started after `begunAfter`. */
+  async more(count: number, begunAfter = 0): Promise<void> {
+    let seen = 0;
+    await new Promise<void>((resolve) => {
+      this.#onPut = (begunAt) => {
+        if (begunAt > begunAfter && ++seen >= count) resolve();
+      };
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await Promise.all(this.#clients);
+  }
+
+  /** Reads all keys with `etcdctl` and compares them. */
+  async check(): Promise<void> {
+    const { code, stdout, stderr } = await this.#etcdctl("get", "--prefix", "etcdctl/");
+    if (code !== 0) throw new Error(`etcdctl get ended with ${code}: ${stderr}`);
+    const lines = stdout.split("\n");
+    const found = new Map(lines.flatMap((key, i) => (i % 2 === 0 ? [[key, lines[i + 1]] as const] : [])));
+    for (const [key, value] of this.acknowledged) {
+      if (found.get(key) !== value)
+        throw new Error(`etcdctl put ${key} ended with 0, but etcdctl get returns ${found.get(key)}`);
+    }
+  }
+
+  async #client(client: number): Promise<void> {
+    for (let number = 0; !this.#stopped; number++) {
+      const [key, value] = [`etcdctl/${client}/${number}`, `value ${number} of client ${client}`];
+      const begunAt = performance.now();
+      const { code } = await this.#etcdctl("put", key, value);
+      if (code === 0) {
+        this.acknowledged.set(key, value);
+        this.#onPut(begunAt);
+      } else this.failed++;
+    }
+  }
+
+  async #etcdctl(...args: readonly string[]): ReturnType<typeof run> {
+    return run(etcd("newest").etcdctl, [this.#endpoints, ...args]);
+  }
 }
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
-      kills: { type: "string", default: "50" },
-      puts: { type: "string", default: "1500" },
-      "in-flight": { type: "string", default: "100" },
+      kills: { type: "string" },
+      members: { type: "string", default: "3" },
+      puts: { type: "string", default: "800" },
+      rate: { type: "string", default: "1000" },
       "snapshot-count": { type: "string", default: "2000" },
+      "check-every": { type: "string", default: "20" },
       server: { type: "string", default: "under-test" },
+      etcdctl: { type: "boolean", default: false },
       seed: { type: "string" },
     },
   });
   const binary = serverNamed(values.server);
+  const binaries = Array.from({ length: Number(values.members) }, () => binary);
+  const print = (text: string): void => console.log(text);
+  if (values.etcdctl) {
+    const report = await killLeadersThroughEtcdctl({ binaries, kills: Number(values.kills ?? 5), puts: 20 }, print);
+    console.log(
+      `${report.unavailableMs.length} leaders killed: ${report.acknowledged} puts by etcdctl exist, ${report.failed} failed; ` +
+        `unavailable ${describeTimes(report.unavailableMs)}`,
+    );
+    return;
+  }
   const seed = chooseSeed(values.seed);
-  console.log(`${values.kills} kills of ${binary.name}, seed ${seed}`);
-  const report = await killUnderLoad(
+  const kills = Number(values.kills ?? 100);
+  console.log(`${kills} kills of the leader of ${binaries.length} members of ${binary.name}, seed ${seed}`);
+  const report = await killLeaders(
     {
-      binary,
-      kills: Number(values.kills),
+      binaries,
+      kills,
       puts: Number(values.puts),
-      inFlight: Number(values["in-flight"]),
+      perSecond: Number(values.rate),
       snapshotCount: Number(values["snapshot-count"]),
+      checkEvery: Number(values["check-every"]),
       seed,
     },
-    (text) => console.log(text),
+    print,
   );
   console.log(describeReport(report));
 }

@@ -45,14 +45,12 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly traffic: Traffic;
   readonly gzipQueue: GzipQueue;
   readonly repeatableMemory: RepeatableMemory;
+  readonly admission: CallAdmission<Call>;
+  readonly requests: CallRequests<Call>;
   /** Undefined without a memory limit. */
   readonly memory: WorkMemory | undefined;
   /** Logs that a limit has ended a call. */
   report(kind: LimitKind, fields: LogFields): void;
-  /** Whether too much data waits for the client, so that this method should generate no more. */
-  isCongested(path: string): boolean;
-  /** Calls `onDrain` of a call when its method is no longer congested. */
-  awaitRoom(call: Call): void;
   /** Whether a method has so little queued that it can add these bytes, even if the client never reads them. */
   hasSlack(path: string, bytes: number): boolean;
   sendOnDemand(stream: CallStream, body: BodyOnDemand): void;
@@ -76,12 +74,24 @@ export interface CallConnection<Call> extends StreamConnection {
   release(stream: CallStream): void;
   /** Called when a call has sent its status. */
   ended(call: Call): void;
+}
+
+/** Holds calls back; see `admission.ts`. */
+export interface CallAdmission<Call> {
   /** Runs a request now, or holds it back until the client has read enough and earlier calls have their answers. */
   admit(call: Call, message: Uint8Array): void;
   /** Counts a call of a method with large answers that begins (1) or ends (-1) its work. */
   countRunning(path: string, change: 1 | -1): void;
+  /** Whether too much data waits for the client, so that this method should generate no more. */
+  isCongested(path: string): boolean;
+  /** Calls `onDrain` of a call when its method is no longer congested. */
+  awaitRoom(call: Call): void;
+}
+
+/** The memory of requests; see `request-memory.ts`. */
+export interface CallRequests<Call> {
   /** Sets the size of a call's request that is incomplete or waiting. Rejects the call if there is no memory for it. */
-  holdRequest(call: Call, bytes: number): void;
+  hold(call: Call, bytes: number): void;
   /** Requests memory for a large message; granted when earlier ones are complete. */
   requestGrant(call: Call, bytes: number): void;
   releaseGrant(call: Call): void;

@@ -2,7 +2,7 @@
  * One gRPC call, from its headers to its status.
  *
  * Most calls are one small request in one frame, answered synchronously. Such a call creates only this object, and
- * writes its answer directly to the connection's output. A deframer, an abort signal or a deadline is created only
+ * writes its answer directly to the connection's output. Its input (`call-input.ts`), an abort signal or a deadline is created only
  * when it is needed.
  *
  * Invariants:
@@ -14,8 +14,10 @@
 import { readUint32BE } from "../../base/binary/bytes.js";
 import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";
 import type { CallConnection, CallStream } from "./call-connection.js";
+import { CallInput, type ReceivingCall } from "./call-input.js";
+import { Messages, type StreamingCall } from "./call-messages.js";
 import { WheelEntry } from "./deadline-wheel.js";
-import { Deframer, encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
+import { encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
 import type {
   CallMeter,
   ClientSecurity,
@@ -23,7 +25,6 @@ import type {
   MessageCounters,
   MessageInParts,
   MessagePieces,
-  MessageStream,
   RepeatMessages,
   UnaryCall,
 } from "./handler.js";
@@ -56,7 +57,7 @@ type CallState =
   | "ended" //   the status was sent
   | "aborted"; // the client has disconnected, or was disconnected
 
-export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStream {
+export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStream, ReceivingCall, StreamingCall {
   readonly #connection: CallConnection<ServerCall>;
   readonly #stream: CallStream;
   readonly #fields: FieldBlock;
@@ -70,19 +71,14 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Whether a handler will answer later, and whether it is still running after the call has ended. */
   #answersLater = false;
   #isHeld = false;
-  #deframer: Deframer | undefined = undefined;
-  /** Messages that wait for earlier ones, or for `resume`. */
-  #inbox: { readonly message: Uint8Array; readonly format: number }[] | undefined = undefined;
-  #paused = false;
-  #decompressing = false;
+  /** Only for a request that is not one plain frame, and for streams. */
+  #input: CallInput<ServerCall> | undefined = undefined;
   /** Number of outgoing messages that are being compressed. */
   #compressing = 0;
-  #inputEnded = false;
   #messages: Messages | undefined = undefined;
   #onDrained: (() => void) | undefined = undefined;
-  /** Bytes granted from the connection's budget for large messages, and whether a grant was requested. */
+  /** Bytes granted from the connection's budget for large messages. */
   granted = 0;
-  #asksGrant = false;
   /** Under a memory limit: the room of a large request until its handler is done, or of an answer while it is compressed. */
   #room: Room | undefined = undefined;
   /** Bytes of an incomplete or waiting request that no grant or room covers. */
@@ -158,7 +154,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   }
   /** Whether the client cannot send the rest of its request, because of the memory limit. */
   get waitsForMemory(): boolean {
-    return this.#asksGrant && this.#connection.memory !== undefined;
+    return this.#input?.asksGrant === true && this.#connection.memory !== undefined;
   }
   get timeoutMs(): number | undefined {
     return this.#route.timeoutMs;
@@ -183,7 +179,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     }
     if (refusal !== undefined) this.refuse(refusal);
     else if (handler!.kind === "bidirectional") this.#runBidirectional(handler!.handle);
-    if (ended) this.#endInput();
+    if (ended) this.endInput();
   }
 
   // ---- Request.
@@ -193,78 +189,39 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     if (this.#messages === undefined) {
       if (this.#hasRequest) {
         // Like grpc-go, ignore everything after the single request.
-        if (ended) this.#endInput();
+        if (ended) this.endInput();
         return;
       }
       const size = end - start - PREFIX_BYTES;
       const whole =
-        this.#deframer === undefined && size >= 0 && bytes[start] === 0 && readUint32BE(bytes, start + 1) === size;
+        this.#input === undefined && size >= 0 && bytes[start] === 0 && readUint32BE(bytes, start + 1) === size;
       if (whole) {
-        this.#inputEnded = ended;
         const max = this.#connection.messageBytesMax;
         if (size > max) this.refuse(tooLarge(size, max));
-        else this.#takeMessage(bytes.subarray(start + PREFIX_BYTES, end));
+        else this.takeMessage(bytes.subarray(start + PREFIX_BYTES, end));
         return;
       }
     }
-    this.#receiveParts(bytes, start, end, ended);
-  }
-
-  #receiveParts(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
-    this.#deframer ??= new Deframer(this.#connection.messageBytesMax, (message, format) => {
-      this.#deliver(message, format);
-      // A request that is held back keeps its grant, so that the client cannot send many more.
-      if (this.parkedRequest === undefined) this.#connection.releaseGrant(this);
-    });
     this.#room?.onProgress(end - start);
-    try {
-      this.#deframer.push(bytes, start, end);
-    } catch (error) {
-      this.refuse(error);
-      return;
-    }
-    if (this.#state === "running" && this.parkedRequest === undefined && (this.granted === 0 || this.#asksGrant)) {
-      this.#connection.holdRequest(this, this.#deframer.gatheredBytes);
-    }
-    if (ended) this.#endInput();
-    else this.#allowMore();
+    this.#useInput().receive(bytes, start, end, ended);
   }
 
-  /**
-   * Increases the client's window: for the rest of a large message when it is granted, otherwise up to a stream's
-   * window.
-   */
-  #allowMore(): void {
-    if (!this.#isReading) return;
-    const deframer = this.#deframer!;
-    const waits = deframer.midMessage || (this.#route.handler!.kind !== "bidirectional" && !this.#hasRequest);
-    this.waitsSince = waits ? this.#connection.now : Infinity;
-    const window = this.#stream.receiveWindow;
-    const { missingBytes } = deframer;
-    const full = this.#connection.streamWindowBytes;
-    // Do not enlarge the window while a grant of memory is pending: if the message completed first, nothing would release the grant.
-    if (this.#asksGrant) return;
-    // Under a memory limit, a request that waits for room holds at most one window.
-    if (missingBytes > window + (this.#needsRoom ? 0 : full)) {
-      this.#asksGrant = true;
-      this.#connection.requestGrant(this, missingBytes);
-    } else if (window < missingBytes || window * 2 < full) {
-      this.#connection.allow(this.#stream, Math.max(full, missingBytes) - window);
-    }
+  #useInput(): CallInput<ServerCall> {
+    return (this.#input ??= new CallInput<ServerCall>(this, this.#connection, this.#route));
   }
 
   /** Called when the connection has memory for the rest of a large message. */
   onGrant(): void {
-    const deframer = this.#deframer;
-    if (deframer === undefined || !this.#needsRoom) return this.#allowRest();
-    this.#withRoom(deframer.gatheredBytes + deframer.missingBytes, () => {
+    const input = this.#input!;
+    if (!this.needsRoom) return input.allowRest();
+    this.#withRoom(input.messageBytes, () => {
       this.waitsSince = this.#connection.now;
-      deframer.reserve();
-      this.#allowRest();
+      input.reserve();
+      input.allowRest();
     });
   }
 
-  get #needsRoom(): boolean {
+  get needsRoom(): boolean {
     return this.#connection.memory !== undefined && this.hasLargeAnswers;
   }
 
@@ -290,76 +247,24 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#room = undefined;
   }
 
-  #allowRest(): void {
-    this.#asksGrant = false;
-    this.#connection.allow(this.#stream, (this.#deframer?.missingBytes ?? 0) - this.#stream.receiveWindow);
-  }
-
-  get #isReading(): boolean {
-    if (this.#state !== "running" || this.#paused || this.#decompressing || this.#inputEnded) return false;
-    return this.#route.handler!.kind === "bidirectional" || !this.#hasRequest;
+  get hasRequest(): boolean {
+    return this.#hasRequest;
   }
 
   /** The client has finished sending. */
   endInput(): void {
-    this.#endInput();
-  }
-
-  #endInput(): void {
     if (this.#state !== "running") return;
-    this.#inputEnded = true;
     this.waitsSince = Infinity;
-    this.#readInbox();
-  }
-
-  /** Passes a message to the handler, or queues it. */
-  #deliver(message: Uint8Array, format: number): void {
-    if (this.#state !== "running") return;
-    if (this.#paused || this.#decompressing) {
-      // Copy it: a small message must not keep its whole input buffer alive.
-      (this.#inbox ??= []).push({ message: message.slice(), format });
-    } else if (format === 0) this.#takeMessage(message);
-    else if (format > 1) {
-      this.refuse(new GrpcError(GrpcStatus.internal, `grpc: received unexpected payload format ${format}`));
-    } else if (!this.#route.gzip) {
-      this.refuse(new GrpcError(GrpcStatus.internal, "grpc: compressed flag set with identity or empty encoding"));
-    } else this.#decompress(message);
-  }
-
-  #decompress(message: Uint8Array): void {
-    this.#decompressing = true;
-    this.#connection.gzipQueue.decompress(message, this.#connection.messageBytesMax, (result) => {
-      this.#decompressing = false;
-      if (this.#state !== "running") return;
-      if (result instanceof GrpcError) this.refuse(result);
-      else {
-        this.#takeMessage(result);
-        this.#readInbox();
-      }
-      this.#connection.flushSoon();
-    });
-  }
-
-  /** Processes the queued messages, then the end of the input if it was received. */
-  #readInbox(): void {
-    while (this.#inbox !== undefined && this.#inbox.length > 0 && !this.#paused && !this.#decompressing) {
-      const { message, format } = this.#inbox.shift()!;
-      this.#deliver(message, format);
-    }
-    if (this.#paused || this.#decompressing || this.#state !== "running") return;
-    if (!this.#inputEnded) {
-      if (this.#deframer !== undefined) this.#allowMore();
-      return;
-    }
     // Like grpc-go, ignore everything after the single request.
-    if (this.#messages === undefined && this.#hasRequest) return;
-    if (this.#deframer?.midMessage === true) {
-      this.refuse(new GrpcError(GrpcStatus.unknown, this.#deframer.hasPrefix ? "unexpected EOF" : "EOF"));
-    } else if (this.#messages !== undefined) this.#messages.ended();
+    if (!this.#hasRequest) this.#useInput().end();
+  }
+
+  onInputEnd(): void {
+    if (this.#messages !== undefined) this.#messages.ended();
     else this.refuse(new GrpcError(GrpcStatus.unknown, "EOF"));
   }
 
-  #takeMessage(message: Uint8Array): void {
+  takeMessage(message: Uint8Array): void {
     this.#connection.traffic.receivedBytes += message.length;
     if (this.#meter !== undefined) this.#meter.onReceived(message);
     else if (this.#connection.meters !== undefined) this.#unmeteredRequest ??= message;
@@ -370,17 +275,17 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   #takeRequest(message: Uint8Array): void {
     this.#hasRequest = true;
     this.waitsSince = Infinity;
-    if (message.length > SMALL_REQUEST_BYTES && this.#needsRoom) this.#admitLarge(message);
-    else this.#connection.admit(this, message);
+    if (message.length > SMALL_REQUEST_BYTES && this.needsRoom) this.#admitLarge(message);
+    else this.#connection.admission.admit(this, message);
   }
 
   /** Reserves memory for a large request. None is reserved yet if the request needed no grant, and too little if it was compressed. */
   #admitLarge(message: Uint8Array): void {
-    if (this.#room !== undefined && !this.#route.gzip) return this.#connection.admit(this, message);
-    this.#withRoom(message.length, () => this.#connection.admit(this, message));
+    if (this.#room !== undefined && !this.#route.gzip) return this.#connection.admission.admit(this, message);
+    this.#withRoom(message.length, () => this.#connection.admission.admit(this, message));
     if (this.#room?.isWaiting !== true) return;
     this.parkedRequest = message;
-    this.#connection.holdRequest(this, message.length);
+    this.#connection.requests.hold(this, message.length);
   }
 
   /** Calls the handler with the single request. */
@@ -389,7 +294,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     if (this.parkedRequest !== undefined || this.requestBytes > 0) this.#releaseRequest();
     this.#room?.unwatchClient();
     this.#isCounted = this.hasLargeAnswers;
-    if (this.#isCounted) this.#connection.countRunning(this.path, 1);
+    if (this.#isCounted) this.#connection.admission.countRunning(this.path, 1);
     const handler = this.#route.handler!;
     if (handler.kind === "unary") this.#runUnary(handler.handle, request);
     else if (handler.kind === "serverStreaming") void this.#runServerStreaming(handler.handle, request);
@@ -407,14 +312,14 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   #releaseRequest(): void {
     this.parkedRequest = undefined;
-    if (this.requestBytes > 0) this.#connection.holdRequest(this, 0);
-    this.#connection.releaseGrant(this);
+    if (this.requestBytes > 0) this.#connection.requests.hold(this, 0);
+    this.#connection.requests.releaseGrant(this);
   }
 
   #endCount(): void {
     if (!this.#isCounted) return;
     this.#isCounted = false;
-    this.#connection.countRunning(this.path, -1);
+    this.#connection.admission.countRunning(this.path, -1);
   }
 
   // ---- Handlers.
@@ -594,8 +499,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   }
 
   get isCongested(): boolean {
-    if (!this.#connection.isCongested(this.path)) return false;
-    this.#connection.awaitRoom(this);
+    if (!this.#connection.admission.isCongested(this.path)) return false;
+    this.#connection.admission.awaitRoom(this);
     return true;
   }
 
@@ -610,10 +515,11 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   /** Stops or continues the input of a stream. */
   pause(paused: boolean): void {
-    if (this.#paused === paused) return;
-    this.#paused = paused;
+    const input = this.#useInput();
+    if (input.isPaused === paused) return;
+    input.isPaused = paused;
     if (paused) return;
-    this.#guard(() => this.#readInbox());
+    this.#guard(() => input.readInbox());
     this.#connection.flushSoon();
   }
 
@@ -791,7 +697,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** @param isSending whether an answer in parts follows, at whose end the meter is told */
   #close(status: number, isSending = false): void {
     this.#state = "ended";
-    this.#inbox = undefined;
+    this.#input?.dropInbox();
     this.waitsSince = this.#connection.now;
     this.#leaveHandler();
     this.#releaseRequest();
@@ -814,8 +720,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     if (this.#state !== "running") return;
     this.#state = "aborted";
     this.#signalAbort(CLIENT_DISCONNECTED);
-    this.#inbox = undefined;
-    this.#deframer = undefined;
+    this.#input?.discard();
     this.#leaveHandler();
     this.#releaseRequest();
     this.#endCount();
@@ -858,81 +763,6 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     } else if (!this.#stream.closed && !this.#stream.remoteEnded && this.#stream.localEnded) {
       this.#connection.reset(this.#stream, ErrorCode.noError);
     }
-  }
-}
-
-const ignore = (): void => undefined;
-
-/** The message stream that a handler receives. There may be many thousands, so it has no functions of its own. */
-class Messages implements MessageStream {
-  onMessage: (message: Uint8Array) => void = ignore;
-  onEnd: () => void = ignore;
-  onDrain: () => void = ignore;
-  onClose: () => void = ignore;
-  readonly #call: ServerCall;
-  readonly #counters: MessageCounters | undefined;
-  #endReported = false;
-
-  constructor(call: ServerCall, counters: MessageCounters | undefined) {
-    this.#call = call;
-    this.#counters = counters;
-  }
-
-  send(message: Uint8Array): boolean {
-    return this.#countSent() && this.#call.send(message);
-  }
-  sendPieces(head: Uint8Array, body: Uint8Array): boolean {
-    return this.#countSent() && this.#call.sendPieces(head, body);
-  }
-  sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
-    return this.#countSent() && this.#call.sendLarge(head, pieces);
-  }
-  mayQueue(bytes: number): boolean {
-    return this.#call.mayQueue(bytes);
-  }
-  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
-    return this.#countSent(messages.length) && this.#call.sendRepeatable(messages, repeat);
-  }
-
-  /** Counts a message; returns false after the end of the call, when it is not sent. */
-  #countSent(count = 1): boolean {
-    if (!this.#call.isRunning) return false;
-    this.#counters?.sent.add(count);
-    return true;
-  }
-
-  get isCongested(): boolean {
-    return this.#call.isCongested;
-  }
-  raiseQueueMark(bytes: number): void {
-    this.#call.raiseQueueMark(bytes);
-  }
-
-  end(error?: unknown): void {
-    this.#call.endStream(error);
-  }
-  pause(): void {
-    this.#call.pause(true);
-  }
-  resume(): void {
-    this.#call.pause(false);
-  }
-
-  closed(): void {
-    this.onClose();
-  }
-
-  /** Passes a message to the handler. */
-  take(message: Uint8Array): void {
-    this.#counters?.received.add(1);
-    this.onMessage(message);
-  }
-
-  /** Reports the end of the input, once. */
-  ended(): void {
-    if (this.#endReported) return;
-    this.#endReported = true;
-    this.onEnd();
   }
 }
 

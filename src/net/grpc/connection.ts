@@ -4,6 +4,9 @@
  * All output of a turn of the event loop is sent in one write: synchronous answers when their input was processed,
  * other answers at the end of the turn. During a write, further output is collected for the next one.
  *
+ * Its parts decide which calls may run (`admission.ts`), how much memory requests hold (`request-memory.ts`), and when a client is too slow
+ * (`timeouts.ts`, `pings.ts`).
+ *
  * Invariants:
  * - Only one write is pending at a time, and it never exceeds the output's limit.
  * - Queued data of a client is limited to `queuedBytesMax`, plus a share of it for each method, plus the answers of
@@ -14,70 +17,34 @@
  */
 import type { Duplex } from "node:stream";
 import { plainBytes } from "../../base/binary/bytes.js";
-import { Fifo } from "../../base/collections/fifo.js";
-import type { HeaderMemory } from "../../base/header-memory.js";
 import {
   type BodyInParts,
   type BodyOnDemand,
   ErrorCode,
   type FieldBlock,
   Http2Connection,
-  type Http2Limits,
   type Http2Listener,
   type Http2Stream,
   OutgoingFields,
 } from "../http2/index.js";
-import type { BufferPool } from "./buffer-pool.js";
+import { Admission } from "./admission.js";
+import type { ConnectionCall, ConnectionSettings } from "./connection-settings.js";
+import { Pings } from "./pings.js";
+import { RequestMemory } from "./request-memory.js";
+import { Timeouts } from "./timeouts.js";
 import { ServerCall } from "./call.js";
 import type { CallConnection, HttpCallConnection } from "./call-connection.js";
 import { type DeadlineWheel, WheelEntry } from "./deadline-wheel.js";
 import { GzipQueue } from "./gzip-queue.js";
-import type {
-  CallMeter,
-  CallObserver,
-  ClientSecurity,
-  ConnectionMeters,
-  ErrorMapper,
-  Meters,
-  Traffic,
-} from "./handler.js";
-import type { GrpcLimits } from "./limits.js";
-import { HttpCall, type HttpCallHandler } from "./http-call.js";
-import type { LimitKind, LimitLog } from "./limit-log.js";
+import type { CallMeter, CallObserver, ClientSecurity, ConnectionMeters, ErrorMapper, Traffic } from "./handler.js";
+import { HttpCall } from "./http-call.js";
+import type { LimitKind } from "./limit-log.js";
 import { RepeatableMemory } from "./repeatable-messages.js";
-import type { Router } from "./route.js";
-import { GrpcError, GrpcStatus } from "./status.js";
-import { excessOf } from "./unread-streams.js";
-import { SMALL_REQUEST_BYTES, type WorkMemory } from "../../base/platform/work-memory.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
 import type { LogFields } from "../../base/platform/log.js";
 
-/** The call of a stream. */
-export type ConnectionCall = ServerCall | HttpCall;
-
-/** Shared by all connections of a server. */
-export interface ConnectionHost {
-  readonly limits: GrpcLimits;
-  readonly http2Limits: Http2Limits;
-  readonly messageBytesMax: number;
-  readonly pingGapMsMin: number;
-  readonly keepAliveMs: number;
-  readonly keepAliveTimeoutMs: number;
-  readonly router: Router;
-  readonly mapError: ErrorMapper;
-  readonly observer: CallObserver | undefined;
-  readonly meters: Meters | undefined;
-  readonly limitLog: LimitLog;
-  readonly wheel: DeadlineWheel;
-  /** Handles requests other than gRPC; without it they are rejected. */
-  readonly plain: HttpCallService | undefined;
-  readonly buffers: BufferPool;
-  readonly fieldMemory: HeaderMemory;
-  /** Both are undefined without a memory limit. */
-  readonly memory: WorkMemory | undefined;
-  readonly repeatableMemory: RepeatableMemory | undefined;
-  now(): number;
-  /** Size of received and sent messages. */
-  readonly traffic: Traffic;
+/** The server of a connection, which also decides when it runs. */
+export interface ConnectionHost extends ConnectionSettings {
   /** Calls `flush` at the end of the turn. */
   flushLater(connection: GrpcConnection): void;
   /** Whether enough input was processed in this turn, so that other work must run. The first call begins a turn. */
@@ -87,36 +54,12 @@ export interface ConnectionHost {
   onClosed(connection: GrpcConnection): void;
 }
 
-/** Handles requests other than gRPC, with a size limit. */
-export interface HttpCallService {
-  readonly bodyBytesMax: number;
-  readonly answer: HttpCallHandler;
-}
-
-/**
- * The part of `queuedBytesMax` that each method may still use on a full connection. Without it, a client that keeps
- * reading large ranges would get no events, and its writes would wait.
- */
-const METHOD_SHARE = 1 / 16;
-
 /** The part of `queuedBytesMax` up to which a method queues repeatable messages like any others, which is faster. */
 const SLACK_SHARE = 1 / 4;
-
-/** Calls of a method that continue with one write: streams send only in a later turn, and all would find room. */
-const UNPARKED_MAX = 256;
 
 /** Queued data up to this size does not wait for the client's turn. */
 const SENT_AT_ONCE_BYTES_MAX = 64 * 1024;
 
-/** Number of tolerated pings before a connection is closed, as in grpc-go. */
-const PING_STRIKES_MAX = 2;
-/**
- * Minimum interval between pings without active calls: 2 hours, as in grpc-go, because etcd does not permit such
- * pings.
- */
-const PING_GAP_IDLE_MS_MIN = 7_200_000;
-
-const KEEP_ALIVE_PING = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
 const SHUTDOWN_PING = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2);
 
 const NO_BYTES = new Uint8Array(0);
@@ -139,7 +82,10 @@ export class GrpcConnection
   readonly security: ClientSecurity | undefined;
   readonly meters: ConnectionMeters | undefined;
   readonly #http2: Http2Connection<ConnectionCall>;
-  readonly #startedAt: number;
+  readonly requests: RequestMemory;
+  readonly admission: Admission;
+  readonly #pings: Pings;
+  readonly #timeouts: Timeouts;
   /** The time at which the current input arrived, or of the last periodic check. */
   now: number;
   #receiving = false;
@@ -157,28 +103,11 @@ export class GrpcConnection
   /** Input that waits for the next turn, while the socket is paused; undefined while it is not. */
   #unread: Uint8Array | undefined;
   #socketHasEnded = false;
-  /** Calls that wait until the client has read enough or others have ended, by method; undefined while there are none. */
-  #parked: Map<string, Fifo<ServerCall>> | undefined;
-  /** The running calls of methods with large answers. */
-  readonly #running = new Map<string, number>();
-  /** The streams above `unreadBytesMax` at the last sweep, by method. */
-  #excess: ReadonlyMap<string, unknown> | undefined;
-  #requestBytes = 0;
-  #grantedBytes = 0;
-  readonly #waitingForGrant = new Fifo<{ readonly call: ServerCall; readonly bytes: number }>();
   #repeatableMemory: RepeatableMemory | undefined;
   #gzipQueue: GzipQueue | undefined;
 
-  #pingStrikes = 0;
-  #lastPingAt = -Infinity;
-  #answersAtPing = 0;
-  #receivedAt: number;
-  #keepAlivePingAt: number | undefined;
-  #progress = 0;
-  #progressAt: number;
   #shutdownAt: number | undefined;
   #closingAt: number | undefined;
-  #sweeps = 0;
   #closed = false;
 
   constructor(host: ConnectionHost, socket: Duplex, peer: string, security: ClientSecurity | undefined) {
@@ -188,12 +117,13 @@ export class GrpcConnection
     this.security = security;
     this.meters = host.meters?.();
     this.now = host.now();
-    this.#startedAt = this.now;
-    this.#receivedAt = this.now;
-    this.#progressAt = this.now;
     const { buffers, http2Limits, fieldMemory } = host;
     const allocate = (bytesMin: number): Uint8Array => buffers.take(bytesMin);
     this.#http2 = new Http2Connection(http2Limits, this, this.now, allocate, fieldMemory);
+    this.requests = new RequestMemory(host, this);
+    this.admission = new Admission(host, this, this.#http2, this.requests);
+    this.#pings = new Pings(host, this.#http2, this.now);
+    this.#timeouts = new Timeouts(host.limits, this.#http2, this.now);
     socket.on("data", (chunk: Uint8Array) => this.#receive(plainBytes(chunk)));
     for (const end of ["end", "error", "close"]) socket.on(end, () => this.#onSocketEnd());
     this.flush();
@@ -233,17 +163,6 @@ export class GrpcConnection
   }
   get callCount(): number {
     return this.#http2.streamCount;
-  }
-  get #isFull(): boolean {
-    const { bytes, unreadBytes } = this.#http2.queued;
-    return bytes - unreadBytes > this.#host.limits.queuedBytesMax;
-  }
-  /** Whether too much data waits for the client, so that this method should generate no more. */
-  isCongested(path: string): boolean {
-    if (this.#excess?.has(path) === true) return true;
-    if (!this.#isFull) return false;
-    const { bytes, unreadBytes } = this.#http2.queuedOf(path);
-    return bytes - unreadBytes > this.#host.limits.queuedBytesMax * METHOD_SHARE;
   }
   hasSlack(path: string, bytes: number): boolean {
     const queued = this.#http2.queuedOf(path).bytes + (this.#gzipQueue?.waitingBytes ?? 0);
@@ -306,87 +225,6 @@ export class GrpcConnection
     else this.#watch(call);
   }
 
-  admit(call: ServerCall, message: Uint8Array): void {
-    if (this.#parked?.has(call.path) !== true && this.#mayRun(call)) return call.runRequest(message);
-    this.holdRequest(call, call.granted > 0 ? 0 : message.length);
-    if (!call.isRunning) return;
-    // Copy it: a small message must not keep its whole input buffer alive.
-    call.parkedRequest = message.slice();
-    this.#park(call);
-  }
-
-  awaitRoom(call: ServerCall): void {
-    if (call.awaitsRoom) return;
-    call.awaitsRoom = true;
-    this.#park(call);
-  }
-
-  #mayRun({ path, hasLargeAnswers }: ServerCall): boolean {
-    if (hasLargeAnswers && (this.#running.get(path) ?? 0) >= this.#host.limits.runningCallsMax) return false;
-    return !this.isCongested(path);
-  }
-
-  #park(call: ServerCall): void {
-    const waiting = this.#parked?.get(call.path) ?? new Fifo<ServerCall>();
-    // Calls that were canceled while they waited must not pile up.
-    if (waiting.size > 2 * this.callCount) waiting.keep(({ isRunning }) => isRunning);
-    waiting.push(call);
-    (this.#parked ??= new Map()).set(call.path, waiting);
-    this.flushSoon();
-  }
-
-  countRunning(path: string, change: 1 | -1): void {
-    this.#running.set(path, (this.#running.get(path) ?? 0) + change);
-  }
-
-  holdRequest(call: ServerCall, bytes: number): void {
-    const more = bytes - call.requestBytes;
-    const limit = this.#host.limits.requestBytesMax;
-    if (more > 0 && this.#requestBytes + more > limit) {
-      this.#host.limitLog.report("requests", this.peer, this.now, { "limit-bytes": limit });
-      call.reject();
-      return;
-    }
-    const { memory } = this.#host;
-    if (memory !== undefined) {
-      if (more > 0 && bytes > SMALL_REQUEST_BYTES && !memory.mayWait(this.#requestBytes)) {
-        this.report("waiting", { "limit-bytes": memory.waitingBytesMax });
-        call.reject();
-        return;
-      }
-      memory.waitingBytes += more;
-    }
-    this.#requestBytes += more;
-    call.requestBytes = bytes;
-  }
-
-  /** Requests memory for a large message; granted when earlier ones are complete. */
-  requestGrant(call: ServerCall, bytes: number): void {
-    this.#waitingForGrant.push({ call, bytes });
-    this.#giveGrants();
-  }
-
-  releaseGrant(call: ServerCall): void {
-    if (call.granted === 0) return;
-    this.#grantedBytes -= call.granted;
-    call.granted = 0;
-    this.#giveGrants();
-  }
-
-  #giveGrants(): void {
-    while (this.#waitingForGrant.size > 0) {
-      const { call, bytes } = this.#waitingForGrant.first!;
-      const wanted = call.isRunning && !call.isOver;
-      const fits = this.#grantedBytes === 0 || this.#grantedBytes + bytes <= this.#host.limits.gatheredBytesMax;
-      if (wanted && !fits) return;
-      this.#waitingForGrant.shift();
-      if (!wanted) continue;
-      this.#grantedBytes += bytes;
-      call.granted = bytes;
-      call.onGrant();
-    }
-  }
-
   readClock(): number {
     return this.#host.now();
   }
@@ -400,7 +238,7 @@ export class GrpcConnection
   #receive(chunk: Uint8Array): void {
     if (this.#closed || this.#closingAt !== undefined) return;
     this.now = this.#host.now();
-    this.#receivedAt = this.now;
+    this.#pings.onInput(this.now);
     const read = this.#host.isTurnOver(this.now) ? 0 : this.#process(chunk);
     if (this.#closed || !this.mustPause()) return;
     // A socket can deliver two megabytes in one turn, and every socket as much.
@@ -544,28 +382,13 @@ export class GrpcConnection
     stream.user?.onDrain();
   }
 
-  /**
-   * etcd's rule (grpc-go's): pings that are too frequent are counted, and the count is reset by the first ping after
-   * an answer. Where gRPC shares TLS with HTTP, etcd uses Go's HTTP/2 server, which has no such rule.
-   */
+  /** Where gRPC shares TLS with HTTP, etcd uses Go's HTTP/2 server, which does not count pings. */
   onPing(): void {
-    if (this.security !== undefined && this.#host.plain !== undefined) return;
-    const answers = this.#http2.answerFramesSent;
-    const gap = this.now - this.#lastPingAt;
-    this.#lastPingAt = this.now;
-    if (answers !== this.#answersAtPing) {
-      this.#answersAtPing = answers;
-      this.#pingStrikes = 0;
-      return;
-    }
-    const gapMin = this.#http2.streamCount === 0 ? PING_GAP_IDLE_MS_MIN : this.#host.pingGapMsMin;
-    if (gap >= gapMin) return;
-    this.#pingStrikes++;
-    if (this.#pingStrikes > PING_STRIKES_MAX) this.#http2.fail(ErrorCode.enhanceYourCalm, "too_many_pings");
+    if (this.security === undefined || this.#host.plain === undefined) this.#pings.onPing(this.now);
   }
 
   onPong(payload: Uint8Array): void {
-    if (payload[7] === KEEP_ALIVE_PING[7]) this.#keepAlivePingAt = undefined;
+    this.#pings.onPong(payload);
     if (payload[7] === SHUTDOWN_PING[7] && this.#shutdownAt !== undefined) this.#http2.refuseStreams();
   }
 
@@ -582,7 +405,7 @@ export class GrpcConnection
     this.#flushScheduled = false;
     if (this.#closed || this.#closingAt !== undefined) return;
     if (!this.#writing) {
-      if (this.#parked !== undefined) this.#unpark(this.#parked);
+      this.admission.unpark();
       if (this.#largeSender !== undefined) this.#sendLarge(this.#largeSender);
       else this.#sendQueued();
     }
@@ -632,28 +455,8 @@ export class GrpcConnection
     if (!this.#closed) this.#host.buffers.give(this.#written);
     this.#written = NO_BYTES;
     // A write that the kernel accepts at once finishes in the same turn, so a fast reader could keep the event loop busy.
-    if ((this.#http2.hasQueue || this.#parked !== undefined) && this.mustPause()) this.flushSoon();
+    if ((this.#http2.hasQueue || this.admission.hasParked) && this.mustPause()) this.flushSoon();
     else this.flush();
-  }
-
-  /** Continues waiting calls one by one, because each may fill the queue again. */
-  #unpark(parked: Map<string, Fifo<ServerCall>>): void {
-    for (const [path, waiting] of parked) {
-      for (let left = UNPARKED_MAX; waiting.size > 0; left--) {
-        const call = waiting.first!;
-        if (call.isRunning && !this.#mayRun(call)) break;
-        if (left === 0) {
-          this.flushSoon();
-          break;
-        }
-        waiting.shift();
-        call.awaitsRoom = false;
-        if (call.parkedRequest !== undefined) call.runRequest(call.parkedRequest);
-        else if (!call.stream.awaitsDrain) call.onDrain();
-      }
-      if (waiting.size === 0) parked.delete(path);
-    }
-    if (parked.size === 0) this.#parked = undefined;
   }
 
   /** Stops reading, sends the remaining output, and closes the socket. */
@@ -673,9 +476,9 @@ export class GrpcConnection
   /** Returns false if it has paused. */
   #endCalls(mustPause: () => boolean): boolean {
     this.#repeatableMemory?.close();
-    this.#waitingForGrant.clear();
+    this.requests.clear();
     this.#gzipQueue?.clear();
-    this.#parked = undefined;
+    this.admission.clear();
     this.#newCalls = [];
     return this.#http2.closeUntil(mustPause);
   }
@@ -702,95 +505,13 @@ export class GrpcConnection
     }
     if (this.#shutdownAt !== undefined && now - this.#shutdownAt >= limits.lingerMs) this.#http2.refuseStreams();
     if (this.#writing && now - this.#writingSince >= limits.connectionStallMs) return this.destroy();
-    this.#sweepGreeting(now);
-    this.#sweepUnread();
+    this.#timeouts.sweepGreeting(now);
+    this.admission.sweep(now);
     this.#repeatableMemory?.sweep();
-    this.#sweepStall(now);
-    this.#sweepKeepAlive(now);
-    // There are many streams, and their timeouts are minutes.
-    if (this.#sweeps++ % 8 === 0) this.#sweepCalls(now);
+    this.#timeouts.sweepStall(now, this.admission.isFull);
+    if (this.#pings.sweep(now) === "dead") return this.destroy();
+    this.#timeouts.sweepCalls(now);
     this.flush();
-  }
-
-  #sweepGreeting(now: number): void {
-    const { limits } = this.#host;
-    const age = now - this.#startedAt;
-    const { partialSince } = this.#http2;
-    if (!this.#http2.isEstablished && age >= limits.greetingMs) {
-      this.#http2.fail(ErrorCode.protocolError, "no SETTINGS received in time");
-    } else if (!this.#http2.settingsAcknowledged && age >= limits.settingsMs) {
-      this.#http2.fail(ErrorCode.settingsTimeout, "SETTINGS not acknowledged in time");
-    } else if (!this.#http2.hasServed && age >= limits.firstRequestMs) {
-      this.#http2.fail(ErrorCode.noError, "no request received in time");
-    } else if (partialSince !== undefined && now - partialSince >= limits.frameMs) {
-      this.#http2.fail(ErrorCode.enhanceYourCalm, "frame not completed in time");
-    }
-  }
-
-  /** Resets unread streams above the limit. */
-  #sweepUnread(): void {
-    const { unreadBytesMax, sweepMs } = this.#host.limits;
-    const unread = this.#http2.sweepQueues();
-    const excess = this.#http2.queued.unreadBytes > unreadBytesMax ? excessOf(unread, unreadBytesMax) : undefined;
-    this.#excess = excess;
-    for (const [method, streams] of excess ?? []) {
-      const stallMs = this.#unreadStallMs(method, streams.length);
-      const late = streams.filter(({ idleSweeps }) => idleSweeps * sweepMs >= stallMs);
-      if (late.length === 0) continue;
-      if (late.length === streams.length) excess!.delete(method);
-      const fields = { method, streams: late.length, "limit-bytes": unreadBytesMax };
-      this.#host.limitLog.report("unread", this.peer, this.now, fields);
-      for (const stream of late) {
-        this.#http2.reset(stream, ErrorCode.enhanceYourCalm);
-        stream.user?.abort();
-      }
-    }
-  }
-
-  /** The time after which this number of streams above the limit are reset. */
-  #unreadStallMs(method: string, count: number): number {
-    const { unreadStallMs, connectionStallMs, runningCallsMax } = this.#host.limits;
-    // Requests other than gRPC have no method and cannot be held back, so their number would keep growing.
-    if (method === "" && count > runningCallsMax) return 0;
-    return this.#parked?.has(method) === true ? unreadStallMs : connectionStallMs;
-  }
-
-  #sweepStall(now: number): void {
-    const progress = this.#http2.dataFramesSent;
-    if (progress !== this.#progress || !this.#isFull) {
-      this.#progress = progress;
-      this.#progressAt = now;
-    } else if (now - this.#progressAt >= this.#host.limits.connectionStallMs) {
-      this.#http2.fail(ErrorCode.enhanceYourCalm, "answers are not being read");
-    }
-  }
-
-  #sweepKeepAlive(now: number): void {
-    const { keepAliveMs, keepAliveTimeoutMs } = this.#host;
-    if (this.#keepAlivePingAt !== undefined) {
-      if (this.#receivedAt > this.#keepAlivePingAt) this.#keepAlivePingAt = undefined;
-      else if (now - this.#keepAlivePingAt >= keepAliveTimeoutMs) this.destroy();
-    } else if (now - this.#receivedAt >= keepAliveMs && this.#http2.isEstablished) {
-      this.#keepAlivePingAt = now;
-      this.#http2.ping(KEEP_ALIVE_PING);
-    }
-  }
-
-  #sweepCalls(now: number): void {
-    const { requestStallMs, answerStallMs, sweepMs } = this.#host.limits;
-    for (const stream of this.#http2.streams()) {
-      const call = stream.user;
-      if (call === undefined || stream.closed) continue;
-      const waited = now - call.waitsSince;
-      if (call.isRunning && waited >= requestStallMs) {
-        if (call instanceof ServerCall && call.waitsForMemory) call.reject();
-        else call.refuse(new GrpcError(GrpcStatus.cancelled, "the request was not received in time"));
-      } else if (!call.isRunning && waited >= answerStallMs) {
-        if (stream.heldBytes > 0 && stream.idleSweeps * sweepMs < answerStallMs) continue;
-        // The client does not read the answer; or has read it, but never ended its own side.
-        this.#http2.reset(stream, stream.localEnded ? ErrorCode.noError : ErrorCode.cancel);
-      }
-    }
   }
 
   /** Closes the socket immediately; running calls are aborted. */

@@ -1,0 +1,48 @@
+/** What the parts of a connection get from their server. */
+import type { HeaderMemory } from "../../base/header-memory.js";
+import type { Http2Limits } from "../http2/index.js";
+import type { BufferPool } from "./buffer-pool.js";
+import type { ServerCall } from "./call.js";
+import type { DeadlineWheel } from "./deadline-wheel.js";
+import type { CallObserver, ErrorMapper, Meters, Traffic } from "./handler.js";
+import type { GrpcLimits } from "./limits.js";
+import type { HttpCall, HttpCallHandler } from "./http-call.js";
+import type { LimitLog } from "./limit-log.js";
+import type { RepeatableMemory } from "./repeatable-messages.js";
+import type { Router } from "./route.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
+
+/** The call of a stream. */
+export type ConnectionCall = ServerCall | HttpCall;
+
+/** Shared by all connections of a server. */
+export interface ConnectionSettings {
+  readonly limits: GrpcLimits;
+  readonly http2Limits: Http2Limits;
+  readonly messageBytesMax: number;
+  readonly pingGapMsMin: number;
+  readonly keepAliveMs: number;
+  readonly keepAliveTimeoutMs: number;
+  readonly router: Router;
+  readonly mapError: ErrorMapper;
+  readonly observer: CallObserver | undefined;
+  readonly meters: Meters | undefined;
+  readonly limitLog: LimitLog;
+  readonly wheel: DeadlineWheel;
+  /** Handles requests other than gRPC; without it they are rejected. */
+  readonly plain: HttpCallService | undefined;
+  readonly buffers: BufferPool;
+  readonly fieldMemory: HeaderMemory;
+  /** Both are undefined without a memory limit. */
+  readonly memory: WorkMemory | undefined;
+  readonly repeatableMemory: RepeatableMemory | undefined;
+  now(): number;
+  /** Size of received and sent messages. */
+  readonly traffic: Traffic;
+}
+
+/** Handles requests other than gRPC, with a size limit. */
+export interface HttpCallService {
+  readonly bodyBytesMax: number;
+  readonly answer: HttpCallHandler;
+}

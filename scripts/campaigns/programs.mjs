@@ -84,7 +84,11 @@ export const CAMPAIGNS = {
     "lets etcd and Walnut use one directory in turns",
     "4 min",
   ),
-  kill: program("dist/test/campaigns/kills/kill.js", "kills a member under load 50 times", "2 min"),
+  kill: program(
+    "dist/test/campaigns/kills/kill.js",
+    "kills the leader, or the only member, 100 times under load",
+    "10 min",
+  ),
   "busy-kills": program(
     "dist/test/campaigns/kills/busy-kills.js",
     "kills a member 300 times while it writes, compacts, defragments or receives db, and checks the sum",
@@ -105,7 +109,6 @@ export const CAMPAIGNS = {
     "sends 10 million hostile frames, with limits on memory and latency",
     "5 to 15 min",
   ),
-  "leader-kill": program("dist/test/campaigns/kills/leader-kill.js", "kills the leader under load 100 times", "10 min"),
   mixed: program(
     "dist/test/campaigns/switching/mixed.js",
     "makes 100,000 puts in clusters of etcd and Walnut",
@@ -236,13 +239,8 @@ export const CAMPAIGNS = {
   ),
   "memory-limit": program(
     "dist/test/campaigns/memory/memory-limit.js",
-    "runs members under a limit of 512 MiB; needs root and cgroup v1",
-    "5 min",
-  ),
-  "memory-load": program(
-    "dist/test/campaigns/memory/memory-load.js",
-    "sends gigabytes of calls at once to members with 512 MiB; needs root, cgroup v1 and etcd",
-    "6 min",
+    "runs members under 512 MiB, with gigabytes of data and of calls; needs root, cgroup v1 and etcd",
+    "11 min",
   ),
   "power-cut": program(
     "dist/test/campaigns/disk/power-cut.js",

@@ -1,4 +1,4 @@
-/** Large calls on a server whose budget is 8 MiB. `npm run campaign -- memory-load` has the full sizes, under a limit of the kernel. */
+/** Large calls on a server whose budget is 8 MiB. `npm run campaign -- memory-limit` has the full sizes, under a limit of the kernel. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, killLeaders, killLeadersThroughEtcdctl } from "../campaigns/kills/leader-kill.js";
+import { describeReport, killLeaders, killLeadersThroughEtcdctl } from "../campaigns/kills/kill.js";
 
 const three = () => Array.from({ length: 3 }, () => underTest());
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { etcd, skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, runMixed } from "../campaigns/switching/mixed.js";
+import { describeLoad } from "../campaigns/cluster/loaded-cluster.js";
+import { runMixed } from "../campaigns/switching/mixed.js";
 
 const small = () => ({
   puts: Number(process.env["WALNUT_PUTS"] ?? 5_000),
@@ -19,7 +20,7 @@ test(
     const report = await runMixed({ ...options, down: ["tested"], joining: [underTest()] }, (text) =>
       t.diagnostic(text),
     );
-    t.diagnostic(describeReport(report));
+    t.diagnostic(describeLoad(report));
     assert.ok(report.acknowledged >= options.puts);
   },
 );
@@ -33,7 +34,7 @@ test(
     const report = await runMixed({ ...options, down: ["reference"], joining: [etcd("3.5.16")] }, (text) =>
       t.diagnostic(text),
     );
-    t.diagnostic(describeReport(report));
+    t.diagnostic(describeLoad(report));
     assert.ok(report.acknowledged >= options.puts);
   },
 );

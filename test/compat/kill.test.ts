@@ -3,19 +3,20 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
-import { describeReport, killUnderLoad } from "../campaigns/kills/kill.js";
+import { describeReport, killLeaders } from "../campaigns/kills/kill.js";
 
 test(
   "after SIGKILL under load a member has every acknowledged put and no gap in its revisions",
   { skip: skipReason() },
   async (t) => {
     const seed = chooseSeed(process.env["WALNUT_SEED"]);
-    const report = await killUnderLoad(
+    const report = await killLeaders(
       {
-        binary: underTest(),
+        binaries: [underTest()],
         kills: Number(process.env["WALNUT_KILLS"] ?? 5),
         puts: 600,
-        inFlight: 50,
+        perSecond: 100_000,
+        checkEvery: 1,
         snapshotCount: 400,
         seed,
       },

@@ -1,10 +1,10 @@
 /**
- * Kills the leader of three members repeatedly under load: no acknowledged write is lost, revisions have no gap, and at the end all members
- * have the same data.
+ * Kills the leader, or the only member, repeatedly under load: no acknowledged write is lost or applied twice, revisions have no gap, and at the
+ * end all members have the same data.
  *
- *   npm run campaign -- leader-kill [--kills 100] [--server under-test] [--members 3] [--puts 800] [--rate 1000]
+ *   npm run campaign -- kill [--kills 100] [--server under-test] [--members 3] [--puts 800] [--rate 1000]
  *        [--snapshot-count 2000] [--check-every 20] [--seed S]
- *   npm run campaign -- leader-kill --etcdctl [--kills 5]
+ *   npm run campaign -- kill --etcdctl [--kills 5]
  *
  * Several clients put through all members continuously. The leader is killed with SIGKILL after a random number of acknowledged puts. It is
  * restarted immediately, or after the others have elected a new leader, at random. The cluster counts as unavailable from the kill until the
@@ -13,10 +13,10 @@
  * With `--etcdctl`, each put is a process of `etcdctl`, which also reads the keys at the end.
  */
 import { parseArgs } from "node:util";
+import { describeLoad, type LoadReport, runUnderLoad } from "../cluster/loaded-cluster.js";
 import { etcd, serverNamed, type ServerBinary } from "../../support/binaries.js";
 import { all, Cluster } from "../../support/cluster.js";
-import { PutLedger } from "../../support/ledger.js";
-import { PutLoad } from "../../support/load.js";
+import type { PutLoad } from "../../support/load.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../../support/random.js";
 import { TestServers } from "../../support/servers.js";
@@ -34,18 +34,11 @@ export interface LeaderKillOptions {
   readonly seed: number;
 }
 
-export interface LeaderKillReport {
-  readonly kills: number;
-  readonly attempted: number;
-  readonly acknowledged: number;
-  readonly unacknowledgedKept: number;
-  readonly revision: number;
-  readonly hash: number;
+export interface LeaderKillReport extends LoadReport {
   /** For each kill, in milliseconds. */
   readonly unavailableMs: readonly number[];
 }
 
-const CLIENTS = 4;
 const IN_FLIGHT = 12;
 
 /** @throws on the first violation */
@@ -57,31 +50,22 @@ export async function killLeaders(
     const random = new SeededRandom(options.seed);
     const { snapshotCount } = options;
     const cluster = await Cluster.start(testServers, options.binaries, { snapshotCount });
-    const ledger = new PutLedger("leader-kill/");
-    const { perSecond } = options;
-    const load = new PutLoad(ledger, {
-      addresses: () => cluster.addresses,
-      clients: CLIENTS,
-      inFlight: IN_FLIGHT,
-      perSecond,
-    });
     const unavailableMs: number[] = [];
-    try {
-      for (let kill = 1; kill <= options.kills; kill++) {
-        await load.reach(load.acknowledged + random.between(1, options.puts));
-        const result = await killOneLeader(cluster, load, random.oneIn(2));
-        unavailableMs.push(result.unavailableMs);
-        print(`kill ${kill}: ${result.text}, ${ledger.acknowledged} puts acknowledged`);
-        if (kill % options.checkEvery === 0)
-          print(await checkUnderLoad(cluster, ledger, `after kill ${kill} of seed ${options.seed}`));
-      }
-    } finally {
-      await load.stop();
-    }
-    for (const [ending, times] of load.endings) print(`${times} puts ended with ${ending}`);
-    const { revision, hash } = await checkAtRest(cluster, ledger, `at the end of seed ${options.seed}`);
-    const { attempted, acknowledged, unacknowledgedKept } = ledger;
-    return { kills: options.kills, attempted, acknowledged, unacknowledgedKept, revision, hash, unavailableMs };
+    const { seed, perSecond } = options;
+    const loaded = await runUnderLoad(
+      cluster,
+      { seed, perSecond, inFlight: IN_FLIGHT, print },
+      async ({ load, check, report }) => {
+        for (let kill = 1; kill <= options.kills; kill++) {
+          await load.reach(load.acknowledged + random.between(1, options.puts));
+          const result = await killOneLeader(cluster, load, cluster.members.length === 1 || random.oneIn(2));
+          unavailableMs.push(result.unavailableMs);
+          report(`kill ${kill}: ${result.text}`);
+          if (kill % options.checkEvery === 0) await check(`after kill ${kill}`);
+        }
+      },
+    );
+    return { ...loaded, unavailableMs };
   });
 }
 
@@ -102,22 +86,6 @@ async function killOneLeader(
   return { unavailableMs, text };
 }
 
-async function checkUnderLoad(cluster: Cluster, ledger: PutLedger, where: string): Promise<string> {
-  for (const { client, describe } of cluster.running) await ledger.check(client, `${describe}, ${where}`);
-  const { revision, hash } = await cluster.sameHash(where);
-  return `${where}: acknowledged puts exist up to revision ${ledger.revision}, hashKV of all members at ${revision} is ${hash}`;
-}
-
-async function checkAtRest(
-  cluster: Cluster,
-  ledger: PutLedger,
-  where: string,
-): Promise<{ revision: number; hash: number }> {
-  await cluster.sameContents(where);
-  for (const { client, describe } of cluster.running) await ledger.checkAll(client, `${describe}, ${where}`);
-  return cluster.sameHash(where);
-}
-
 /** Median, 99th percentile and maximum. */
 function describeTimes(times: readonly number[]): string {
   const sorted = [...times].sort((a, b) => a - b);
@@ -127,11 +95,7 @@ function describeTimes(times: readonly number[]): string {
 }
 
 export function describeReport(report: LeaderKillReport): string {
-  return (
-    `${report.kills} leaders killed: ${report.acknowledged} of ${report.acknowledged} acknowledged puts exist, revisions 2 to ${report.revision} without a gap, ` +
-    `${report.unacknowledgedKept} unacknowledged ones kept, ${report.attempted} attempted; hashKV of all members ${report.hash}; ` +
-    `unavailable ${describeTimes(report.unavailableMs)}`
-  );
+  return `${report.unavailableMs.length} kills: ${describeLoad(report)}; unavailable ${describeTimes(report.unavailableMs)}`;
 }
 
 export interface EtcdctlReport {

@@ -1,6 +1,6 @@
 /**
- * `npm run campaign -- memory-load [EXECUTABLE]`: calls that need many times the kernel's limit of 512 MiB. No member may be killed, and no lease
- * may be lost. Needs root, version 1 of control groups, and real etcd. `test/cli/memory-limit.test.ts` has small versions.
+ * Calls that need many times the kernel's limit of 512 MiB. No member may be killed, and no lease may be lost. `test/cli/memory-limit.test.ts` has
+ * small versions.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,7 +1,4 @@
-/**
- * `npm run campaign -- memory-limit [EXECUTABLE]`: members under a limit of the kernel, with loads that exceed it when the sizing is off. Needs root and
- * version 1 of control groups. The groups are made below that of this process, and the limit is on the parent of a member's group.
- */
+/** Members under a limit of the kernel, with data that exceeds it when the sizing is off. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Members under a memory limit of the kernel, for the campaigns `memory-limit` and `memory-load`. Their argument is an executable to run. */
+/** Members under a memory limit of the kernel, for the campaign `memory-limit`. Its argument is an executable to run. */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

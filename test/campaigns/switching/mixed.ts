@@ -9,10 +9,10 @@
  * entries before its last snapshot; real etcd removes none for 30 s after it has sent a snapshot. The leader logs the removal.
  */
 import { parseArgs } from "node:util";
+import { describeLoad, type LoadReport, runUnderLoad } from "../cluster/loaded-cluster.js";
 import { etcd, serverNamed, underTest, type ServerBinary } from "../../support/binaries.js";
 import { Cluster, eventually, type ClusterMember } from "../../support/cluster.js";
-import { PutLedger } from "../../support/ledger.js";
-import { PutLoad } from "../../support/load.js";
+import type { PutLoad } from "../../support/load.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../../support/random.js";
 import { TestServers } from "../../support/servers.js";
@@ -31,16 +31,6 @@ export interface MixedOptions {
   readonly seed: number;
 }
 
-export interface MixedReport {
-  readonly acknowledged: number;
-  readonly attempted: number;
-  readonly unacknowledgedKept: number;
-  readonly revision: number;
-  readonly hash: number;
-  readonly seconds: number;
-}
-
-const CLIENTS = 4;
 const IN_FLIGHT = 25;
 const SNAPSHOT_COUNT = 1_000;
 /** Log message of etcd and Walnut when a member has removed its log entries up to an index. */
@@ -50,20 +40,15 @@ const COMPACTED_WITHIN_MS = 120_000;
 const SNAPSHOT_APPLIED = '"applied snapshot"';
 
 /** @throws on the first violation */
-export async function runMixed(options: MixedOptions, print: (text: string) => void): Promise<MixedReport> {
-  const begin = performance.now();
+export async function runMixed(options: MixedOptions, print: (text: string) => void): Promise<LoadReport> {
   return TestServers.with(async (testServers) => {
     const binaries = [...options.reference, ...options.tested];
     const cluster = await Cluster.start(testServers, binaries, { snapshotCount: SNAPSHOT_COUNT });
     const reference = cluster.members.slice(0, options.reference.length);
     const tested = cluster.members.slice(options.reference.length);
-    const ledger = new PutLedger("mixed/");
-    const load = new PutLoad(ledger, { addresses: () => cluster.addresses, clients: CLIENTS, inFlight: IN_FLIGHT });
-    const steps = new Steps(cluster, load, new SeededRandom(options.seed), (text) => {
-      const seconds = ((performance.now() - begin) / 1000).toFixed(1);
-      print(`${seconds} s, ${load.acknowledged} puts: ${text}`);
-    });
-    try {
+    const { seed } = options;
+    return runUnderLoad(cluster, { seed, inFlight: IN_FLIGHT, print }, async ({ load, report }) => {
+      const steps = new Steps(cluster, load, new SeededRandom(seed), report);
       const share = Math.ceil(options.puts / 20);
       await steps.leads(reference[0]!, share);
       await steps.leads(tested[0]!, share);
@@ -74,16 +59,7 @@ export async function runMixed(options: MixedOptions, print: (text: string) => v
       }
       for (const binary of options.joining) await steps.joinsAndLeaves(binary, share);
       await load.reach(options.puts);
-    } finally {
-      await load.stop();
-    }
-    const where = `at the end of seed ${options.seed}`;
-    await cluster.sameContents(where);
-    for (const { client, describe } of cluster.running) await ledger.checkAll(client, `${describe}, ${where}`);
-    const { revision, hash } = await cluster.sameHash(where);
-    const { acknowledged, attempted, unacknowledgedKept } = ledger;
-    const seconds = Math.round((performance.now() - begin) / 1000);
-    return { acknowledged, attempted, unacknowledgedKept, revision, hash, seconds };
+    });
   });
 }
 
@@ -157,13 +133,6 @@ function compactedTo(member: ClusterMember): number {
   return line === undefined ? 0 : Number((JSON.parse(line) as Record<string, unknown>)["compact-index"]);
 }
 
-export function describeReport(report: MixedReport): string {
-  return (
-    `${report.acknowledged} of ${report.acknowledged} acknowledged puts exist, revisions 2 to ${report.revision} without a gap, ` +
-    `${report.unacknowledgedKept} unacknowledged ones kept, ${report.attempted} attempted; hashKV of all members ${report.hash}; ${report.seconds} s`
-  );
-}
-
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
@@ -188,7 +157,7 @@ async function main(): Promise<void> {
     const options = { ...members, down, joining, puts: Number(values.puts), seed: chooseSeed(values.seed) };
     const names = [...members.reference, ...members.tested].map(({ name }) => name);
     console.log(`${names.join(", ")}: ${options.puts} puts, seed ${options.seed}`);
-    console.log(describeReport(await runMixed(options, (text) => console.log(text))));
+    console.log(describeLoad(await runMixed(options, (text) => console.log(text))));
   }
 }
 

@@ -8,10 +8,9 @@
  * After each step, the hashes of all members and all acknowledged puts are checked.
  */
 import { parseArgs } from "node:util";
+import { describeLoad, type LoadReport, runUnderLoad } from "../cluster/loaded-cluster.js";
 import { asReference, serverNamed, type ServerBinary } from "../../support/binaries.js";
 import { Cluster, type ClusterMember } from "../../support/cluster.js";
-import { PutLedger } from "../../support/ledger.js";
-import { PutLoad } from "../../support/load.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../../support/random.js";
 import { runWalnut } from "../../support/recovered.js";
@@ -27,60 +26,43 @@ export interface RollingOptions {
   readonly seed: number;
 }
 
-export interface RollingReport {
+export interface RollingReport extends LoadReport {
   readonly changes: number;
-  readonly acknowledged: number;
-  readonly attempted: number;
-  readonly unacknowledgedKept: number;
-  readonly revision: number;
-  readonly hash: number;
-  readonly seconds: number;
   /** How members published their attributes in the log: as requests of the v2 API, like etcd 3.5, and in the form that 3.7 requires. */
   readonly attributeEntries: { readonly v2: number; readonly v3: number };
 }
 
-const CLIENTS = 4;
 const IN_FLIGHT = 12;
 
 /** @throws on the first violation */
 export async function roll(options: RollingOptions, print: (text: string) => void): Promise<RollingReport> {
-  const begin = performance.now();
   return TestServers.with(async (testServers) => {
     const random = new SeededRandom(options.seed);
     // Real etcd takes over only a cluster of its version. Walnut comes back without a setting, and keeps that version.
     const founder = options.to.family === "etcd" ? asReference(options.from) : options.from;
     const binaries = Array.from({ length: options.members }, () => founder);
     const cluster = await Cluster.start(testServers, binaries, { snapshotCount: options.snapshotCount });
-    const ledger = new PutLedger("rolling/");
-    const load = new PutLoad(ledger, { addresses: () => cluster.addresses, clients: CLIENTS, inFlight: IN_FLIGHT });
     const share = Math.ceil(options.puts / (2 * options.members + 1));
     let changes = 0;
-    try {
-      await load.reach(share);
-      for (const binary of [options.to, options.from]) {
-        for (const member of shuffled(cluster.members, random)) {
-          const text = await change(cluster, member, binary, random.oneIn(2));
-          await load.reach(load.acknowledged + share);
-          changes++;
-          const where = `after change ${changes} of seed ${options.seed}`;
-          await ledger.check(member.client, `${member.describe}, ${where}`);
-          const { revision } = await cluster.sameHash(where);
-          const seconds = ((performance.now() - begin) / 1000).toFixed(1);
-          print(`${seconds} s, ${load.acknowledged} puts: ${text}; hashKV equal at revision ${revision}`);
+    const loaded = await runUnderLoad(
+      cluster,
+      { seed: options.seed, inFlight: IN_FLIGHT, print },
+      async ({ load, check, report }) => {
+        await load.reach(share);
+        for (const binary of [options.to, options.from]) {
+          for (const member of shuffled(cluster.members, random)) {
+            const text = await change(cluster, member, binary, random.oneIn(2));
+            await load.reach(load.acknowledged + share);
+            changes++;
+            await check(`after change ${changes}`);
+            report(text);
+          }
         }
-      }
-    } finally {
-      await load.stop();
-    }
-    const where = `at the end of seed ${options.seed}`;
-    await cluster.sameContents(where);
-    for (const { client, describe } of cluster.running) await ledger.checkAll(client, `${describe}, ${where}`);
-    const { revision, hash } = await cluster.sameHash(where);
-    const { acknowledged, attempted, unacknowledgedKept } = ledger;
-    const seconds = Math.round((performance.now() - begin) / 1000);
+      },
+    );
     await cluster.stop();
     const attributeEntries = await attributeEntriesIn(cluster.members[0]!.memberConfig.dataDir);
-    return { changes, acknowledged, attempted, unacknowledgedKept, revision, hash, seconds, attributeEntries };
+    return { ...loaded, changes, attributeEntries };
   });
 }
 
@@ -108,8 +90,7 @@ function shuffled<T>(items: readonly T[], random: SeededRandom): T[] {
 
 export function describeReport(report: RollingReport): string {
   return (
-    `${report.changes} changes: ${report.acknowledged} of ${report.acknowledged} acknowledged puts exist, revisions 2 to ${report.revision} without a gap, ` +
-    `${report.unacknowledgedKept} unacknowledged ones kept, ${report.attempted} attempted; hashKV of all members ${report.hash}; ${report.seconds} s; ` +
+    `${report.changes} changes: ${describeLoad(report)}; ` +
     `members published their attributes ${report.attributeEntries.v2} times as requests of the v2 API, ${report.attributeEntries.v3} times in the newer form`
   );
 }

@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { keysOfFile, keysOfObject, type Pair } from "./index.js";
+
+const textsOf = (pairs: readonly Pair[]): Record<string, string> =>
+  Object.fromEntries(pairs.map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]));
+
+function folderWith(t: TestContext, files: Readonly<Record<string, string | Uint8Array>>): string {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-keys-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), content);
+  }
+  return folder;
+}
+
+async function read(t: TestContext, name: string, content: string | Uint8Array): Promise<Record<string, string>> {
+  return textsOf(await keysOfFile(join(folderWith(t, { [name]: content }), name)));
+}
+
+test("a scalar of a map stays as it was typed", async (t) => {
+  const yaml = "a: 1.10\nb: 00501\nc: no\nd: ~\ne:\n010: 'x' # y\nf: |\n  1\n  2\ng: !!binary aGk=\nh: 2027-01-05\n";
+  const expected = { a: "1.10", b: "00501", c: "no", d: "~", e: "", "010": "x", f: "1\n2\n", g: "hi", h: "2027-01-05" };
+  assert.deepEqual(await read(t, "k.yaml", yaml), expected);
+  assert.deepEqual(await read(t, "k.yaml", `%YAML 1.1\n---\n${yaml}---\n`.replaceAll("\n", "\r\n")), expected);
+  assert.deepEqual(await read(t, "k.json", '{\n\t"a": 1.10,\n\t"b": "\\ud83d\\ude00"}'), { a: "1.10", b: "😀" });
+});
+
+test("a nested value is JSON with its numbers as they were typed, and with what its aliases stand for", async (t) => {
+  const yaml = "a: &x\n  z: 1.10\n  1: [12345678901234567890, 00501, no, True, ~, '1']\nb:\n  <<: *x\n  1: 2\n";
+  assert.deepEqual(await read(t, "k.yml", yaml), {
+    a: '{"z":1.10,"1":[12345678901234567890,"00501","no",true,null,"1"]}',
+    b: '{"z":1.10,"1":2}',
+  });
+});
+
+test("JSON lines are known by their first line, in UTF-8 and UTF-16, and keys with a lease are left out", async (t) => {
+  const many = Array.from({ length: 5_000 }, (_, n) => [`k${n}`, `ü\u010a${n}`] as const);
+  const lines = [
+    '{"keyBase64":"YQ==","valueBase64":"Yg=="}',
+    "",
+    '{"key":"lock","lease":"00000000000000a1","value":""}',
+    '{"key":"n","value":{"x": 1.10}}',
+    ...many.map(([key, value]) => JSON.stringify({ key, value })),
+  ];
+  const expected = { a: "b", n: '{"x":1.10}', ...Object.fromEntries(many) };
+  assert.deepEqual(await read(t, "dump", lines.join("\n")), expected);
+  assert.deepEqual(await read(t, "k.json", Buffer.from(`\ufeff${lines.join("\r\n")}\r\n`, "utf16le")), expected);
+});
+
+const LINE = '{"key":"a","value":"1"}\n';
+for (const [name, content, error] of [
+  ["k.yaml", "a: 1\nb: 2\n'a': 3\n", /line 3: the key "a" is also in an earlier line/],
+  ["k.yaml", "a:\n  x: 1\n  x: 2\n", /line 3: the key "x" is also/],
+  ["k.yaml", "a: 1\nb: x: y\n", /line 2: invalid YAML/],
+  ["k.yaml", "a: 1\n---\nb: 2\n", /line 2: a second document/],
+  ["k.yaml", "- a\n", /line 1: expected a map/],
+  ["k.yaml", "a: 1\ncolour: #fff\n", /line 2: the value is empty/],
+  ["k.yaml", "a: !vault x\n", /line 1: the tag is not known/],
+  ["k.yaml", "a: &x [*x]\n", /line 1: no earlier value has the anchor/],
+  ["k.yaml", "a: {{ b }}\n", /line 1: a key must be text/],
+  ["k.yaml", "a: {b:1}\n", /line 1: a key has no value/],
+  ["k.yaml", "a: !!binary a*b\n", /line 1: the base64 is invalid/],
+  ["k.yaml", "---\n# a revision 2\nb: 1\n", /--format=yaml-map/],
+  ["k.json", '{\n"a": 1,\n// b\n"c": 2}', /line 3: invalid JSON/],
+  ["k.json", '{\n"a": tru\n}', /line 2: invalid JSON/],
+  ["k.jsonl", `${LINE}\n${LINE}`, /line 3: the key "a" is also/],
+  ["k.jsonl", `${LINE}{"key":"b","val`, /line 2: expected one whole JSON object/],
+  ["k.jsonl", `${LINE}{"key":"b"}`, /line 2: the field "value" is missing/],
+  ["k.jsonl", '{"key":"b","value":"\\ud83d"}', /line 1: a \\u escape is half/],
+  ["k.jsonl", '{"key":"YQ==","mod_revision":2,"value":"YQ=="}', /line 1: this is the output of `get -w json`/],
+  ["k.jsonl", '{"key":"b","value":"***","masked":["value"]}', /line 1: .* is masked; .* with --show-secrets/],
+  ["k.jsonl", '{"key":"b","object":{}}', /line 1: .* is decoded; .* with --raw/],
+] as const) {
+  test(`${JSON.stringify(content)} is refused with its place`, (t) => assert.rejects(read(t, name, content), error));
+}
+
+test("a byte that is no UTF-8 is named with its line, also far into a file", async (t) => {
+  const lines = Array.from({ length: 5_000 }, (_, n) => `{"key":"${n}","value":"1"}\n`).join("");
+  await assert.rejects(read(t, "k.jsonl", Buffer.from(`${lines}\xfc\n`, "latin1")), /not UTF-8.* line 5001/);
+});
+
+test("the paths of a folder are keys, without hidden names; a link must stay inside", async (t) => {
+  const top = folderWith(t, { "keys/a/ü": "1\n", "keys/.git/HEAD": "x", "keys/.gitignore": "x", "keys-2/secret": "x" });
+  const folder = join(top, "keys");
+  symlinkSync("a", join(folder, "b"));
+  assert.deepEqual(textsOf(await keysOfFile(folder)), { "a/ü": "1\n", "b/ü": "1\n" });
+  symlinkSync("../keys-2/secret", join(folder, "c"));
+  await assert.rejects(keysOfFile(folder), /keys\/c: the link leads outside/);
+  symlinkSync("..", join(folder, "a/up"));
+  await assert.rejects(keysOfFile(folder), /keys\/a\/up: the link leads to a folder that contains it/);
+  await assert.rejects(keysOfFile(join(top, "none")), /none: cannot be read: ENOENT/);
+});
+
+test("the values of an object are text, bytes or JSON", () => {
+  const pairs = keysOfObject({ a: "x", b: 1.5, c: false, d: { e: [1] }, f: Buffer.from("y") });
+  assert.deepEqual(textsOf(pairs), { a: "x", b: "1.5", c: "false", d: '{"e":[1]}', f: "y" });
+  assert.throws(() => keysOfObject({ a: undefined }), /the value of a must be/);
+});

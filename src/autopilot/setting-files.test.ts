@@ -8,7 +8,7 @@ test("files may be UTF-16, and a password keeps the lines with which a cluster h
   for (const encoding of ["utf8", "utf16le"] as const) {
     const disk = new SimDisk();
     disk.writeAll("/file", Buffer.from("\ufeff# é\r\nb\r\n", encoding));
-    assert.equal(await readSettingFile(disk, "--flag", "/file"), "# é\nb\n");
+    assert.equal(await readSettingFile(disk, "--flag", "/file"), "# é\r\nb\r\n");
     assert.equal(await readRootPassword(disk, "/file"), "# é\r\nb");
   }
 });

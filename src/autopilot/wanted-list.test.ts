@@ -22,7 +22,7 @@ test("order, separators, comments, spaces and a byte order mark make no other li
   for (const text of [
     `${m3},${m1},${m2}`,
     `\uFEFF${m1}\r\n${m2}\r\n${m3}\r\n`,
-    `# all\n m1 = HTTP://m1:2380 ,\n\n${m2}\r${m3}`,
+    `# all\n m1 = HTTP://m1:2380 ,\n\n${m2}\r\n${m3}`,
   ]) {
     assert.equal((await fileWith(text).read()).text, THREE.text);
   }

@@ -9,7 +9,7 @@ import { decodeTextFile } from "./text-file.js";
 /** The whole text, without a byte-order mark and one final line end. `isText` is false if invalid bytes have become U+FFFD. */
 export function passwordOfFile(bytes: Uint8Array): { readonly password: string; readonly isText: boolean } {
   const { text, fault } = decodeTextFile(bytes);
-  return { password: text.replace(/\r?\n$/, ""), isText: fault === undefined };
+  return { password: text.replace(/\r?\n$/, ""), isText: fault === undefined || !text.includes("\ufffd") };
 }
 
 /** Why nobody could type the password of a file, if so. It continues a sentence that begins with the file's name, and shows no content. */

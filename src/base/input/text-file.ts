@@ -1,52 +1,57 @@
-/** Decodes the text files that people write, as their editors and shells save them. PowerShell's `>` writes UTF-16, for example. */
-import { hexText, textFromUtf8, utf8FromText } from "../binary/text.js";
+/**
+ * Decodes the text files that people write. A file is UTF-8, unless it has the byte-order mark of UTF-16, which PowerShell's `>` writes. Nothing is
+ * guessed or repaired.
+ */
 
 /** The content of a text file. */
 export interface TextFile {
-  /** Without the byte-order mark, and with the line ends of the file. Invalid bytes are U+FFFD, which does no harm in a comment. */
+  /** Without the byte-order mark, and with the line ends of the file. Invalid bytes are U+FFFD. */
   readonly text: string;
-  /** Set if some bytes are invalid. It continues a sentence that begins with the file's name, and may show one byte. */
+  /** Set if the file is no valid text. It continues a sentence that begins with the file's name, and shows no content. */
   readonly fault: string | undefined;
 }
 
-type ByteOrder = "little" | "big";
+type Encoding = "UTF-8" | "UTF-16LE" | "UTF-16BE";
 
-/** The text of a file in UTF-8 or UTF-16, with or without a byte-order mark. Its lines end with LF, and invalid bytes are U+FFFD. */
-export function textOfFile(bytes: Uint8Array): string {
-  const order = unmarkedOrder(bytes);
-  const { text } = order === undefined ? decodeTextFile(bytes) : fromUtf16(bytes, order);
-  // Files that were joined with `cat` have a mark at the start of each part.
-  return text.replaceAll(/\r\n?/g, "\n").replaceAll(/^\ufeff/gm, "");
-}
-
-/** For files in which each character counts, so nothing is guessed: they are UTF-8, unless they have the byte-order mark of UTF-16. */
+/** The one decoder of files. Where each character counts, as in YAML and JSON, the caller rejects a file with a `fault`. */
 export function decodeTextFile(bytes: Uint8Array): TextFile {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return fromUtf16(bytes.subarray(2), "little");
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return fromUtf16(bytes.subarray(2), "big");
-  const text = textFromUtf8(bytes);
-  return { text: text.replace(/^\ufeff/, ""), fault: text.includes("\ufffd") ? utf8Fault(bytes, text) : undefined };
+  const encoding = encodingOf(bytes);
+  const text = new TextDecoder(encoding).decode(bytes);
+  if (text.includes("\0"))
+    return { text, fault: `has a zero byte in line ${lineOf(text, "\0")} (is it UTF-16 without a byte-order mark?)` };
+  // The file itself may contain U+FFFD.
+  if (!text.includes("\ufffd") || isValid(bytes, encoding)) return { text, fault: undefined };
+  return { text, fault: `is not ${encoding} in line ${lineOf(text, "\ufffd")}` };
 }
 
-/** Recognizes UTF-16 without a mark by two ASCII characters at the start. */
-function unmarkedOrder(bytes: Uint8Array): ByteOrder | undefined {
-  const zeros = Array.from(bytes.subarray(0, 4), (byte) => (byte === 0 ? "0" : "x")).join("");
-  return zeros === "x0x0" ? "little" : zeros === "0x0x" ? "big" : undefined;
+/**
+ * The text of a file of lines, which end with LF or CR LF. Invalid bytes do no harm in a comment, so the caller's parser judges them.
+ *
+ * @param refuse throws the caller's error; `why` continues a sentence that begins with the file's name
+ */
+export function textOfFile(bytes: Uint8Array, refuse: (why: string) => never): string {
+  const { text, fault } = decodeTextFile(bytes);
+  // Programs in C may write a zero byte after the text.
+  if (/\0[^\0]/.test(text)) refuse(`${fault}: save it as UTF-8`);
+  if (/\r[^\r\n]/.test(text)) refuse("has lines that end with CR alone: save it with LF");
+  return text;
 }
 
-function fromUtf16(bytes: Uint8Array, order: ByteOrder): TextFile {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  let units = "";
-  for (let at = 0; at + 1 < bytes.length; at += 2) units += String.fromCharCode(view.getUint16(at, order === "little"));
-  const text = units.replaceAll(/\p{Surrogate}/gu, "\ufffd") + (bytes.length % 2 === 0 ? "" : "\ufffd");
-  return { text, fault: text === units ? undefined : "begins with the byte-order mark of UTF-16, and is not UTF-16" };
+function encodingOf([first, second]: Uint8Array): Encoding {
+  if (first === 0xff && second === 0xfe) return "UTF-16LE";
+  return first === 0xfe && second === 0xff ? "UTF-16BE" : "UTF-8";
 }
 
-/** The file itself may contain U+FFFD, so the place is the first byte that the text has lost. */
-function utf8Fault(bytes: Uint8Array, text: string): string | undefined {
-  const encoded = utf8FromText(text);
-  const differing = encoded.findIndex((byte, at) => byte !== bytes[at]);
-  if (differing === -1) return undefined;
-  const at = Math.min(differing, bytes.length - 1);
-  const line = textFromUtf8(bytes.subarray(0, at)).split(/\r\n?|\n/).length;
-  return `is not UTF-8: byte 0x${hexText(bytes[at]!, 2)} in line ${line}`;
+function isValid(bytes: Uint8Array, encoding: Encoding): boolean {
+  try {
+    new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return true;
+  } catch {
+    return false; // its error does not say where
+  }
+}
+
+/** The number of the first line with a character. */
+export function lineOf(text: string, character: string): number {
+  return text.slice(0, text.indexOf(character)).split("\n").length;
 }

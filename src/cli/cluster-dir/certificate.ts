@@ -4,7 +4,6 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath, shellWord } from "../../base/display/shell-word.js";
-import { textOfFile } from "../../base/input/text-file.js";
 import { issue, MEMBER_NAME, serialOf, summaryOfPem } from "../../net/tls/index.js";
 import { openClient } from "../connection/global-flags.js";
 import { cleanEnvironment } from "../environment.js";
@@ -81,7 +80,7 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
     { ...subject, uses: ["client"], lifeMs: flags.validFor, isDated: true },
     wallNow(),
   );
-  const ca = textOfFile(folder.read(FILES.client.certificates));
+  const ca = folder.text(FILES.client.certificates);
   const globals = await globalsOf({ ...flags });
   const client = openClient(globals);
   try {

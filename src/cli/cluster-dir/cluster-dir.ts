@@ -48,8 +48,15 @@ export class ClusterDir {
     }
   }
 
+  /** A file of lines. @throws ClusterDirError */
+  text(file: string): string {
+    return textOfFile(this.read(file), (why) => {
+      throw new ClusterDirError("CLUSTER_DIR_INVALID", `${this.pathOf(file)} ${why}`);
+    });
+  }
+
   members(): ListedMember[] {
-    return parseMemberList(textOfFile(this.read(FILES.members)), (why) => {
+    return parseMemberList(this.text(FILES.members), (why) => {
       throw new ClusterDirError("CLUSTER_DIR_INVALID", `${this.pathOf(FILES.members)}: ${why}`);
     });
   }

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { hostOfUrl } from "../../base/reports/security-page.js";
 import { shellWord } from "../../base/display/shell-word.js";
-import { textOfFile } from "../../base/input/text-file.js";
 import { type CertificateRequest, issue, MEMBER_NAME, memberHosts } from "../../net/tls/index.js";
 import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
 import type { ClusterDir } from "./cluster-dir.js";
@@ -45,8 +44,8 @@ export function etcdFiles(folder: ClusterDir, name: string, output: string, life
       .map((host) => host.trim()) ?? [];
   const hostsOf = (port: Port): string[] =>
     memberHosts(folder.authorities(port).signer, [...own.peerUrls.flatMap((url) => hostOfUrl(url) ?? []), ...more]);
-  add("trusted-ca-file", "ca.pem", textOfFile(folder.read(FILES.client.certificates)));
-  add("peer-trusted-ca-file", "peer-ca.pem", textOfFile(folder.read(FILES.peer.certificates)));
+  add("trusted-ca-file", "ca.pem", folder.text(FILES.client.certificates));
+  add("peer-trusted-ca-file", "peer-ca.pem", folder.text(FILES.peer.certificates));
   addPair("", "client", { hosts: hostsOf("client"), uses: ["server", "client"] }); // etcd's gateway is a client of its own port
   addPair("peer-", "peer", { hosts: hostsOf("peer"), uses: ["server"] });
   addPair("peer-client-", "peer", { uses: ["client"] });

@@ -8,14 +8,14 @@ import { existsSync } from "node:fs";
 import { CodedError } from "../../base/errors.js";
 import { passwordOfFile } from "../../base/input/password-file.js";
 import type { FolderFile } from "../../base/reports/security-page.js";
-import { textOfFile } from "../../base/input/text-file.js";
 import type { ClusterDir } from "./cluster-dir.js";
 import { parseConfiguration } from "./configuration.js";
 import { FILES } from "./layout.js";
 
 export function fingerprintsOf(folder: ClusterDir): FolderFile[] {
   const lines = (name: string): string =>
-    textOfFile(folder.read(name))
+    folder
+      .text(name)
       .split("\n")
       .flatMap((line) => line.replace(/#.*/, "").trim() || [])
       .join();
@@ -35,7 +35,8 @@ export function fingerprintsOf(folder: ClusterDir): FolderFile[] {
   // A missing file is a valid one without quotas. A # within a prefix begins no comment.
   const quotas = (): string[] =>
     existsSync(folder.pathOf(FILES.quotas))
-      ? textOfFile(folder.read(FILES.quotas))
+      ? folder
+          .text(FILES.quotas)
           .split("\n")
           .flatMap((line) => line.replace(/(?:^|\s)#.*/, "").trim() || [])
       : [];

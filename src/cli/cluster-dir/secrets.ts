@@ -9,7 +9,6 @@ import { existsSync } from "node:fs";
 import { newIdentityFile } from "../../backup/continuous/node/index.js";
 import { passwordOfFile } from "../../base/input/password-file.js";
 import { AuthDefinition } from "../../base/proto/index.js";
-import { textOfFile } from "../../base/input/text-file.js";
 import type { Client } from "../../client/index.js";
 import type { ClusterDir } from "./cluster-dir.js";
 import { readConfiguration } from "./configuration.js";
@@ -25,14 +24,15 @@ export const newPasswordFile = (): string => `${randomBytes(20).toString("hex")}
 
 /** Empty for a file that is empty or does not exist. */
 function textOf(folder: ClusterDir, name: string): string {
-  const text = existsSync(folder.pathOf(name)) ? textOfFile(folder.read(name)).trimEnd() : "";
+  const text = existsSync(folder.pathOf(name)) ? folder.text(name).trimEnd() : "";
   return text === "" ? "" : `${text}\n`;
 }
 
 /** Whether the next step is `switch`. The file of the new secret stays, so its content decides. */
 export function isAdded(secret: Secret, folder: ClusterDir): boolean {
   const { present, next } = SECRET_FILES[secret];
-  return ![textOf(folder, present), ""].includes(textOf(folder, next));
+  const words = (name: string): string => textOf(folder, name).split(/\s+/).join(" "); // line ends may differ
+  return ![words(present), ""].includes(words(next));
 }
 
 /** @throws ClusterDirError */
@@ -54,7 +54,7 @@ export async function secretFilesAfter(step: "add" | "switch", secret: Secret, f
       `${FILES.configuration} sets ${setting}, so ${present} does not decide the backup's key: remove that setting first`,
     );
   const key = await newIdentityFile();
-  return { [present]: `${textOfFile(folder.read(present)).trimEnd()}\n${key}`, [next]: key };
+  return { [present]: `${folder.text(present).trimEnd()}\n${key}`, [next]: key };
 }
 
 /** Gives root the new password. A cluster that is being moved to TLS may have no root yet. @throws an error of the client */

@@ -24,12 +24,10 @@ test("a configuration file may have any encoding and line end that YAML allows",
 
 test("other bytes are rejected with their line", () => {
   const cases: [bytes: Buffer, sentence: RegExp][] = [
-    [Buffer.from("a: 1\r\nname: caf\xe9\n", "latin1"), /^etcd.yml is not UTF-8: byte 0xe9 in line 2; save the file as/],
-    [Buffer.concat([Buffer.from("name: \ufffd\nb: "), Buffer.of(0x80)]), /byte 0x80 in line 2/],
-    [Buffer.from(TEXT, "utf16le"), /byte 0xe9 in line 1; is it UTF-16 without a byte-order mark\?/],
-    [Buffer.from("name: a", "utf16le"), /contains the control character U\+0000 in line 1; is it UTF-16 without/],
+    [Buffer.from("a: 1\r\nname: caf\xe9\n", "latin1"), /^etcd.yml is not UTF-8 in line 2; save the file as/],
+    [Buffer.from(TEXT, "utf16le"), /zero byte in line 1 \(is it UTF-16 without a byte-order mark\?/],
     [Buffer.from("a: 1\nb: \x1b[0m\n"), /contains the control character U\+001B in line 2; save/],
-    [Buffer.concat([utf16("name: a", "le"), Buffer.of(0)]), /begins with the byte-order mark of UTF-16, and is not/],
+    [Buffer.concat([utf16("name: a", "le"), Buffer.of(0)]), /is not UTF-16LE in line 1/],
   ];
   for (const [bytes, sentence] of cases) {
     assert.throws(

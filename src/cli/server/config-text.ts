@@ -3,7 +3,7 @@
  *
  * Other encodings are rejected: a wrong guess could select another data directory, and the member would start empty.
  */
-import { decodeTextFile } from "../../base/input/text-file.js";
+import { decodeTextFile, lineOf } from "../../base/input/text-file.js";
 import { ArgumentError } from "./arguments.js";
 
 /** Characters that YAML does not allow. */
@@ -12,25 +12,13 @@ const FORBIDDEN = /[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufefe\uff00-\ufffd\u{
 /** @throws ArgumentError `CONFIG_FILE_INVALID` with the line of the first invalid byte or character */
 export function decodeConfigText(bytes: Uint8Array, path: string): string {
   const file = decodeTextFile(bytes);
-  if (file.fault !== undefined) throw invalid(path, file.fault + hintOf(bytes));
-  const text = file.text.replaceAll(/\r\n?|\x85/g, "\n");
+  if (file.fault !== undefined) throw invalid(path, file.fault);
+  const text = file.text.replaceAll(/\r\n?|\x85/g, "\n"); // the line breaks of YAML 1.1
   const forbidden = FORBIDDEN.exec(text);
   if (forbidden === null) return text;
   const code = forbidden[0].codePointAt(0)!;
   const name = `U+${code.toString(16).toUpperCase().padStart(4, "0")}`;
-  throw invalid(
-    path,
-    `contains the control character ${name} in line ${lineAt(text, forbidden.index)}${hintOf(bytes)}`,
-  );
-}
-
-function hintOf(bytes: Uint8Array): string {
-  const hasMark = bytes[0] === 0xff || bytes[0] === 0xfe;
-  return !hasMark && bytes.includes(0) ? "; is it UTF-16 without a byte-order mark?" : "";
-}
-
-function lineAt(text: string, position: number): number {
-  return text.slice(0, position).split(/\r\n?|\n/).length;
+  throw invalid(path, `contains the control character ${name} in line ${lineOf(text, forbidden[0])}`);
 }
 
 function invalid(path: string, what: string): ArgumentError {

@@ -60,7 +60,9 @@ export function createAuthority(port: "client" | "peer", now: number): Pair {
  */
 export function readAuthorities(certificateFile: PemFile, keyFile: PemFile): OwnAuthorities {
   const keys = readKeys(keyFile);
-  const certificates = pemBlocks(certificateFile.bytes).map(({ bytes }) => parseCertificate(bytes));
+  const certificates = pemBlocks(certificateFile.bytes, certificateFile.name).map(({ bytes }) =>
+    parseCertificate(bytes),
+  );
   // A renewed authority may be in the file twice, with one key.
   const latestFirst = certificates.toSorted((a, b) => b.notAfter.getTime() - a.notAfter.getTime());
   const owners = keys.map((key) => latestFirst.find(({ x509 }) => x509.ca && x509.checkPrivateKey(key)));
@@ -87,7 +89,7 @@ function constraintsOf(authority: ParsedCertificate, others: readonly ParsedCert
 }
 
 function readKeys({ name, bytes }: PemFile): KeyObject[] {
-  const blocks = pemBlocks(bytes).filter(({ label }) => label.endsWith("PRIVATE KEY"));
+  const blocks = pemBlocks(bytes, name).filter(({ label }) => label.endsWith("PRIVATE KEY"));
   if (blocks.length === 0) throw invalid(`${name} contains no private key in PEM form`);
   if (blocks.some(({ label, hasHeaders }) => hasHeaders || label.startsWith("ENCRYPTED")))
     throw invalid(`${name} is encrypted: decrypt it with \`openssl pkey\``);

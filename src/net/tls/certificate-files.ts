@@ -159,7 +159,7 @@ function authoritiesOf(source: PemSource | undefined, file: Buffer | undefined):
       },
     };
   }
-  const blocks = pemBlocks(file);
+  const blocks = pemBlocks(file, describeSource(source));
   try {
     return { pem: blocks.map(cleanPem), trusted: trustedFrom(blocks) };
   } catch (cause) {

@@ -7,7 +7,7 @@ import { concatBytes } from "../../base/binary/bytes.js";
 import { REVOCATION_FILE } from "../../base/platform/node/limited-file.js";
 import type { Log } from "../../base/platform/index.js";
 import type { PortCertificates } from "../../base/reports/security-page.js";
-import { textOfFile } from "../../base/input/text-file.js";
+import { decodeTextFile } from "../../base/input/text-file.js";
 import type { Authority } from "./authority.js";
 import { extension, signatureOf } from "./certificates.js";
 import { bitString, fieldsOf, type DerField, integer, sequence, Tag, time, tlv } from "./der.js";
@@ -74,7 +74,7 @@ function entriesOf(bytes: Uint8Array): DerField[] {
 /** No list of a file may be skipped, because that would revive its certificates. */
 function derOf(file: Uint8Array): Uint8Array[] {
   // `cat` joins two lines if a file lacks its last line end.
-  const text = textOfFile(file).replaceAll("-----BEGIN", "\n$&");
+  const text = decodeTextFile(file).text.replaceAll("-----BEGIN", "\n$&");
   if (text.includes("\x06")) return [file]; // the tag of an object identifier: every DER list has it, and no PEM text does
   const blocks = pemBlocks(Buffer.from(text)).filter(({ label }) => label === "X509 CRL");
   // Count the markers in the raw bytes, because joined lists may have different encodings.

@@ -128,8 +128,8 @@ function readKeys(settings: JwtSettings): Keys {
       throw missing(signMethod, "priv-key, the file with the secret");
     return { signing: privateKey, verifying: privateKey };
   }
-  const signing = privateKey && asKey("priv-key", signMethod, () => createPrivateKey(textOfFile(privateKey)));
-  const verifying = publicKey && asKey("pub-key", signMethod, () => createPublicKey(textOfFile(publicKey)));
+  const signing = privateKey && asKey("priv-key", signMethod, privateKey, createPrivateKey);
+  const verifying = publicKey && asKey("pub-key", signMethod, publicKey, createPublicKey);
   if (signing === undefined) {
     if (verifying === undefined) throw missing(signMethod, "pub-key, priv-key or both");
     return { signing, verifying };
@@ -158,12 +158,15 @@ function readKey(option: string, path: string | undefined): Buffer | undefined {
 }
 
 /** Rejects at startup a key with which no client could log in. */
-function asKey(option: string, method: SignMethod, read: () => KeyObject): KeyObject {
+function asKey(option: string, method: SignMethod, file: Uint8Array, parse: (pem: string) => KeyObject): KeyObject {
   const refuse = (why: string, cause?: unknown): CredentialsError =>
     new CredentialsError("TOKEN_KEY_UNUSABLE", `--auth-token: ${option} ${why}`, { cause });
+  const pem = textOfFile(file, (why) => {
+    throw refuse(why);
+  });
   let key: KeyObject;
   try {
-    key = read();
+    key = parse(pem);
   } catch (cause) {
     throw refuse("is not a key in PEM format", cause);
   }

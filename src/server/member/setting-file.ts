@@ -6,9 +6,11 @@ import { MemberError } from "./errors.js";
 
 const FILE_BYTES_MAX = kibibytes(64);
 
-/** The text, whose lines end with LF. @throws MemberError `OPTIONS_INVALID` */
+/** The text, whose lines end with LF or CR LF. @throws MemberError `OPTIONS_INVALID` */
 export async function readSettingFile(disk: Disk, flag: string, path: string): Promise<string> {
-  return textOfFile(await readSettingBytes(disk, flag, path));
+  return textOfFile(await readSettingBytes(disk, flag, path), (why) => {
+    throw new MemberError("OPTIONS_INVALID", `${flag} ${path} ${why}`);
+  });
 }
 
 /** @throws MemberError `OPTIONS_INVALID` */

@@ -2,10 +2,11 @@
  * Parses PEM like Go: text around the blocks, trailing spaces and CRLF line ends are ignored, and damaged blocks are
  * skipped. OpenSSL differs in all of these, so it only receives normalized blocks.
  *
- * Unlike Go, it also reads a file with a byte-order mark, in UTF-16, or with CR alone at the end of its lines.
+ * Unlike Go, it honours a byte-order mark, and takes all line ends of RFC 7468.
  */
-import { textOfFile } from "../../../base/input/text-file.js";
+import { decodeTextFile } from "../../../base/input/text-file.js";
 import { pem } from "../der.js";
+import { invalid } from "../errors.js";
 
 export interface PemBlock {
   /** The text after `BEGIN`, such as `CERTIFICATE` or `EC PRIVATE KEY`. */
@@ -15,20 +16,27 @@ export interface PemBlock {
   readonly hasHeaders: boolean;
 }
 
-const BEGIN = /^-----BEGIN (.*)-----$/;
-/** The start of a block in UTF-8, and in UTF-16 of either byte order. */
-const BEGINNINGS = [Buffer.from("-----BEGIN"), Buffer.from("-----BEGIN", "utf16le")];
+/** Files that were joined with `cat` may have a byte-order mark before each part. */
+const BEGIN = /^\ufeff?-----BEGIN (.*)-----$/;
+/** How a block begins if UTF-16 is read as UTF-8. */
+const MISREAD_BEGIN = "-\0B\0E\0G\0I\0N";
 const END = /^-----END (.*)-----$/;
 /** Without a repeated group, which could overflow the stack on a large revocation list. */
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** The blocks of a file in order. */
-export function pemBlocks(file: Uint8Array): PemBlock[] {
-  const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
-  if (!BEGINNINGS.some((each) => bytes.includes(each))) return []; // decoding a large binary file would take seconds
-  const lines = textOf(bytes)
-    .split("\n")
-    .map((line) => line.replace(/[ \t\r]+$/, ""));
+/** The blocks of a file in order. @throws TlsError `TLS_INVALID` if the encoding hides them */
+export function pemBlocks(file: Uint8Array, name = "the PEM file"): PemBlock[] {
+  const { text } = decodeTextFile(file);
+  const blocks = pemBlocksOfText(text);
+  if (blocks.length === 0 && text.includes(MISREAD_BEGIN))
+    throw invalid(`${name} is UTF-16 without a byte-order mark: save it as UTF-8`);
+  return blocks;
+}
+
+/** The blocks of a text in order. */
+export function pemBlocksOfText(text: string): PemBlock[] {
+  if (!text.includes("-----BEGIN")) return []; // splitting a large binary file would take seconds
+  const lines = text.split(/\r*\n|\r/).map((line) => line.replace(/[ \t]+$/, ""));
   const blocks: PemBlock[] = [];
   // The last BEGIN before an END counts; others are ignored.
   let begin: { readonly label: string; readonly line: number } | undefined;
@@ -43,12 +51,6 @@ export function pemBlocks(file: Uint8Array): PemBlock[] {
     begin = undefined;
   }
   return blocks;
-}
-
-/** Each command with TLS may read the system's large bundle, so a plain file skips the slower decoder. */
-function textOf(file: Buffer): string {
-  const text = file.toString("latin1");
-  return text.includes("\0") || /\r[^\r\n]|\xef\xbb\xbf/.test(text) ? textOfFile(file) : text;
 }
 
 function blockOf(label: string, lines: readonly string[]): PemBlock | undefined {

@@ -6,9 +6,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import * as tls from "node:tls";
+import { decodeTextFile } from "../../../base/input/text-file.js";
 import { parseCertificate } from "./certificate.js";
 import type { ParsedCertificate } from "./parsed-certificate.js";
-import { pemBlocks } from "./pem.js";
+import { pemBlocksOfText } from "./pem.js";
 import { TrustedCertificates } from "./trusted.js";
 
 const BUNDLES = [
@@ -40,7 +41,9 @@ function readSystemAuthorities(environment: Environment): TrustedCertificates {
   const seen = new Set<string>();
   const certificates: ParsedCertificate[] = [];
   for (const content of [bundle, contentOf(extra), ...others.map(contentOf), ...stored]) {
-    for (const { label, bytes, hasHeaders } of content === undefined ? [] : pemBlocks(content)) {
+    for (const { label, bytes, hasHeaders } of content === undefined
+      ? []
+      : pemBlocksOfText(decodeTextFile(content).text)) {
       const text = bytes.toString("latin1");
       if (label !== "CERTIFICATE" || hasHeaders || seen.has(text)) continue;
       seen.add(text);

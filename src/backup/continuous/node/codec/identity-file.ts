@@ -62,7 +62,9 @@ function readText(path: string, file: string): string {
   }
   if (size > FILE_BYTES_MAX)
     throw invalid(`${file} is too large for a file of keys (the limit is 256 KiB): check its path`);
-  return textOfFile(bytes.subarray(0, size));
+  return textOfFile(bytes.subarray(0, size), (why) => {
+    throw invalid(`${file} ${why}`);
+  });
 }
 
 function invalid(detail: string): BackupError {

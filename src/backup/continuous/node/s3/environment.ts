@@ -79,14 +79,17 @@ export function checkEndpoint(text: string | undefined, name: string): void {
 
 /** Reads certificate authorities. @param setting names the source of the path in an error */
 export function readBundle(path: string, setting: string): string {
-  let text: string;
+  let bytes: Uint8Array;
   try {
-    text = textOfFile(readLimitedFile(path, PEM_FILE));
+    bytes = readLimitedFile(path, PEM_FILE);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === undefined ? `: ${message}` : ` (${code}): check its path and mode`;
     throw invalid(`cannot read ${setting}, ${printable(path)}${why}`);
   }
+  const text = textOfFile(bytes, (why) => {
+    throw invalid(`${setting}, ${printable(path)}, ${why}`);
+  }).replaceAll("\ufeff", ""); // OpenSSL would skip the later parts of a bundle that was joined with `cat`
   if (!text.includes("-----BEGIN CERTIFICATE-----"))
     throw invalid(`${setting}, ${printable(path)}, has no certificate: give a file in PEM format`);
   return text;

@@ -1,7 +1,6 @@
 /** The profile in AWS's files, for the settings that AWS's command honours and the SDK does not. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { textOfFile } from "../../../../base/input/text-file.js";
 import { printable } from "../stores.js";
 import { invalid, readBundle } from "./environment.js";
 import { getHomeDir, getProfileName, parseKnownFiles } from "./sdk.js";
@@ -16,10 +15,9 @@ export interface Profile {
 /** Reads the files again at each call. @throws BackupError `BACKUP_SETTING_INVALID` */
 export async function readProfile(): Promise<Profile> {
   const name = getProfileName({});
-  await checkEncoding(process.env["AWS_CONFIG_FILE"] || "~/.aws/config", name);
+  await checkEncoding(process.env["AWS_CONFIG_FILE"] || "~/.aws/config");
   const usesKeysOfVariables = Boolean(process.env["AWS_ACCESS_KEY_ID"]) && !process.env["AWS_PROFILE"];
-  if (!usesKeysOfVariables)
-    await checkEncoding(process.env["AWS_SHARED_CREDENTIALS_FILE"] || "~/.aws/credentials", name);
+  if (!usesKeysOfVariables) await checkEncoding(process.env["AWS_SHARED_CREDENTIALS_FILE"] || "~/.aws/credentials");
   return {
     title: `the AWS profile "${printable(name)}"`,
     values: (await parseKnownFiles({ ignoreCache: true }))[name],
@@ -27,12 +25,10 @@ export async function readProfile(): Promise<Profile> {
 }
 
 /** To the SDK, a file in UTF-16 or with CR alone is empty. It would silently use another endpoint or other credentials. */
-async function checkEncoding(path: string, profile: string): Promise<void> {
+async function checkEncoding(path: string): Promise<void> {
   const bytes = await readFile(path.startsWith("~/") ? join(getHomeDir(), path.slice(2)) : path).catch(() => undefined);
   if (bytes === undefined) return; // both files are optional
-  const hasProfile = (text: string): boolean =>
-    text.split("\n").some((line) => /^\[(?:profile\s)?(.*?)\][^\r]*$/.exec(line.trim())?.[1] === profile);
-  if (hasProfile(bytes.toString()) || !hasProfile(textOfFile(bytes))) return;
+  if (!/\0[^\0]|\r[^\r\n]/.test(bytes.toString())) return;
   const fault = bytes.includes(0) ? "is UTF-16" : "has lines that end with CR alone";
   throw invalid(`${printable(path)} ${fault}, which AWS's library cannot read: save it as UTF-8 with LF`);
 }

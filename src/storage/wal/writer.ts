@@ -22,6 +22,7 @@ import type { WalSnapshot } from "../../base/proto/wal.js";
 import { RecordEncoder } from "./encoder.js";
 import { WalError, type WalErrorCode } from "./errors.js";
 import type { LogRules } from "./log-rules.js";
+import { countReleased, purgeableAmong } from "./retention.js";
 import { SaveCheck } from "./save-check.js";
 import { segmentName, segmentsAmong, type SegmentName } from "./segment-names.js";
 import { SegmentPipeline } from "./segment-pipeline.js";
@@ -232,10 +233,7 @@ export class WalWriter {
    * `index`. From then on `purge` may remove them.
    */
   releaseTo(index: number): void {
-    let keepFrom = this.#segments.findIndex((segment) => segment.index >= index);
-    keepFrom = (keepFrom === -1 ? this.#segments.length : keepFrom) - 1;
-    if (keepFrom <= 0) return;
-    for (const { file, name } of this.#segments.splice(0, keepFrom)) {
+    for (const { file, name } of this.#segments.splice(0, countReleased(this.#segments, index))) {
       file.unlock();
       const release = file.close().catch((error: unknown) => {
         this.#log.warn("failed to close a released WAL segment", { segment: name, error: describeError(error) });
@@ -253,9 +251,8 @@ export class WalWriter {
    */
   async purge(keep: number, isStopping = (): boolean => false): Promise<string[]> {
     const segments = segmentsAmong((await this.#disk.list(this.#folder)).map(({ name }) => name));
-    const oldestHeld = this.#segments[0]!.sequence;
+    const old = purgeableAmong(segments, this.#segments[0]!, keep);
     const removed: string[] = [];
-    const old = segments.slice(0, Math.max(0, segments.length - keep)).filter(({ sequence }) => sequence < oldestHeld);
     let pauseMs = 0;
     for (const { name } of old) {
       if (pauseMs > 0 && isStopping()) break;

@@ -4,6 +4,7 @@ import { shellPath } from "../../../../base/display/shell-word.js";
 import { gibibytes } from "../../../../base/units.js";
 import { doctorCommand } from "../../../../server/member/start/refusal.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
+import { countReleased } from "../../../../storage/wal/retention.js";
 import type { Condition } from "../../../../recovery/verdict/conditions.js";
 import { contentOf, membersOf, type Verdict } from "../../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../../recovery/verdict/read-directory.js";
@@ -50,16 +51,8 @@ export function spaceWays(facts: DirectoryFacts, { plan }: Verdict, folder: stri
       ],
     },
   ];
-  // As etcd's purge: the segment with the snapshot of the start stays, and the one before it.
   const segments = start?.log.segments ?? [];
-  const from = (plan?.snapshot ?? plan?.record)?.index ?? 0;
-  const old = segments.slice(
-    0,
-    Math.max(
-      0,
-      segments.findLastIndex(({ index }) => index < from),
-    ),
-  );
+  const old = segments.slice(0, countReleased(segments, (plan?.snapshot ?? plan?.record)?.index ?? 0));
   if (old.length === 0) return ways;
   return [
     ...ways,

@@ -326,6 +326,7 @@ export function checkUnused(layout: Layout, consistentIndex: number, snapshots: 
 function lostLog(where: string, index: number, found: string): MemberError {
   return new MemberError(
     "LOG_BEHIND_DB",
-    `${where} has entries up to ${index}, but ${found}: a part of the log is lost, unless --wal-dir is wrong or missing`,
+    `${where} has entries up to ${index}, but ${found}: a part of the log is lost, unless --wal-dir is wrong or missing, ` +
+      "or an older copy was copied over this directory. To go back to a copy, move this directory away first",
   );
 }

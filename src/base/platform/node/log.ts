@@ -57,8 +57,12 @@ export class LineWriter {
     this.#levelMin = LEVELS.indexOf(level);
   }
 
+  isEnabled(level: LogLevel): boolean {
+    return LEVELS.indexOf(level) >= this.#levelMin;
+  }
+
   write(level: LogLevel, message: string, always: LogFields, fields: LogFields | undefined): void {
-    if (LEVELS.indexOf(level) < this.#levelMin) return;
+    if (!this.isEnabled(level)) return;
     const { caller = callSite(), ...rest } = fields === undefined ? always : { ...always, ...fields };
     const line = this.#textOf(level, caller, message, rest);
     if (line === undefined) return;
@@ -93,6 +97,10 @@ export class NodeLog implements Log {
   /** Sets a function that runs before each line is written, by this log or one that shares its writer. */
   beforeEachLine(run: () => void): void {
     this.#writer.beforeLine = run;
+  }
+
+  isEnabled(level: LogLevel): boolean {
+    return this.#writer.isEnabled(level);
   }
 
   debug(message: string, fields?: LogFields): void {

@@ -100,6 +100,7 @@ class Follower {
 
   #connect(wal: WalWriter): void {
     this.#loop = new ReadyLoop({
+      log: this.#machine.log,
       memberId: 1n,
       node: this.#node,
       storage: this.#storage,

@@ -11,6 +11,7 @@
  */
 import { SLICE_MS_MAX } from "../../../base/limits.js";
 import type { Clock } from "../../../base/platform/clock.js";
+import type { Log } from "../../../base/platform/log.js";
 import {
   equalHardStates,
   EMPTY_HARD_STATE,
@@ -24,6 +25,7 @@ import {
 import { RaftError, type MemoryStorage, type RawNode } from "../../../raft/index.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { WalWriter } from "../../../storage/wal/index.js";
+import { readyFields } from "./ready-fields.js";
 import { logReceivedSnapshot } from "./received-snapshot.js";
 import type { Access } from "../access/access.js";
 import type { LeaderChanges } from "../cluster/leader-changes.js";
@@ -58,6 +60,7 @@ export interface ReadyLoopDependencies {
   readonly snapshots: SnapshotStore;
   readonly links: PeerLinks;
   readonly clock: Clock;
+  readonly log: Log;
   readonly member: FailureHandler;
 }
 
@@ -135,10 +138,11 @@ export class ReadyLoop implements ReadyScheduler {
   }
 
   #carryOut(): void {
-    const { node, links } = this.#dependencies;
+    const { node, links, log } = this.#dependencies;
     const { leaderChanges, confirmations, exchange } = this.#parts;
     while (!this.#stopped && node.hasReady()) {
       const ready = node.ready();
+      if (log.isEnabled?.("debug") === true) log.debug("ready", readyFields(ready));
       if (ready.softState !== undefined) leaderChanges.onLeader(ready.softState.leader);
       if (ready.readStates.length > 0) confirmations.onReadStates(ready.readStates);
       const outgoing: Message[] = [];

@@ -18,6 +18,21 @@ import { restart } from "./cases/restart.js";
 import { isDatabaseDamage, planFallback } from "./previous-transaction/read-previous.js";
 import { createIdentifiedMember } from "./steps/create.js";
 
+/** The five ways to start, and why a member takes each. */
+const REASONS = {
+  "force-new-cluster": "there is a WAL, and --force-new-cluster is set",
+  restart: "there is a WAL",
+  autopilot: "there is no WAL, and autopilot asks the other members whether to found a cluster or to join one",
+  join: "there is no WAL, and --initial-cluster-state is existing",
+  found: "there is no WAL, and --initial-cluster-state is new",
+};
+
+function chooseWay(hasLog: boolean, options: MemberOptions, hooks: BootHooks): keyof typeof REASONS {
+  if (hasLog) return options.forceNewCluster ? "force-new-cluster" : "restart";
+  if (hooks.identify !== undefined) return "autopilot";
+  return options.initialClusterState === "existing" ? "join" : "found";
+}
+
 /** @throws MemberError, or an error of the module that failed; the directory is unchanged then */
 export async function boot(
   platform: Platform,
@@ -28,14 +43,22 @@ export async function boot(
   checkOptions(options);
   const layout = layoutOf(options.dataDir, options.walDir);
   const hasLog = await walExists(platform.disk, layout.walDir);
+  const way = chooseWay(hasLog, options, hooks);
+  platform.log.info("chose how to start", { way, reason: REASONS[way] });
   const context: BootContext = { platform, options, layout, hooks, opened: [] };
   try {
-    if (hasLog && options.forceNewCluster) return await withFallback(context, forceCluster);
-    if (hasLog) return await withFallback(context, restart);
-    // Autopilot asks the other members whether to found or to join.
-    if (hooks.identify !== undefined) return await createIdentifiedMember(context, hooks.identify);
-    if (options.initialClusterState === "existing") return await joinCluster(context, transport);
-    return await foundCluster(context, transport);
+    switch (way) {
+      case "force-new-cluster":
+        return await withFallback(context, forceCluster);
+      case "restart":
+        return await withFallback(context, restart);
+      case "autopilot":
+        return await createIdentifiedMember(context, hooks.identify!);
+      case "join":
+        return await joinCluster(context, transport);
+      case "found":
+        return await foundCluster(context, transport);
+    }
   } catch (error) {
     await closeAfterFailure(context.opened);
     throw error;

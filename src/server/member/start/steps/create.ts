@@ -1,5 +1,6 @@
 /** Creates the data directory of a member that founds or joins a cluster. */
 import { invariant } from "../../../../base/errors.js";
+import { joinPath } from "../../../../base/platform/index.js";
 import { encodeWalMetadata } from "../../../../base/proto/wal.js";
 import { MemoryStorage } from "../../../../raft/index.js";
 import { loadProgress } from "../../../../storage/data-directory/index.js";
@@ -7,7 +8,7 @@ import { computeClusterId, initialMembers, memberIdText, type Member } from "../
 import { Membership } from "../../../../storage/membership/membership.js";
 import type { PeerTransport } from "../../../../storage/membership/peer-transport.js";
 import { SnapshotStore } from "../../../../storage/snap/index.js";
-import { createWal } from "../../../../storage/wal/index.js";
+import { createWal, segmentName } from "../../../../storage/wal/index.js";
 import { MemberError } from "../../errors.js";
 import type { MemberOptions } from "../../options.js";
 import { SnapshotData } from "../../snapshots/snapshot-data.js";
@@ -38,6 +39,7 @@ export async function createMember(
     onEncoded: hooks.timings.onEncoded,
   });
   opened.push(wal);
+  log.info("created the WAL", { path: joinPath(layout.walDir, segmentName(0, 0)) });
   await hooks.openTables(backend);
 
   log.info("starting local member", {

@@ -3,6 +3,7 @@ import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import { textFromUtf8 } from "../../base/binary/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type {
+  ChangeOutline,
   Doubt,
   KeyChange,
   HistoryPosition,
@@ -46,7 +47,7 @@ export interface ReportOptions extends UndoRequest {
 
 type Kind = "deleted" | "overwritten" | "created";
 
-const kindOf = ({ before, after }: KeyChange): Kind =>
+const kindOf = ({ before, after }: ChangeOutline): Kind =>
   before === "missing" ? "created" : after === "missing" ? "deleted" : "overwritten";
 
 const DOUBT_TEXTS: Readonly<Record<Doubt, string>> = {
@@ -109,7 +110,7 @@ export class UndoReport {
   }
 
   async listPlan(): Promise<void> {
-    for (const stage of this.#plan.stages()) {
+    for (const stage of this.#options.showValues ? this.#plan.stages() : [this.#plan.outlines()]) {
       for (const change of stage) {
         this.#count(change);
         this.#lines.push(this.#options.json ? this.#json(change) : lineOf(change));
@@ -167,7 +168,7 @@ export class UndoReport {
       note(text);
   }
 
-  #count(change: KeyChange): void {
+  #count(change: ChangeOutline): void {
     const { before, isChangedLater } = change;
     this.#kinds[kindOf(change)]++;
     if (isChangedLater) this.#changedLater++;
@@ -225,7 +226,7 @@ export class UndoReport {
     };
   }
 
-  #json(change: KeyChange, outcome?: PutBackOutcome): string {
+  #json(change: ChangeOutline, outcome?: PutBackOutcome): string {
     const { key, before, newestRevision, isChangedLater } = change;
     const old =
       typeof before === "string"
@@ -233,8 +234,8 @@ export class UndoReport {
         : {
             modRevision: before.revision,
             lease: before.lease === 0n ? undefined : leaseText(before.lease),
-            valueBytes: before.value.length,
-            value: this.#options.showValues ? base64(before.value) : undefined,
+            valueBytes: before.valueBytes,
+            value: this.#options.showValues ? base64(before.value!) : undefined,
             doubt: before.doubt,
           };
     return JSON.stringify({
@@ -343,14 +344,14 @@ function leaseText(lease: bigint): string {
   return memberIdText(BigInt.asUintN(64, lease));
 }
 
-function lineOf(change: KeyChange): string {
+function lineOf(change: ChangeOutline): string {
   const { key, before, isChangedLater, newestRevision } = change;
   const parts = [`${kindOf(change).padEnd(12)} ${shownKey(key)}`];
   if (before === "unknown") parts.push("old value unknown");
   else if (before !== "missing") {
     const revision = before.revision === undefined ? "" : `, revision ${before.revision}`;
     const lease = before.lease === 0n ? "" : ` with lease ${leaseText(before.lease)}`;
-    parts.push(`old value: ${counted(before.value.length, "byte")}${revision}${lease}`);
+    parts.push(`old value: ${counted(before.valueBytes, "byte")}${revision}${lease}`);
     if (before.doubt !== undefined) parts.push(DOUBT_TEXTS[before.doubt]);
   }
   if (isChangedLater)

@@ -3,8 +3,17 @@ import type { CodedError } from "../../base/errors.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.js";
 import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.js";
-import { WriteOrder, type OrderedKey } from "./kubernetes/write-order.js";
-import { changeOf, changesIn, type KeyChange, type Located, type HistoryPosition, type Timeline } from "./timeline.js";
+import { inStages, itemOf } from "./kubernetes/write-order.js";
+import {
+  changeOf,
+  changesIn,
+  mapChangesIn,
+  type ChangeOutline,
+  type KeyChange,
+  type Located,
+  type HistoryPosition,
+  type Timeline,
+} from "./timeline.js";
 
 /** Which keys to consider. */
 export interface KeyFilter {
@@ -47,8 +56,8 @@ export class Plan {
   readonly #timeline: Timeline;
   readonly #located: Located;
   readonly #filter: KeyFilter;
-  readonly #warnings: Warning[] = [];
-  readonly #objects: readonly (readonly OrderedKey[])[];
+  readonly #warnings: Warning[];
+  readonly #objects: readonly (readonly ChangeOutline[])[];
 
   constructor(timeline: Timeline, located: Located, filter: KeyFilter, gap: Gap | undefined) {
     this.from = located.from;
@@ -60,12 +69,9 @@ export class Plan {
     this.#timeline = timeline;
     this.#located = located;
     this.#filter = filter;
-    const order = new WriteOrder();
-    for (const change of this.#changesOfObjects()) {
-      order.add(change);
-      this.#warnOf(change);
-    }
-    this.#objects = order.stages();
+    const objects = this.#mapObjects((change) => ({ item: itemOf(change), warning: maybeWarning(change) }));
+    this.#objects = inStages(objects.map(({ item }) => item));
+    this.#warnings = objects.flatMap(({ item, warning }) => (warning ? [{ kind: warning, key: item.change.key }] : []));
     for (const key of filter.namespace === undefined
       ? []
       : unreadableVolumes(timeline, filter.namespace, located.steps)) {
@@ -83,37 +89,44 @@ export class Plan {
     return [this.#firstStage(first), ...others.map((objects) => this.#read(objects))];
   }
 
-  *#firstStage(objects: readonly OrderedKey[]): Generator<KeyChange> {
-    const { prefix, namespace } = this.#filter;
-    if (namespace === undefined) {
-      yield* changesIn(
-        this.#timeline,
-        this.#located.steps,
-        (key) => hasPrefix(key, prefix) && !hasPrefix(key, DEFAULT_ROOT),
-      );
-    }
+  /** The changes of all stages, for a list. The objects of Kubernetes are not read again, and have no values. */
+  *outlines(): Generator<ChangeOutline> {
+    yield* this.#changesOfPlainKeys();
+    for (const objects of this.#objects) yield* objects;
+  }
+
+  *#firstStage(objects: readonly ChangeOutline[]): Generator<KeyChange> {
+    yield* this.#changesOfPlainKeys();
     yield* this.#read(objects);
   }
 
-  *#read(objects: readonly OrderedKey[]): Generator<KeyChange> {
+  #changesOfPlainKeys(): Iterable<KeyChange> {
+    const { prefix, namespace } = this.#filter;
+    const isPlain = (key: Uint8Array): boolean => hasPrefix(key, prefix) && !hasPrefix(key, DEFAULT_ROOT);
+    return namespace === undefined ? changesIn(this.#timeline, this.#located.steps, isPlain) : [];
+  }
+
+  *#read(objects: readonly ChangeOutline[]): Generator<KeyChange> {
     for (const { key, steps } of objects) yield changeOf(this.#timeline, key, steps);
   }
 
-  *#changesOfObjects(): Generator<KeyChange> {
+  #mapObjects<Result extends object>(map: (change: KeyChange) => Result): Result[] {
     const { prefix, namespace } = this.#filter;
     const { steps } = this.#located;
-    const changes =
-      namespace === undefined
-        ? changesIn(this.#timeline, steps, (key) => hasPrefix(key, DEFAULT_ROOT))
-        : changesOfNamespace(this.#timeline, namespace, steps);
-    for (const change of changes) if (hasPrefix(change.key, prefix)) yield change;
+    const isObject = (key: Uint8Array): boolean => hasPrefix(key, prefix) && hasPrefix(key, DEFAULT_ROOT);
+    if (namespace === undefined) return mapChangesIn(this.#timeline, steps, isObject, map);
+    const results: Result[] = [];
+    for (const change of changesOfNamespace(this.#timeline, namespace, steps)) {
+      if (hasPrefix(change.key, prefix)) results.push(map(change));
+    }
+    return results;
   }
+}
 
-  #warnOf({ key, before, after }: KeyChange): void {
-    const resource = objectKeyOf(key)?.resource;
-    if (resource === "namespaces" && isTerminating(before) === true) this.#warnings.push({ kind: "terminating", key });
-    if (resource === "persistentvolumes" && after === "missing") this.#warnings.push({ kind: "deleted-volume", key });
-  }
+function maybeWarning({ key, before, after }: KeyChange): Warning["kind"] | undefined {
+  const resource = objectKeyOf(key)?.resource;
+  if (resource === "namespaces" && isTerminating(before) === true) return "terminating";
+  return resource === "persistentvolumes" && after === "missing" ? "deleted-volume" : undefined;
 }
 
 /** Whether Kubernetes relies on the key's lease to remove it, as it does for Events. */

@@ -94,7 +94,8 @@ class ReplayedTimeline implements Timeline {
 
   stateOf(pair: KeyValue | undefined): KeyState {
     if (pair === undefined) return "missing";
-    return { value: pair.value, lease: pair.lease, revision: pair.modRevision, doubt: undefined };
+    const { value, lease, modRevision } = pair;
+    return { value, valueBytes: value.length, lease, revision: modRevision, doubt: undefined };
   }
 
   stateBefore(key: Uint8Array, step: number): KeyState {

@@ -5,7 +5,7 @@
 import type { CodedError } from "../../base/errors.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { latin1FromBytes } from "../../base/binary/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { Store } from "../../storage/mvcc/index.js";
 import type { ReplayTarget } from "../../recovery/replay/index.js";
 
@@ -16,17 +16,23 @@ export type Doubt =
   /** It is from a request that may have been rejected, or whose conditions may not have been met. */
   | "request";
 
-/** A value of a key. */
-export interface Version {
-  readonly value: Uint8Array;
+/** What is known of a value of a key. The bytes are optional, because those of all keys may not fit into memory. */
+export interface VersionOutline {
+  readonly value?: Uint8Array;
+  readonly valueBytes: number;
   readonly lease: bigint;
   /** Its mod revision in the cluster; undefined if that is not known. */
   readonly revision: number | undefined;
   readonly doubt: Doubt | undefined;
 }
 
+/** A value of a key. */
+export interface Version extends VersionOutline {
+  readonly value: Uint8Array;
+}
+
 /** `unknown`: neither the log nor a database has the value, or says that there was none. */
-export type KeyState = Version | "missing" | "unknown";
+export type KeyState<Value = Version> = Value | "missing" | "unknown";
 
 /** Requests from one point to another, both included. */
 export interface Points {
@@ -73,10 +79,10 @@ export interface Timeline {
 }
 
 /** What some steps did to a key, taken together. */
-export interface KeyChange {
+export interface KeyChange<Value = Version> {
   readonly key: Uint8Array;
-  readonly before: KeyState;
-  readonly after: KeyState;
+  readonly before: KeyState<Value>;
+  readonly after: KeyState<Value>;
   /** The first step that changed the key, and the last step that counts. */
   readonly steps: Steps;
   /** Whether a later step changed or deleted it again. */
@@ -84,6 +90,8 @@ export interface KeyChange {
   /** The revision of its newest change; undefined if that is not known. */
   readonly newestRevision: number | undefined;
 }
+
+export type ChangeOutline = KeyChange<VersionOutline>;
 
 /** A change in the store. `pair` is undefined for a deletion. */
 export interface Row {
@@ -126,19 +134,61 @@ export function* changesIn(
   steps: Steps,
   wants: (key: Uint8Array) => boolean,
 ): Generator<KeyChange> {
-  const { first, last, except } = steps;
-  const deleted = new Set<string>();
-  for (const { step, key, pair } of rowsIn(timeline.store, steps)) {
-    if (!wants(key) || (except !== undefined && step >= except.first && step <= except.last)) continue;
-    const previous = step === first ? undefined : pairAt(timeline.store, key, step - 1);
-    const isFirst = previous === undefined ? !deleted.has(latin1FromBytes(key)) : previous.modRevision < first;
-    // Only a key that is created again has to be remembered.
-    if (pair === undefined && step < last && timeline.store.newestChangeOf(key)! > step)
-      deleted.add(latin1FromBytes(key));
-    if (!isFirst) continue;
-    const change = changeOf(timeline, key, { first: step, last });
+  for (const { key, step } of firstRowsIn(timeline.store, steps, wants)) {
+    const change = changeOf(timeline, key, { first: step, last: steps.last });
     if (!isSameState(change.before, change.after)) yield change;
   }
+}
+
+/**
+ * The results of `map` for the changes of `changesIn`, in that order. The old values are read in the order of the file instead: the keys of one
+ * deletion are scattered over it, and it may be larger than the memory.
+ */
+export function mapChangesIn<Result extends object>(
+  timeline: Timeline,
+  steps: Steps,
+  wants: (key: Uint8Array) => boolean,
+  map: (change: KeyChange) => Result,
+): Result[] {
+  const rows = Array.from(firstRowsIn(timeline.store, steps, wants), ({ key, step }, position) => {
+    const text = latin1FromBytes(key);
+    const { main, sub } = timeline.store.revisionBefore(text, step) ?? { main: step, sub: 0 };
+    return { text, step, position, main, sub };
+  });
+  const results = rows.map((): Result | undefined => undefined);
+  for (const { text, step, position } of rows.sort((a, b) => a.main - b.main || a.sub - b.sub)) {
+    const change = changeOf(timeline, bytesFromLatin1(text), { first: step, last: steps.last });
+    if (!isSameState(change.before, change.after)) results[position] = map(change);
+  }
+  return results.filter((result) => result !== undefined);
+}
+
+/** The first change of each wanted key. */
+function* firstRowsIn(store: Store, steps: Steps, wants: (key: Uint8Array) => boolean): Generator<Row> {
+  const { first, last, except } = steps;
+  const deleted = new Set<string>();
+  for (const row of rowsIn(store, steps)) {
+    const { step, key, pair } = row;
+    if (!wants(key) || (except !== undefined && step >= except.first && step <= except.last)) continue;
+    const text = latin1FromBytes(key);
+    const previous = step === first ? undefined : store.revisionBefore(text, step);
+    const isFirst = previous === undefined ? !deleted.has(text) : previous.main < first;
+    // Only a key that is created again has to be remembered.
+    if (pair === undefined && step < last && store.newestChangeOf(key)! > step) deleted.add(text);
+    if (isFirst) yield row;
+  }
+}
+
+/** A change that keeps no page of the store in memory. */
+export function outlineOf(change: KeyChange): ChangeOutline {
+  const { key, before, after } = change;
+  return { ...change, key: new Uint8Array(key), before: withoutValue(before), after: withoutValue(after) };
+}
+
+function withoutValue(state: KeyState): KeyState<VersionOutline> {
+  if (typeof state === "string") return state;
+  const { valueBytes, lease, revision, doubt } = state;
+  return { valueBytes, lease, revision, doubt };
 }
 
 /** @param steps the first of them changed the key */

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { Compare_CompareResult, Compare_CompareTarget } from "../../base/proto/index.js";
 import { bytesOf, rangeRequest, textOf } from "../../server/member/testing/fixture.js";
+import { Store } from "../../storage/mvcc/store.js";
 import { op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import type { Points, PutBackServer } from "./index.js";
 import { BACKUP, UndoFixture, type Selection } from "./testing/fixture.js";
+import { outlineOf } from "./timeline.js";
 
 const only = (point: Points["from"]): Selection => ({ points: { from: point, to: point } });
 const since = (revision: number): Selection => ({ points: { from: { revision }, to: "end" } });
@@ -295,4 +297,24 @@ test("the value of a request that may have failed is written only if it is asked
   assert.deepEqual(await f.undo(deletion, { includeUncertain: false, force: true }), { price: "uncertain" });
   assert.deepEqual(Object.keys(await f.values()), ["other"]);
   assert.deepEqual(await f.undo(deletion, { includeUncertain: true }), { price: "restored" });
+});
+
+test("a plan reads each old object once and in the order of the file, and its list reads none", async (t) => {
+  const f = await UndoFixture.start();
+  const keys = [3, 1, 4, 0, 2].map((n) => `/registry/configmaps/shop/${n}`);
+  for (const key of keys) await f.put(key, `value of ${key}`);
+  const before = f.revision;
+  await f.delete("/registry/", "/registry0");
+  const reads = t.mock.method(Store.prototype, "pairBefore");
+  const listed = await f.withPlan(only({ revision: f.revision }), (plan) => [...plan.outlines()]);
+  const oldReads = reads.mock.calls.filter(({ arguments: [, revision] }) => revision === before + 1);
+  assert.deepEqual(
+    oldReads.map(({ arguments: [key] }) => key),
+    keys,
+  );
+  assert.deepEqual(listed, (await f.changes(only({ revision: f.revision }))).map(outlineOf));
+  assert.deepEqual(
+    listed.map(({ key }) => textOf(key)),
+    keys.toSorted(),
+  );
 });

@@ -170,7 +170,13 @@ export class DeducedTimeline implements Timeline {
     if (pair === undefined) return "unknown";
     const { exists, value, lease, doubt, revision, step } = recordOf(pair);
     if (value === undefined) return exists ? "unknown" : "missing";
-    return { value, lease, doubt, revision: revision === 0 ? this.placeOf(step).revision : revision };
+    return {
+      value,
+      valueBytes: value.length,
+      lease,
+      doubt,
+      revision: revision === 0 ? this.placeOf(step).revision : revision,
+    };
   }
 
   stateBefore(key: Uint8Array, step: number): KeyState {

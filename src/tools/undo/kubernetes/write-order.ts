@@ -8,19 +8,13 @@
  *   its ReplicaSet, it examines the ReplicaSet, takes the Deployment for gone without asking, and deletes both;
  * - a claim before its volume, which would be released, and deleted if that is its policy.
  */
-import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
-import type { KeyChange, Steps } from "../timeline.js";
+import { outlineOf, type ChangeOutline, type KeyChange } from "../timeline.js";
 import { factsOf, objectKeyOf } from "./objects.js";
 
-/** A key whose change is read again when it is needed: the values may not fit into memory. */
-export interface OrderedKey {
-  readonly key: Uint8Array;
-  readonly steps: Steps;
-}
-
-interface Item {
-  readonly key: string;
-  readonly steps: Steps;
+/** A change, with what decides its place. */
+export interface Item {
+  readonly change: ChangeOutline;
+  readonly uid: string | undefined;
   /** UIDs. */
   readonly owners: readonly string[];
   readonly claim: string | undefined;
@@ -56,48 +50,43 @@ const RANKS: ReadonlyMap<string, number> = new Map([
   ["persistentvolumes", 3],
 ]);
 
-export class WriteOrder {
-  readonly #items: Item[] = [];
-  readonly #byUid = new Map<string, Item>();
+export function itemOf(change: KeyChange): Item {
+  const resource = objectKeyOf(change.key)?.resource ?? "";
+  const facts = factsOf(change.before);
+  const isGone = resource === "namespaces" && change.after === "missing";
+  return {
+    change: outlineOf(change),
+    uid: facts?.uid,
+    owners: facts?.owners ?? [],
+    claim: facts?.claim?.uid,
+    stageMin: isGone ? LAST : facts === undefined ? (ENCRYPTED_STAGES.get(resource) ?? 0) : 0,
+    rank: RANKS.get(resource) ?? 0,
+  };
+}
 
-  add({ key, before, after, steps }: KeyChange): void {
-    const resource = objectKeyOf(key)?.resource ?? "";
-    const facts = factsOf(before);
-    const isGone = resource === "namespaces" && after === "missing";
-    const item = {
-      key: latin1FromBytes(key),
-      steps,
-      owners: facts?.owners ?? [],
-      claim: facts?.claim?.uid,
-      stageMin: isGone ? LAST : facts === undefined ? (ENCRYPTED_STAGES.get(resource) ?? 0) : 0,
-      rank: RANKS.get(resource) ?? 0,
-    };
-    this.#items.push(item);
-    if (facts?.uid !== undefined) this.#byUid.set(facts.uid, item);
+/** The changes in order. If no namespace is gone, there is one stage: in a pause, controllers would replace the objects that are still to come. */
+export function inStages(items: readonly Item[]): ChangeOutline[][] {
+  const byUid = new Map<string, Item>();
+  for (const item of items) if (item.uid !== undefined) byUid.set(item.uid, item);
+  for (const item of items) stageOf(item, byUid);
+  const isStaged = items.some(({ stageMin }) => stageMin === LAST);
+  const stages: ChangeOutline[][] = [];
+  let current: number | undefined;
+  for (const { change, stage } of items.toSorted((a, b) => a.stage! - b.stage! || a.rank - b.rank)) {
+    if (current === undefined || (isStaged && stage !== current)) stages.push([]);
+    current = stage;
+    stages.at(-1)!.push(change);
   }
+  return stages;
+}
 
-  /** The keys in order. If no namespace is gone, there is one stage: in a pause, controllers would replace the objects that are still to come. */
-  stages(): OrderedKey[][] {
-    for (const item of this.#items) this.#stageOf(item);
-    const isStaged = this.#items.some(({ stageMin }) => stageMin === LAST);
-    const stages: OrderedKey[][] = [];
-    let current: number | undefined;
-    for (const { key, steps, stage } of this.#items.sort((a, b) => a.stage! - b.stage! || a.rank - b.rank)) {
-      if (current === undefined || (isStaged && stage !== current)) stages.push([]);
-      current = stage;
-      stages.at(-1)!.push({ key: bytesFromLatin1(key), steps });
-    }
-    return stages;
-  }
-
-  #stageOf(item: Item): number {
-    if (item.stage !== undefined) return item.stage;
-    item.stage = item.stageMin; // ends a cycle of owners
-    const stageOf = (uid: string | undefined): number => {
-      const other = uid === undefined ? undefined : this.#byUid.get(uid);
-      return other === undefined ? -1 : this.#stageOf(other);
-    };
-    item.stage = Math.max(item.stageMin, stageOf(item.claim), ...item.owners.map((uid) => stageOf(uid) + 1));
-    return item.stage;
-  }
+function stageOf(item: Item, byUid: ReadonlyMap<string, Item>): number {
+  if (item.stage !== undefined) return item.stage;
+  item.stage = item.stageMin; // ends a cycle of owners
+  const stageOfUid = (uid: string | undefined): number => {
+    const other = uid === undefined ? undefined : byUid.get(uid);
+    return other === undefined ? -1 : stageOf(other, byUid);
+  };
+  item.stage = Math.max(item.stageMin, stageOfUid(item.claim), ...item.owners.map((uid) => stageOfUid(uid) + 1));
+  return item.stage;
 }

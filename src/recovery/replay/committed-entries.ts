@@ -4,7 +4,7 @@
  * An entry is written before it is committed, and a new leader may replace it until then. So entries wait here until a later record of the
  * log has a commit index that covers them. What the log does not show to be committed is returned at the end.
  */
-import { kibibytes } from "../../base/units.js";
+import { kibibytes, mebibytes } from "../../base/units.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 import { ReplayError } from "./errors.js";
 import { ReplacedEntries } from "../../storage/wal/replaced-entries.js";
@@ -16,8 +16,9 @@ import {
   type SnapshotPoint,
 } from "../../storage/wal/index.js";
 
-/** Entries that are returned together. */
+/** Committed entries are returned when there are so many, or when the entries in memory have so many bytes. */
 const BATCH_ENTRIES = 512;
+const BATCH_BYTES = mebibytes(1);
 const CHUNK_BYTES = kibibytes(256);
 
 /** Where and why no further entries can be read. */
@@ -73,7 +74,7 @@ export async function* readCommitted(
   for await (const record of scanWal(d, folder, scan)) {
     entries.add(record);
     if (entries.end !== undefined) break;
-    if (entries.readyCount >= BATCH_ENTRIES) yield entries.takeReady();
+    if (entries.hasBatch) yield entries.takeReady();
   }
   entries.finish();
   if (entries.readyCount > 0) yield entries.takeReady();
@@ -87,6 +88,8 @@ class PendingEntries {
   /** Entries from `#first` on; the first `readyCount` are committed. */
   #entries: Entry[] = [];
   #first: number;
+  /** The bytes of the entries that were added since the last batch. */
+  #addedBytes = 0;
   #commit = 0;
   /** The last committed entry, once the reading has ended. */
   #final: number | undefined;
@@ -107,6 +110,10 @@ class PendingEntries {
     return Math.max(0, Math.min(this.#entries.length, (this.#final ?? this.#replaced.settled) + 1 - this.#first));
   }
 
+  get hasBatch(): boolean {
+    return this.readyCount >= (this.#addedBytes < BATCH_BYTES ? BATCH_ENTRIES : 1);
+  }
+
   finish(): void {
     const { committedTo = 0 } = this.#options;
     const mayBeReplaced = committedTo < Infinity && (this.#replaced.isPending || this.end?.kind === "damaged");
@@ -119,6 +126,7 @@ class PendingEntries {
     const ready = this.#entries;
     this.#entries = ready.splice(count);
     this.#first += count;
+    this.#addedBytes = 0;
     return ready;
   }
 
@@ -169,6 +177,7 @@ class PendingEntries {
       return;
     }
     if (position < this.#entries.length) this.#entries.length = position;
+    this.#addedBytes += entry.data.length;
     this.#entries.push({ type: entry.type, term: entry.term, index, data: this.#bytes.copy(entry.data) });
   }
 

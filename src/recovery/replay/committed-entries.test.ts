@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { mebibytes } from "../../base/units.js";
+import { machineOf, timePassesUntil } from "../../server/member/testing/fixture.js";
+import { FOLDER } from "../../storage/wal/testing/fixture.js";
+import { LogBuilder } from "../../storage/wal/testing/log-builder.js";
+import { readCommitted } from "./committed-entries.js";
+
+test("large entries are returned in small batches", async () => {
+  const machine = machineOf(new SimDisk());
+  const log = new LogBuilder().begin();
+  const data = new Uint8Array(mebibytes(0.5)).fill(1);
+  for (let index = 1; index <= 6; index++) {
+    log.entry({ type: EntryType.normal, term: 2, index, data }).state({ term: 2, vote: 1n, commit: index });
+  }
+  log.onto(machine.disk);
+  const read = async (): Promise<number[][]> => {
+    const batches: number[][] = [];
+    for await (const batch of readCommitted(machine.platform, FOLDER, { after: { index: 0, term: 0 } }))
+      batches.push(batch.map(({ index }) => index));
+    return batches;
+  };
+  const batches = await timePassesUntil(machine, read());
+  assert.deepEqual(batches.flat(), [1, 2, 3, 4, 5, 6]);
+  assert.equal(Math.max(...batches.map(({ length }) => length)), 2);
+});

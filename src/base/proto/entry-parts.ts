@@ -17,6 +17,9 @@ export const RequestField = {
   leaseRevoke: 9,
   alarm: 10,
   leaseCheckpoint: 11,
+  /** The first of the requests for users and roles. */
+  authEnable: 1000,
+  authenticate: 1012,
   clusterVersionSet: 1300,
   clusterMemberAttrSet: 1301,
 } as const;
@@ -140,4 +143,11 @@ export function requestIdInEntry(data: Uint8Array): RequestId | undefined {
 /** Whether the request in a normal entry is a put or a transaction. */
 export function isPutOrTxnEntry(data: Uint8Array): boolean {
   return PARTS.read(data) && (PARTS.kind === RequestField.put || PARTS.kind === RequestField.txn);
+}
+
+/** Whether the request in a normal entry may change users, roles or whether authentication is enabled. False is certain. */
+export function mayChangeAccess(data: Uint8Array): boolean {
+  if (!PARTS.read(data)) return true;
+  const { kind } = PARTS;
+  return kind >= RequestField.authEnable && kind < RequestField.clusterVersionSet && kind !== RequestField.authenticate;
 }

@@ -8,7 +8,7 @@ import { headOrFault } from "./timeline.js";
 
 export interface PointOptions extends Pick<
   RebuildOptions,
-  "database" | "point" | "onProgress" | "onEnd" | "acceptLoss" | "stopsAtDamage"
+  "database" | "point" | "onProgress" | "onEnd" | "acceptLoss" | "stopsAtDamage" | "skipsKeys"
 > {
   /** By default the newest one, or the one that was current at the time of `point`. */
   readonly timeline?: number | undefined;
@@ -24,7 +24,7 @@ export interface RebuiltPoint extends Rebuilt {
 export async function rebuildPoint(
   d: BackupDependencies,
   catalog: Catalog,
-  { timeline: asked, database, point: given, onProgress, onEnd, acceptLoss, stopsAtDamage }: PointOptions,
+  { timeline: asked, database, point: given, onProgress, onEnd, acceptLoss, stopsAtDamage, skipsKeys }: PointOptions,
 ): Promise<RebuiltPoint> {
   const { timeline, end, warnings, index } = await catalog.choose(asked, given);
   const point = index === undefined ? given : { index };
@@ -38,6 +38,7 @@ export async function rebuildPoint(
       onEnd,
       acceptLoss,
       stopsAtDamage,
+      skipsKeys,
       adviceWithoutSnapshot,
     });
     if (!isReached(point, rebuilt)) {

@@ -3,6 +3,7 @@ import { test, type TestContext } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { concatBytes } from "../../../base/binary/bytes.js";
 import { readAccess } from "../../../recovery/replay/index.js";
+import { StateMachine } from "../../../recovery/replay/state-machine.js";
 import { DATA_DIR, deleteRequest, machineOf, timePassesUntil } from "../../../server/member/testing/fixture.js";
 import { checkBolt } from "../../../storage/bolt/index.js";
 import { changeSum } from "../../../storage/bolt/testing/change-sum.js";
@@ -126,6 +127,30 @@ test("a user that was deleted after the point stays deleted, also if the end of 
   fixture.store.objects.delete(fixture.store.keys("log/").at(-2)!);
   assert.match((await restore(fixture, { point })).warnings.join(), /newest state cannot be read/);
   assert.deepEqual(await users(), []);
+  await fixture.stop();
+});
+
+test("a restore to a point makes a second database only if users changed later, and writes no key to it", async (t) => {
+  const fixture = await BackupFixture.start();
+  const { member } = fixture.running;
+  await fixture.write(2);
+  const point = { index: member.observe().appliedIndex };
+  await fixture.write(4);
+  await fixture.pass(3);
+  const opens = t.mock.method(StateMachine, "open");
+  const revisions = async (): Promise<number[]> => {
+    const machines = await Promise.all(opens.mock.calls.map(({ result }) => result!));
+    opens.mock.resetCalls();
+    return machines.map(({ revision }) => revision);
+  };
+  assert.deepEqual((await restore(fixture, { point })).access?.withdrawals, []);
+  assert.deepEqual(await revisions(), [3]);
+
+  const user = { name: "shop", password: "", hashedPassword: "", options: { noPassword: true } };
+  await fixture.until(member.auth.call("authUserAdd", user));
+  await fixture.pass(3);
+  assert.deepEqual([...(await restore(fixture, { point })).access!.newest.users.keys()], ["shop"]);
+  assert.deepEqual(await revisions(), [3, 1]);
   await fixture.stop();
 });
 

@@ -1,4 +1,7 @@
 /** Makes the database at an entry of a timeline: the snapshot before it, and the entries since, applied with the code that the server runs. */
+import { EMPTY_BYTES } from "../../../base/binary/bytes.js";
+import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.js";
+import { EntryType } from "../../../base/proto/raft.js";
 import { BackupError, isUnreadable, restoreCommand, type BackupEnd } from "../../service/index.js";
 import { BoltError } from "../../../storage/bolt/index.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
@@ -41,6 +44,8 @@ export interface RebuildOptions {
   readonly onWrongSum?: (error: BackupError) => void;
   /** Ends before a damaged part of the log, where it would otherwise fail. */
   readonly stopsAtDamage?: boolean | undefined;
+  /** Leaves out puts and transactions, for a caller that reads only users and roles. */
+  readonly skipsKeys?: boolean | undefined;
   /** The end of the error if no snapshot can be used. */
   readonly adviceWithoutSnapshot?: () => Promise<string>;
   /** Called before the first entry and after each entry. Returning true ends the rebuild there. */
@@ -248,7 +253,7 @@ async function applyFrames(
   timeline: Timeline,
   { snapshot, newest }: Base,
   machine: StateMachine,
-  { end, point, isDone, onProgress }: RebuildOptions,
+  { end, point, isDone, skipsKeys, onProgress }: RebuildOptions,
   reached: { at: number },
 ): Promise<void> {
   const { index, revision, time } = { index: Infinity, revision: Infinity, time: Infinity, ...point };
@@ -260,7 +265,8 @@ async function applyFrames(
       if (entry.index <= machine.index) continue;
       const at = timeOfEntry(header, entry.index);
       if (at > time) return;
-      const applying = machine.apply(entry);
+      const isSkipped = skipsKeys === true && entry.type === EntryType.normal && isPutOrTxnEntry(entry.data);
+      const applying = machine.apply(isSkipped ? { ...entry, data: EMPTY_BYTES } : entry);
       if (applying !== undefined) await applying;
       reached.at = at;
       if (mayStop()) return;

@@ -1,5 +1,7 @@
 /** Makes the database from which a cluster goes on: the state at a point, without the access that was withdrawn since. */
 import { CodedError } from "../../../base/errors.js";
+import { mayChangeAccess } from "../../../base/proto/entry-parts.js";
+import { EntryType } from "../../../base/proto/raft.js";
 import {
   asDamage,
   readAccess,
@@ -13,7 +15,7 @@ import type { BackupDependencies } from "../dependencies.js";
 import type { Catalog } from "./catalog.js";
 import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./rebuild-point.js";
 
-export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage"> & AccessOption;
+export type RecoverPointOptions = Omit<PointOptions, "onEnd" | "stopsAtDamage" | "skipsKeys"> & AccessOption;
 
 export interface RecoveredPoint extends RebuiltPoint {
   /** Set if the backup has another state that can be read. */
@@ -40,7 +42,8 @@ export async function recoverPoint(
   const isNewest = last === catalog.newest.timeline.number;
   if (isAtEnd && isNewest) return { ...rebuilt, access: undefined };
 
-  const later = isAtEnd ? NOT_READ : await readEnd(d, catalog, last, options);
+  const isUnchanged = isAtEnd || (last === rebuilt.timeline && (await keepsAccess(catalog, rebuilt)));
+  const later = isUnchanged ? NOT_READ : await readEnd(d, catalog, last, options);
   const own = await readAccess(d, options.database);
   // Damage can end the later state before a point that was reached from a snapshot with a wrong sum.
   const newest = later.access !== undefined && later.access.authRevision >= own.authRevision ? later.access : own;
@@ -73,6 +76,26 @@ export async function lastOfHistory(catalog: Pick<Catalog, "numbers" | "timeline
   return last;
 }
 
+/** Whether the rest of the timeline can be read, and changes no user or role. The newest state then need not be made. */
+async function keepsAccess(catalog: Catalog, { timeline: number, snapshot, index }: RebuiltPoint): Promise<boolean> {
+  try {
+    const { timeline, end } = await catalog.timeline(number);
+    // From a later snapshot, the way to the end is shorter.
+    if ((await timeline.snapshots()).at(-1)?.index !== snapshot.index) return false;
+    let last = index;
+    for await (const frame of timeline.frames({ sequence: snapshot.sequence, index }, end)) {
+      const later = (await timeline.entries(frame)).filter((entry) => entry.index > index);
+      if (later.some(({ type, data }) => type === EntryType.normal && mayChangeAccess(data))) return false;
+      last = frame.header.position.index;
+    }
+    await timeline.checkEnd(end, snapshot, last);
+    return true;
+  } catch (error) {
+    if (error instanceof CodedError) return false; // `readEnd` reads the same objects, and reports what is wrong
+    throw error;
+  }
+}
+
 /** @throws as `asDamage`, unless the result would only be shown */
 async function readEnd(
   d: BackupDependencies,
@@ -82,7 +105,7 @@ async function readEnd(
 ): Promise<End> {
   const database = `${path}.newest`;
   try {
-    const wanted = { database, timeline, onProgress, acceptLoss, stopsAtDamage: true };
+    const wanted = { database, timeline, onProgress, acceptLoss, stopsAtDamage: true, skipsKeys: true };
     const { damage } = await rebuildPoint(d, catalog, wanted);
     return { access: await readAccess(d, database), fault: damage };
   } catch (error) {

@@ -5,7 +5,7 @@
  * are `\x01`, `\u00ad` or `\U000e0001`; a byte that is not part of valid UTF-8 is `\xff`.
  */
 import { unicodeEscape } from "../display/control-characters.js";
-import { hexText } from "../binary/text.js";
+import { hexText, textFromUtf8 } from "../binary/text.js";
 
 /** Characters with a one-letter escape, and that escape. */
 export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
@@ -23,28 +23,46 @@ export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
 /** Letters, marks, numbers, punctuation, symbols, and the ASCII space: the characters that are printable for Go. */
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
-/** The bytes in double quotes. */
+const QUOTE = 0x22;
+/** The longest text for one byte: `\xff`. */
+const GROWTH_MAX = 4;
+/** For each byte, its text if it stands alone; empty if that is the byte itself. */
+const BYTE_ESCAPES = Array.from({ length: 256 }, (_, byte) => {
+  const isPrintable = byte >= 0x20 && byte < 0x7f;
+  return GO_ESCAPES.get(String.fromCharCode(byte)) ?? (isPrintable ? "" : `\\x${hexText(byte, 2)}`);
+});
+const IS_PLAIN = Uint8Array.from(BYTE_ESCAPES, (text) => Number(text === ""));
+/** Used by all calls whose text fits. */
+const scratch = new Uint8Array(64 * 1024);
+
+/** The bytes in double quotes. The text is built as UTF-8, because a string that grows by single characters is slow. */
 export function quoteBytes(bytes: Uint8Array): string {
-  let text = '"';
+  const sizeMax = GROWTH_MAX * bytes.length + 2;
+  const quoted = sizeMax <= scratch.length ? scratch : new Uint8Array(sizeMax);
+  let end = 0;
+  quoted[end++] = QUOTE;
   for (let at = 0; at < bytes.length;) {
-    const code = codePointAt(bytes, at);
-    if (code === undefined) {
-      text += `\\x${hexText(bytes[at]!, 2)}`;
+    const byte = bytes[at]!;
+    if (IS_PLAIN[byte] === 1) {
+      quoted[end++] = byte;
       at++;
-    } else {
-      text += quoteCodePoint(code);
-      at += lengthOf(code);
+      continue;
     }
+    const code = byte < 0x80 ? undefined : codePointAt(bytes, at);
+    const next = at + (code === undefined ? 1 : lengthOf(code));
+    const text = code === undefined ? BYTE_ESCAPES[byte]! : quoteCodePoint(code);
+    if (text.startsWith("\\")) for (let i = 0; i < text.length; i++) quoted[end++] = text.charCodeAt(i);
+    else while (at < next) quoted[end++] = bytes[at++]!;
+    at = next;
   }
-  return `${text}"`;
+  quoted[end++] = QUOTE;
+  return textFromUtf8(quoted.subarray(0, end));
 }
 
+/** For a character beyond ASCII. */
 function quoteCodePoint(code: number): string {
   const character = String.fromCodePoint(code);
-  const named = GO_ESCAPES.get(character);
-  if (named !== undefined) return named;
   if (PRINTABLE.test(character)) return character;
-  if (code < 0x20 || code === 0x7f) return `\\x${hexText(code, 2)}`;
   return code < 0x1_0000 ? `\\u${hexText(code, 4)}` : `\\U${hexText(code, 8)}`;
 }
 

@@ -10,7 +10,7 @@ import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { setEcho, standardInput } from "../hidden-input.js";
 import { isHangupIgnored } from "../ignored-signals.js";
 import { stdioOfJob } from "../job-descriptors.js";
-import { mustWriteOutput, writeOutput, writeError } from "../output.js";
+import { mustWriteOutput, writeOutput, writeError, writePacedOutput } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
 import { ProcessTree } from "./process-tree.js";
 
@@ -19,6 +19,8 @@ export interface CommandIo {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdin: () => AsyncIterable<Uint8Array>;
   readonly out: (data: string | Uint8Array) => void;
+  /** Like `out`, but waits while the reader is slow, so that a long output does not pile up in memory. */
+  readonly outPaced: (data: Uint8Array) => Promise<void>;
   /** Writes the bytes of a file to stdout at the pace of its reader, and rejects if that fails. Undefined for a terminal. */
   readonly outBinary?: ((bytes: Uint8Array) => Promise<void>) | undefined;
   readonly err: (text: string) => void;
@@ -79,6 +81,7 @@ export function processIo(): CommandIo {
     env: cleanEnvironment(),
     stdin: standardInput,
     out: (data) => void writeOutput(process.stdout.isTTY ? forTerminal(data) : printable(data)),
+    outPaced: (data) => writePacedOutput(process.stdout.isTTY ? forTerminal(data) : data),
     outBinary: process.stdout.isTTY ? undefined : mustWriteOutput,
     setEcho,
     err: (message) => {

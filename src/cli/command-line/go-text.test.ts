@@ -53,5 +53,5 @@ test("JSON omits zero fields, keeps all digits of 64-bit integers and escapes th
     goJson(value),
     '{"id":18446744073709551615,"kept":0,"bytes":"//4=","text":"\\u003ca\\u0026\\"b\\"\\u003e","list":[1,true]}',
   );
-  assert.equal(hexEscaped(Uint8Array.of(0, 255)), "\\x00\\xff");
+  assert.equal(hexEscaped(Uint8Array.of(0, 255)).toString(), "\\x00\\xff");
 });

@@ -2,6 +2,7 @@
  * Formats and parses text as Go's standard library does, so that the output equals etcdctl's byte for byte: quoted strings, JSON, durations,
  * sizes.
  */
+import { hexText } from "../../base/binary/text.js";
 import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go/go-quote.js";
 import { base64FromBytes } from "../../base/proto/index.js";
 import { parseGoInteger } from "../../base/go/go-values.js";
@@ -47,7 +48,7 @@ export function quoteText(text: string): string {
 
 /** Quotes a text as Go's `time` package does: bytes beyond ASCII are escaped, too. */
 export function quoteAscii(text: string): string {
-  return quoteText(text).replace(/[^ -~]/gu, (character) => hexEscaped(bytesFromRaw(character)));
+  return quoteText(text).replace(/[^ -~]/gu, (character) => hexEscaped(bytesFromRaw(character)).toString());
 }
 
 /** `strconv.ParseUint` in base 16 and 64 bits: the number, or the error message. */
@@ -75,33 +76,67 @@ export type GoJson =
   | undefined
   | Uint8Array
   | readonly GoJson[]
+  | EncodedList
+  /** Encoded already. */
+  | { readonly json: string }
   | { readonly fields: readonly (readonly [name: string, value: GoJson, always?: "always"])[] };
+
+/** A list that may be too long for one string. Each element is encoded when it is its turn. */
+export interface EncodedList {
+  readonly length: number;
+  readonly encoded: Iterable<string>;
+}
 
 /** `encoding/json`: no spaces, bytes in base64, 64-bit integers in full, `<`, `>` and `&` escaped. */
 export function goJson(value: GoJson): string {
-  if (value === undefined) return "null";
-  if (typeof value === "string") return goJsonString(value);
-  if (typeof value !== "object") return String(value);
-  if (value instanceof Uint8Array) return `"${base64FromBytes(value)}"`;
-  if (isList(value)) return `[${value.map(goJson).join(",")}]`;
-  const fields = value.fields.filter(([, field, always]) => always === "always" || !isZero(field));
-  return `{${fields.map(([name, field]) => `${goJsonString(name)}:${goJson(field)}`).join(",")}}`;
+  return [...goJsonParts(value)].join("");
 }
 
-function isList(value: GoJson): value is readonly GoJson[] {
-  return Array.isArray(value);
+/** The same in parts. */
+export function* goJsonParts(value: GoJson): Generator<string> {
+  if (value === undefined) yield "null";
+  else if (typeof value === "string") yield goJsonString(value);
+  else if (typeof value !== "object") yield String(value);
+  else if (value instanceof Uint8Array) yield `"${base64FromBytes(value)}"`;
+  else if ("json" in value) yield value.json;
+  else if ("fields" in value) {
+    const fields = value.fields.filter(([, field, always]) => always === "always" || !isZero(field));
+    yield "{";
+    for (const [nth, [name, field]] of fields.entries()) {
+      yield `${nth === 0 ? "" : ","}${goJsonString(name)}:`;
+      yield* goJsonParts(field);
+    }
+    yield "}";
+  } else if ("encoded" in value) {
+    let count = 0;
+    yield "[";
+    for (const element of value.encoded) yield count++ === 0 ? element : `,${element}`;
+    yield "]";
+  } else {
+    yield "[";
+    for (const [nth, element] of value.entries()) {
+      if (nth > 0) yield ",";
+      yield* goJsonParts(element);
+    }
+    yield "]";
+  }
 }
 
 function isZero(value: GoJson): boolean {
   if (value === undefined || value === "" || value === 0 || value === 0n || value === false) return true;
-  return (value instanceof Uint8Array || isList(value)) && value.length === 0;
+  return typeof value === "object" && "length" in value && value.length === 0;
 }
 
+/** For each byte, the four characters of its escape in one number. */
+const HEX_ESCAPES = new Uint32Array(
+  Uint8Array.from(Buffer.from(Array.from({ length: 256 }, (_, byte) => `\\x${hexText(byte, 2)}`).join(""))).buffer,
+);
+
 /** Each byte as \xHH (etcdctl's --hex). */
-export function hexEscaped(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += `\\x${byte.toString(16).padStart(2, "0")}`;
-  return text;
+export function hexEscaped(bytes: Uint8Array): Buffer {
+  const escapes = new Uint32Array(bytes.length);
+  for (let at = 0; at < bytes.length; at++) escapes[at] = HEX_ESCAPES[bytes[at]!]!;
+  return Buffer.from(escapes.buffer);
 }
 
 /** Parses a 64-bit number as Go does; undefined for an invalid one. */

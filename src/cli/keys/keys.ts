@@ -224,7 +224,7 @@ export const get: Run<GetOptions> = async ({ io, client, printer }, args, option
   if (options.printValueOnly === true && printer.format !== "simple") {
     throw new CommandFailure(ExitCode.badArguments, "print-value-only is only for `--write-out=simple`");
   }
-  printer.getEncoded(response, options.printValueOnly === true);
+  await printer.getEncoded(response, options.printValueOnly === true);
 };
 
 /** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */

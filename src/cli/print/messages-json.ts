@@ -8,15 +8,16 @@ import type {
   MemberAddResponse,
   MemberListResponse,
   PutResponse,
-  RangeResponse,
   ResponseHeader,
   ResponseOp,
   StatusResponse,
   TxnResponse,
   WatchResponse,
 } from "../../base/proto/index.js";
+import { base64FromBytes } from "../../base/proto/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import type { GoJson } from "../command-line/go-text.js";
+import type { Pairs, Range } from "./encoded-range.js";
 
 /** How IDs of members and clusters are shown. */
 export type IdForm = (id: bigint) => GoJson;
@@ -42,24 +43,34 @@ export function headerFields(
   ];
 }
 
-function keyValueJson(kv: KeyValue): GoJson {
-  return {
-    fields: [
-      ["key", kv.key],
-      ["create_revision", kv.createRevision],
-      ["mod_revision", kv.modRevision],
-      ["version", kv.version],
-      ["value", kv.value],
-      ["lease", kv.lease],
-    ],
-  };
+/** Written out, because an output may have millions of pairs. */
+function keyValueText({ key, createRevision, modRevision, version, value, lease }: KeyValue): string {
+  let fields = "";
+  if (key.length > 0) fields += `,"key":"${base64FromBytes(key)}"`;
+  if (createRevision !== 0) fields += `,"create_revision":${createRevision}`;
+  if (modRevision !== 0) fields += `,"mod_revision":${modRevision}`;
+  if (version !== 0) fields += `,"version":${version}`;
+  if (value.length > 0) fields += `,"value":"${base64FromBytes(value)}"`;
+  if (lease !== 0n) fields += `,"lease":${lease}`;
+  return `{${fields.slice(1)}}`;
 }
 
-export function rangeJson(response: RangeResponse): GoJson {
+function keyValueJson(kv: KeyValue): GoJson {
+  return { json: keyValueText(kv) };
+}
+
+function keyValuesJson(kvs: Pairs): GoJson {
+  function* encode(): Generator<string> {
+    for (const kv of kvs) yield keyValueText(kv);
+  }
+  return { length: kvs.length, encoded: encode() };
+}
+
+export function rangeJson(response: Range): GoJson {
   return {
     fields: [
       ["header", headerJson(response.header)],
-      ["kvs", response.kvs.map(keyValueJson)],
+      ["kvs", keyValuesJson(response.kvs)],
       ["more", response.more],
       ["count", response.count],
     ],
@@ -81,7 +92,7 @@ export function deleteJson(response: DeleteRangeResponse): GoJson {
     fields: [
       ["header", headerJson(response.header)],
       ["deleted", response.deleted],
-      ["prev_kvs", response.prevKvs.map(keyValueJson)],
+      ["prev_kvs", keyValuesJson(response.prevKvs)],
     ],
   };
 }

@@ -1,7 +1,13 @@
 /** The expected texts were recorded from etcdctl and etcdutl 3.6.14 and 3.7.1, with the commands in the titles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HashKVResponse, MemberAddResponse, MemberListResponse, StatusResponse } from "../../base/proto/index.js";
+import {
+  HashKVResponse,
+  MemberAddResponse,
+  MemberListResponse,
+  RangeResponse,
+  StatusResponse,
+} from "../../base/proto/index.js";
 import { COMMANDS, type EtcdVersion } from "../../base/versions/index.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { createPrinter, type Printer } from "./printer.js";
@@ -88,3 +94,41 @@ test("member add --learner, member list --hex", () => {
   assert.match(printed("3.5", "fields --hex", print), /^"MemberID" : 10276657743932975437\n"Revision" : 0\n/m);
   assert.match(printed("3.6", "fields --hex", print), /^"MemberID" : 8e9e05c52164694d\n"RaftTerm" : 2\n/m);
 });
+
+for (const [writeOut, hex] of [
+  ["simple", false],
+  ["simple", true],
+  ["json", false],
+  ["fields", false],
+  ["protobuf", false],
+] as const) {
+  test(`a large range is printed in small writes, one at a time: ${writeOut}${hex ? " --hex" : ""}`, async () => {
+    const value = new Uint8Array(1000).fill(0x61);
+    const kvs = Array.from({ length: 500 }, (_, n) => ({
+      key: Buffer.from(`key-${n}`),
+      value,
+      version: n,
+      lease: BigInt(n),
+    }));
+    const response = RangeResponse.create({ header, kvs, more: true, count: 501 });
+    const encoded = RangeResponse.encode(response).finish();
+    const [whole, paced]: [Uint8Array[], Uint8Array[]] = [[], []];
+    const io = {
+      out: (data: Uint8Array) => void whole.push(data),
+      outPaced: async (data: Uint8Array) => void paced.push(data),
+    } as CommandIo;
+    const printer = createPrinter({ writeOut, hex, behaviour: COMMANDS["3.7"] }, io);
+    printer.get(response, false);
+    const printing = printer.getEncoded(encoded, false);
+    assert.equal(paced.length, 1);
+    await printing;
+    assert.ok(paced.every(({ length }) => length <= 64 * 1024));
+    const output = Buffer.concat(paced);
+    assert.ok(output.equals(Buffer.concat(whole)));
+    if (writeOut === "protobuf") assert.ok(output.equals(encoded));
+    if (writeOut !== "json") return;
+    const parsed = JSON.parse(output.toString()) as { kvs: object[]; count: number };
+    assert.deepEqual([parsed.kvs.length, parsed.count], [500, 501]);
+    assert.deepEqual(parsed.kvs[0], { key: btoa("key-0"), value: btoa("a".repeat(1000)) });
+  });
+}

@@ -1,5 +1,4 @@
 /** The five output formats, each as in the selected version of etcdctl and etcdutl. */
-import { WireReader } from "../../base/binary/bytes.js";
 import { signedLeaseText } from "../../base/display/lease-text.js";
 import { utf8FromText } from "../../base/binary/text.js";
 import type { HistoryHash } from "../../storage/mvcc/index.js";
@@ -8,7 +7,7 @@ import {
   AlarmType,
   DeleteRangeResponse,
   type HashKVResponse,
-  KeyValue,
+  type KeyValue,
   MemberAddResponse,
   MemberListResponse,
   MemberPromoteResponse,
@@ -27,7 +26,7 @@ import type { SnapshotStatus } from "../../recovery/restore/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
-import { goJson, type GoJson } from "../command-line/go-text.js";
+import { goJson, goJsonParts, hexEscaped, type GoJson } from "../command-line/go-text.js";
 import {
   alarmJson,
   asHexText,
@@ -44,9 +43,10 @@ import {
   txnJson,
   watchJson,
 } from "./messages-json.js";
-import { PairLines } from "./pair-lines.js";
+import { readRange, type Range } from "./encoded-range.js";
 import { type AtEndpoint, fileHashRows, hashRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.js";
 import { drawTable } from "./table.js";
+import { inWrites, type Part } from "./writes.js";
 import type { CommandIo } from "../command-line/command-io.js";
 
 /** The name of an event's type. */
@@ -74,8 +74,8 @@ export interface PrinterOptions {
 export interface Printer {
   readonly format: string;
   get(response: RangeResponse, valueOnly: boolean): void;
-  /** The same for an encoded `RangeResponse`, which may contain millions of pairs. */
-  getEncoded(response: Uint8Array, valueOnly: boolean): void;
+  /** The same for an encoded `RangeResponse`, which may contain millions of pairs. They are decoded at the pace of the output's reader. */
+  getEncoded(response: Uint8Array, valueOnly: boolean): Promise<void>;
   put(response: PutResponse): void;
   del(response: DeleteRangeResponse): void;
   txn(response: TxnResponse): void;
@@ -141,11 +141,14 @@ abstract class PartialPrinter implements Printer {
     throw new CommandFailure(ExitCode.badFeature, `${this.format} not supported as output format`);
   }
 
-  get(_response: RangeResponse, _valueOnly: boolean): void {
+  protected rangeParts(_response: Range, _valueOnly: boolean): Iterable<Part> {
     this.#unsupported();
   }
-  getEncoded(response: Uint8Array, valueOnly: boolean): void {
-    this.get(RangeResponse.decode(response), valueOnly);
+  get(response: RangeResponse, valueOnly: boolean): void {
+    this.write(this.rangeParts(response, valueOnly));
+  }
+  async getEncoded(response: Uint8Array, valueOnly: boolean): Promise<void> {
+    for (const bytes of inWrites(this.rangeParts(readRange(response), valueOnly))) await this.io.outPaced(bytes);
   }
   put(_response: PutResponse): void {
     this.#unsupported();
@@ -202,18 +205,13 @@ abstract class PartialPrinter implements Printer {
   protected line(text: string): void {
     this.io.out(`${text}\n`);
   }
-}
 
-/** Decodes the pairs of a `RangeResponse` one at a time. */
-function* pairsIn(response: Uint8Array): Generator<KeyValue> {
-  for (const reader = new WireReader(response); !reader.done;) {
-    const tag = reader.tag();
-    if (tag === TAG_RANGE_KVS) yield KeyValue.decode(reader.bytes());
-    else reader.skip(tag);
+  protected write(parts: Iterable<Part>): void {
+    for (const bytes of inWrites(parts)) this.io.out(bytes);
   }
 }
 
-const TAG_RANGE_KVS = 0x12;
+const LINE_END = Uint8Array.of(0x0a);
 
 class SimplePrinter extends PartialPrinter {
   override readonly format = "simple";
@@ -222,28 +220,29 @@ class SimplePrinter extends PartialPrinter {
     for (const row of cells) this.line(row.join(", "));
   }
 
-  #keyValues(kvs: Iterable<KeyValue>, valueOnly = false): void {
-    const lines = new PairLines(this.io.out, this.hex);
-    for (const kv of kvs) lines.add(kv, valueOnly);
-    lines.end();
+  *#keyValues(kvs: Iterable<KeyValue>, valueOnly = false): Generator<Part> {
+    for (const { key, value } of kvs) {
+      if (!valueOnly) {
+        yield this.hex ? hexEscaped(key) : key;
+        yield LINE_END;
+      }
+      yield this.hex ? hexEscaped(value) : value;
+      yield LINE_END;
+    }
   }
 
-  override get(response: RangeResponse, valueOnly: boolean): void {
-    this.#keyValues(response.kvs, valueOnly);
-  }
-
-  override getEncoded(response: Uint8Array, valueOnly: boolean): void {
-    this.#keyValues(pairsIn(response), valueOnly);
+  protected override rangeParts({ kvs }: Range, valueOnly: boolean): Iterable<Part> {
+    return this.#keyValues(kvs, valueOnly);
   }
 
   override put(response: PutResponse): void {
     this.line("OK");
-    if (response.prevKv !== undefined) this.#keyValues([response.prevKv]);
+    if (response.prevKv !== undefined) this.write(this.#keyValues([response.prevKv]));
   }
 
   override del(response: DeleteRangeResponse): void {
     this.line(String(response.deleted));
-    this.#keyValues(response.prevKvs);
+    this.write(this.#keyValues(response.prevKvs));
   }
 
   override txn(response: TxnResponse): void {
@@ -311,10 +310,13 @@ class SimplePrinter extends PartialPrinter {
   }
 
   override watch({ events }: WatchResponse): void {
+    this.write(this.#events(events));
+  }
+
+  *#events(events: WatchResponse["events"]): Generator<Part> {
     for (const { type, kv, prevKv } of events) {
-      this.line(eventTypeName(type));
-      if (prevKv !== undefined) this.#keyValues([prevKv]);
-      if (kv !== undefined) this.#keyValues([kv]);
+      yield `${eventTypeName(type)}\n`;
+      yield* this.#keyValues([prevKv, kv].filter((pair) => pair !== undefined));
     }
   }
 
@@ -334,39 +336,48 @@ class FieldsPrinter extends PartialPrinter {
     return id.toString(this.#hasHexIds ? 16 : 10);
   }
 
-  #header(header: ResponseHeader | undefined): void {
+  #headerText(header: ResponseHeader | undefined): string {
     const revision = header?.revision ?? 0;
-    this.line(`"ClusterID" : ${this.#id(header?.clusterId)}`);
-    this.line(`"MemberID" : ${this.#id(header?.memberId)}`);
-    if (revision > 0 || this.behaviour.fieldsShowZeroRevision) this.line(`"Revision" : ${revision}`);
-    this.line(`"RaftTerm" : ${header?.raftTerm ?? 0}`);
+    return (
+      `"ClusterID" : ${this.#id(header?.clusterId)}\n` +
+      `"MemberID" : ${this.#id(header?.memberId)}\n` +
+      (revision > 0 || this.behaviour.fieldsShowZeroRevision ? `"Revision" : ${revision}\n` : "") +
+      `"RaftTerm" : ${header?.raftTerm ?? 0}\n`
+    );
   }
 
-  #keyValue(prefix: string, kv: KeyValue): void {
-    this.line(`"${prefix}Key" : ${quoteBytes(kv.key)}`);
-    this.line(`"${prefix}CreateRevision" : ${kv.createRevision}`);
-    this.line(`"${prefix}ModRevision" : ${kv.modRevision}`);
-    this.line(`"${prefix}Version" : ${kv.version}`);
-    this.line(`"${prefix}Value" : ${quoteBytes(kv.value)}`);
-    this.line(`"${prefix}Lease" : ${this.#hasHexIds ? signedLeaseText(kv.lease) : kv.lease}`);
+  #header(header: ResponseHeader | undefined): void {
+    this.io.out(this.#headerText(header));
   }
 
-  override get(response: RangeResponse): void {
-    this.#header(response.header);
-    for (const kv of response.kvs) this.#keyValue("", kv);
-    this.line(`"More" : ${response.more}`);
-    this.line(`"Count" : ${response.count}`);
+  *#keyValues(prefix: string, kvs: Iterable<KeyValue>): Generator<string> {
+    for (const kv of kvs) {
+      yield (
+        `"${prefix}Key" : ${quoteBytes(kv.key)}\n` +
+        `"${prefix}CreateRevision" : ${kv.createRevision}\n` +
+        `"${prefix}ModRevision" : ${kv.modRevision}\n` +
+        `"${prefix}Version" : ${kv.version}\n` +
+        `"${prefix}Value" : ${quoteBytes(kv.value)}\n` +
+        `"${prefix}Lease" : ${this.#hasHexIds ? signedLeaseText(kv.lease) : kv.lease}\n`
+      );
+    }
+  }
+
+  protected override *rangeParts({ header, kvs, more, count }: Range): Generator<Part> {
+    yield this.#headerText(header);
+    yield* this.#keyValues("", kvs);
+    yield `"More" : ${more}\n"Count" : ${count}\n`;
   }
 
   override put(response: PutResponse): void {
     this.#header(response.header);
-    if (response.prevKv !== undefined) this.#keyValue("Prev", response.prevKv);
+    if (response.prevKv !== undefined) this.write(this.#keyValues("Prev", [response.prevKv]));
   }
 
   override del(response: DeleteRangeResponse): void {
     this.#header(response.header);
     this.line(`"Deleted" : ${response.deleted}`);
-    for (const kv of response.prevKvs) this.#keyValue("Prev", kv);
+    this.write(this.#keyValues("Prev", response.prevKvs));
   }
 
   override txn(response: TxnResponse): void {
@@ -375,12 +386,16 @@ class FieldsPrinter extends PartialPrinter {
     for (const operation of response.responses) printOperation(this, operation.response);
   }
 
-  override watch({ header, events }: WatchResponse): void {
-    this.#header(header);
+  override watch(response: WatchResponse): void {
+    this.write(this.#events(response));
+  }
+
+  *#events({ header, events }: WatchResponse): Generator<Part> {
+    yield this.#headerText(header);
     for (const { type, kv, prevKv } of events) {
-      this.line(`"Type" : ${eventTypeName(type)}`);
-      if (prevKv !== undefined) this.#keyValue("Prev", prevKv);
-      if (kv !== undefined) this.#keyValue("", kv);
+      yield `"Type" : ${eventTypeName(type)}\n`;
+      if (prevKv !== undefined) yield* this.#keyValues("Prev", [prevKv]);
+      if (kv !== undefined) yield* this.#keyValues("", [kv]);
     }
   }
 
@@ -476,7 +491,7 @@ class JsonPrinter extends PartialPrinter {
   override readonly format = "json";
 
   #print(value: GoJson): void {
-    this.line(goJson(value));
+    this.write(jsonLine(value));
   }
 
   #printEndpoints(list: readonly GoJson[]): void {
@@ -487,8 +502,8 @@ class JsonPrinter extends PartialPrinter {
     return this.hex && this.behaviour.hexMemberJson === "all" ? asHexText : asNumber;
   }
 
-  override get(response: RangeResponse): void {
-    this.#print(rangeJson(response));
+  protected override rangeParts(response: Range): Iterable<Part> {
+    return jsonLine(rangeJson(response));
   }
 
   override put(response: PutResponse): void {
@@ -598,6 +613,11 @@ class JsonPrinter extends PartialPrinter {
   }
 }
 
+function* jsonLine(value: GoJson): Generator<Part> {
+  yield* goJsonParts(value);
+  yield LINE_END;
+}
+
 /** etcdctl before 3.7 does not use its JSON encoder here, so the fields differ. */
 function memberListHexJson({ header, members }: MemberListResponse, { hexClientUrlsName }: CommandBehaviour): string {
   const hex = (id: bigint | undefined): string => (id ?? 0n).toString(16);
@@ -611,11 +631,19 @@ function memberListHexJson({ header, members }: MemberListResponse, { hexClientU
   return `{"header":${head}${shown}}`;
 }
 
+const PAIRS_AT_ONCE = 16;
+
 class ProtobufPrinter extends PartialPrinter {
   override readonly format = "protobuf";
 
-  override get(response: RangeResponse): void {
-    this.io.out(RangeResponse.encode(response).finish());
+  /** Messages that follow each other are read as one. */
+  protected override *rangeParts({ header, kvs, more, count }: Range): Generator<Part> {
+    const encode = (fields: Partial<RangeResponse>): Uint8Array =>
+      RangeResponse.encode({ header: undefined, kvs: [], more: false, count: 0, ...fields }).finish();
+    yield encode({ header });
+    const batch: KeyValue[] = [];
+    for (const kv of kvs) if (batch.push(kv) === PAIRS_AT_ONCE) yield encode({ kvs: batch.splice(0) });
+    yield encode({ kvs: batch, more, count });
   }
 
   override put(response: PutResponse): void {

@@ -30,7 +30,8 @@ import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print } from "../print/print.js";
-import { withBar } from "../print/progress.js";
+import { withBars } from "../print/progress.js";
+import { withReadingBar } from "../print/reading-bar.js";
 import { basisOf, type BasisFlags, sourceDatabases, withSalvageBars } from "../db/salvage-flags.js";
 import { withScratch } from "../sources/scratch.js";
 import { sourceAt } from "../sources/source.js";
@@ -265,13 +266,15 @@ async function read(
   salvage: Pick<SalvageOptions, "sources" | "basis">,
   searches: boolean,
 ): Promise<Examined> {
-  const found = await withBar("Reading", (show) =>
-    (searches ? readWithNearbyFolders : readDirectory)(platform, dir, {
-      walDir,
-      onProgress: (_, done, total) => {
-        if (total > 0) show(done, total);
-      },
-    }),
+  const found = await withReadingBar("Reading db", 2, (disk) =>
+    withBars({ log: "Reading the log" }, (show) =>
+      (searches ? readWithNearbyFolders : readDirectory)({ ...platform, disk }, dir, {
+        walDir,
+        onProgress: (what, done, total) => {
+          if (what === "log") show(what, done, total);
+        },
+      }),
+    ),
   );
   const facts = await withSalvageBars((onProgress) => withSalvageFacts(platform, found, { ...salvage, onProgress }));
   return { facts: searches ? facts : { ...facts, skipsSearch: true }, verdict: judge(facts) };

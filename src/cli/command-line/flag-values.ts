@@ -5,7 +5,7 @@ import { parseTime, parseSize, parseInterval } from "../../base/input/typed-valu
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.js";
 import { CHECK_NAMES, type CheckName } from "../../tools/doctor/cluster/facts.js";
 import { quoteText, goInteger, clampInteger, quoteAscii } from "./go-text.js";
-import { parseTime as parseLocalTime } from "../print/local-time.js";
+import { describeMoment, maybeMoment, type Moment } from "./moments.js";
 
 /** Parses a whole number as Go does (decimal, 0x, 0o, 0b). Larger ones are reduced to 2^53-1, which is above every revision. */
 export function parseInteger(text: string): number {
@@ -125,11 +125,12 @@ export function parseClusterId(text: string): string {
 export type Point =
   | { readonly kind: "index"; readonly index: number }
   | { readonly kind: "revision"; readonly revision: number }
-  /** Milliseconds since 1970. `14:02` is a whole minute. */
-  | { readonly kind: "time"; readonly first: number; readonly last: number };
+  | ({ readonly kind: "time" } & Moment);
+
+const TIME_HELP = 'a time (14:02, 2026-12-21 14:02:11, 2026-12-21T13:02:11Z, "2h ago")';
 
 /** For the help of an option. */
-export const POINT_HELP = "an index (1419), a revision (rev:1200) or a time (14:02, 2026-12-21 14:02:11)";
+export const POINT_HELP = `an index (1419), a revision (rev:1200) or ${TIME_HELP}`;
 
 /** @throws InvalidArgumentError */
 export function parsePoint(text: string): Point {
@@ -147,13 +148,26 @@ export function maybePoint(text: string): Point | undefined {
       ? { kind: "revision", revision: number }
       : { kind: "index", index: number };
   }
-  const time = parseLocalTime(text, Date.now());
+  const time = maybeMoment(text, Date.now());
   return time && { kind: "time", ...time };
 }
 
 /** A point, or the end of the log. */
 export function parsePointOrEnd(text: string): Point | "end" {
   return text === "end" ? text : parsePoint(text);
+}
+
+/**
+ * Says how the time of a flag was understood; undefined for another point.
+ *
+ * @param end which end of a minute or a day the command uses
+ */
+export function understoodTime(
+  flag: string,
+  point: Point | "end" | undefined,
+  end: keyof Moment = "first",
+): string | undefined {
+  return typeof point === "object" && point.kind === "time" ? `${flag} is ${describeMoment(point[end])}` : undefined;
 }
 
 /** The usual difference between the clocks of two machines. */
@@ -172,8 +186,7 @@ export function parseRestorePoint(text: string): Point | "end" {
   return doubt === undefined ? point : invalid(`It ${doubt}, or give an index, or end for the newest state.`);
 }
 
-export const RECOVERY_POINT_HELP =
-  "the index of an entry (1234), a revision (rev:880), a time (14:02, 2026-12-21 14:02:11), or end for everything";
+export const RECOVERY_POINT_HELP = `the index of an entry (1234), a revision (rev:880), ${TIME_HELP}, or end for everything`;
 
 /** The same with the error of `recover`. */
 export function parseRecoveryPoint(text: string): Point | "end" {

@@ -9,6 +9,7 @@ import { withoutPasswords } from "../given-passwords.js";
 import { note } from "../print/print.js";
 import { flagsOf, type OwnCommand, type OwnContext, takesPath } from "./command.js";
 import { commandAt, entryOf } from "./command-names.js";
+import { type Point, understoodTime } from "./flag-values.js";
 import { outputFileFault } from "./output-file.js";
 import { addEntry, emptyProgram, emulateOption } from "./parser.js";
 import { writeError } from "../output.js";
@@ -62,9 +63,24 @@ async function run(command: OwnCommand, parser: Parser): Promise<number | void> 
     const hint = long === "--base" && isBackupUrl(path) ? `. ${SNAPSHOT_OF_BACKUP}` : "";
     if (fault !== undefined) context.reject(`${long}: ${fault}${hint}`);
   }
+  noteTimes(command, flags);
   const args = await withClusterDir(command, parser.args, flags, context);
   const code = await command.load();
   return code(context, args as never, flags as never);
+}
+
+/** A time in another zone than was meant looks like any other, so the user sees what it was taken for. */
+function noteTimes(command: OwnCommand, flags: Readonly<Record<string, unknown>>): void {
+  const points = flagsOf(command).filter(({ value }) => value === "point");
+  for (const { long } of points) {
+    const isRangeEnd = long === "--to" && points.length > 1;
+    const text = understoodTime(
+      long,
+      flags[long.slice("--".length)] as Point | undefined,
+      isRangeEnd ? "last" : "first",
+    );
+    if (text !== undefined) note(text);
+  }
 }
 
 /** Fills in what the cluster directory stands for: `--endpoints` in the flags, or its backup's URL in the returned arguments. @throws ClusterDirError */

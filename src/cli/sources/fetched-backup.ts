@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { CodedError } from "../../base/errors.js";
 import { layoutOfMember } from "../../storage/data-directory/index.js";
 import { listSnapshots, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
-import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../backup/continuous/index.js";
+import { Catalog, fetchBackup, rebuildPoint, type BackupPoint, type Need } from "../../backup/continuous/index.js";
 import type { Fetched } from "../../backup/continuous/reading/fetch.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
@@ -54,6 +54,7 @@ export function withFetchedDatabase<Value>(
   platform: NodePlatform,
   url: string,
   flags: BackupFlags,
+  point: BackupPoint | undefined,
   work: (source: Source) => Promise<Value>,
 ): Promise<Value> {
   return withHiddenFolder(url, async (folder) => {
@@ -61,7 +62,7 @@ export function withFetchedDatabase<Value>(
     const { warnings } = await withStore(platform, url, flags, async (d) => {
       const catalog = await Catalog.open(d);
       return withPhases((onProgress) =>
-        rebuildPoint(d, catalog, { database, timeline: flags.timeline, acceptLoss: true, onProgress }),
+        rebuildPoint(d, catalog, { database, point, timeline: flags.timeline, acceptLoss: true, onProgress }),
       );
     });
     for (const warning of warnings) note(warning);

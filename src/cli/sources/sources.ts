@@ -54,15 +54,34 @@ export async function withCurrentLog<Value>(
   return (await import("./own-backup.js")).withOwnLog(platform, source.given, flags, need, work);
 }
 
-/** For a command that reads a database. A backup becomes a file with its newest state. @throws BackupError */
+/** The flags of a command that can read an earlier state of a backup. */
+export interface DatabaseFlags extends BackupFlags {
+  readonly to?: Point | "end" | undefined;
+}
+
+/** @throws SourceError for `--to` without a backup */
+export function checkDatabaseFlags(sources: readonly Source[], flags: DatabaseFlags): void {
+  checkBackupFlags(sources, flags);
+  if (flags.to === undefined || sources.some(({ kind }) => kind === "backup")) return;
+  const detail = "--to needs the URL of a backup as the source: for a data directory, use `walnut recover --to` first";
+  throw new SourceError("INSPECT_NOT_FOUND", detail);
+}
+
+/** For a command that reads a database. A backup becomes a file with its state at `to`, by default the newest. @throws BackupError */
 export async function withDatabase<Value>(
   platform: NodePlatform,
   source: Source,
-  flags: BackupFlags,
+  flags: DatabaseFlags,
   work: (source: Source) => Promise<Value>,
 ): Promise<Value> {
   if (source.kind !== "backup") return work(source);
-  return (await import("./fetched-backup.js")).withFetchedDatabase(platform, source.given, flags, work);
+  return (await import("./fetched-backup.js")).withFetchedDatabase(
+    platform,
+    source.given,
+    flags,
+    backupPointOf(flags.to),
+    work,
+  );
 }
 
 /** For a backup. @param end which end of a time such as `14:02` is meant */

@@ -1,7 +1,7 @@
 /** What changed between two values: by path for JSON, by line for other texts, in bytes otherwise. */
-import { maybeJson } from "../../base/input/json.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
+import { formatJson, isJsonObject, parseJson } from "../kubernetes/json.js";
 
 const CHANGES_MAX = 20;
 const SHOWN_MAX = 200;
@@ -46,25 +46,25 @@ function cut(text: string): string {
 
 // ---- JSON -----------------------------------------------------------------------------------------------------------
 
-/** Undefined for other texts, and for numbers that a JavaScript number cannot hold exactly. */
+/** Undefined for other texts. Numbers keep their digits. */
 function jsonOf(text: string): unknown {
-  return /^\s*[[{]/.test(text) && !/\d{16}/.test(text) ? maybeJson(text) : undefined;
+  return /^\s*[[{]/.test(text) ? parseJson(text) : undefined;
 }
 
 function isDocument(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
+  return Array.isArray(value) || isJsonObject(value);
 }
 
 function* changesIn(before: unknown, after: unknown, path: string): Generator<string> {
   if (isDocument(before) && isDocument(after) && Array.isArray(before) === Array.isArray(after)) {
     for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
       const inner = Array.isArray(after) ? `${path}[${name}]` : path === "" ? name : `${path}.${name}`;
-      if (!Object.hasOwn(after, name)) yield `${inner}: ${JSON.stringify(before[name])} removed`;
-      else if (!Object.hasOwn(before, name)) yield `${inner}: ${JSON.stringify(after[name])} added`;
+      if (!Object.hasOwn(after, name)) yield `${inner}: ${formatJson(before[name])} removed`;
+      else if (!Object.hasOwn(before, name)) yield `${inner}: ${formatJson(after[name])} added`;
       else yield* changesIn(before[name], after[name], inner);
     }
-  } else if (JSON.stringify(before) !== JSON.stringify(after)) {
-    yield `${path}: ${JSON.stringify(before)} → ${JSON.stringify(after)}`;
+  } else if (formatJson(before) !== formatJson(after)) {
+    yield `${path}: ${formatJson(before)} → ${formatJson(after)}`;
   }
 }
 

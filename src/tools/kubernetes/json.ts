@@ -1,6 +1,21 @@
-/** JSON without loss: integers beyond 2^53, which Kubernetes allows up to 64 bits, are bigints. */
+/** JSON without loss: a number keeps the digits with which it was written. */
+import { isObject, maybeJson } from "../../base/input/json.js";
 
-export type Json = null | boolean | number | bigint | string | Json[] | JsonObject;
+/** A number that JavaScript would print differently, such as `1.10`, `1e400` or one of twenty digits. */
+export class WrittenNumber {
+  readonly digits: string;
+
+  constructor(digits: string) {
+    this.digits = digits;
+  }
+
+  toString(): string {
+    return this.digits;
+  }
+}
+
+/** A `bigint` is an integer beyond 2^53 from protobuf or CBOR. */
+export type Json = null | boolean | number | bigint | WrittenNumber | string | Json[] | JsonObject;
 export interface JsonObject {
   [name: string]: Json;
 }
@@ -8,44 +23,46 @@ export interface JsonObject {
 /** Levels of an object that are accepted; far more than any kind has, and few enough for recursive functions. */
 export const DEPTH_MAX = 200;
 
-/** Marks a number in a text while JSON's own functions handle it. */
-const INTEGER_MARK = "\0integer:";
+/** In valid JSON, this matches each string as a whole, so that digits in it are not taken for a number. */
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g;
+/** A text without a match has only small integers, and needs no second look. */
+const UNUSUAL_NUMBER = /(?:^|[:,[])\s*(?:-0|-?\d+[.eE]|-?\d{16})/;
 
 /** Parses a text; undefined if it is not JSON, or has more than `DEPTH_MAX` levels. */
 export function parseJson(text: string): Json | undefined {
-  let value: Json;
-  try {
-    value = JSON.parse(text) as Json;
-    if (/\d{16}/.test(text)) value = parseWithIntegers(text);
-  } catch {
-    return undefined;
-  }
-  return isTooDeep(value, DEPTH_MAX) ? undefined : value;
-}
-
-/** @param text is valid JSON, so that the pattern matches every string as a whole */
-function parseWithIntegers(text: string): Json {
-  const marked = text.replace(/"(?:[^"\\]+|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g, (token) =>
-    /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token)) ? JSON.stringify(INTEGER_MARK + token) : token,
-  );
-  return JSON.parse(marked, (_, value: Json) =>
-    typeof value === "string" && value.startsWith(INTEGER_MARK) ? BigInt(value.slice(INTEGER_MARK.length)) : value,
-  ) as Json;
+  const value = maybeJson(text) as Json | undefined;
+  if (value === undefined || isTooDeep(value, DEPTH_MAX)) return undefined;
+  if (!UNUSUAL_NUMBER.test(text)) return value;
+  // Node 20 shows a reviver no digits, so each number passes through the parser as its position in a list.
+  const numbers: (number | WrittenNumber)[] = [];
+  const numbered = replaceNumbers(text, (digits) => String(numbers.push(numberOf(digits)) - 1));
+  if (numbers.every((number) => typeof number === "number")) return value;
+  return JSON.parse(numbered, (_, item: unknown) => (typeof item === "number" ? numbers[item] : item)) as Json;
 }
 
 /** @param indent spaces for each level; without it, the text is one line */
 export function formatJson(value: unknown, indent?: number): string {
-  let hasIntegers = false;
-  const text = JSON.stringify(
-    value,
-    (_, item: unknown) => {
-      if (typeof item !== "bigint") return item;
-      hasIntegers = true;
-      return INTEGER_MARK + String(item);
-    },
-    indent,
-  );
-  return hasIntegers ? text.replace(/"\\u0000integer:(-?\d+)"/g, "$1") : text;
+  /** The digits of the numbers that `JSON.stringify` cannot write, by their position among all numbers. */
+  const written = new Map<number, string>();
+  let count = 0;
+  const replacer = (_: string, item: unknown): unknown => {
+    if (Number.isFinite(item)) count++;
+    if (typeof item !== "bigint" && !(item instanceof WrittenNumber)) return item;
+    written.set(count++, String(item));
+    return 0;
+  };
+  const text = JSON.stringify(value, replacer, indent);
+  let position = 0;
+  return written.size === 0 ? text : replaceNumbers(text, (digits) => written.get(position++) ?? digits);
+}
+
+function replaceNumbers(json: string, replace: (digits: string) => string): string {
+  return json.replace(STRING_OR_NUMBER, (token, digits?: string) => (digits === undefined ? token : replace(digits)));
+}
+
+function numberOf(digits: string): number | WrittenNumber {
+  const number = Number(digits);
+  return String(number) === digits ? number : new WrittenNumber(digits);
 }
 
 function isTooDeep(value: Json, levels: number): boolean {
@@ -55,7 +72,7 @@ function isTooDeep(value: Json, levels: number): boolean {
 }
 
 export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return isObject(value) && !(value instanceof WrittenNumber);
 }
 
 /** Sets a field whose name comes from data. `__proto__` is a name like any other. */

@@ -44,8 +44,8 @@ export function formatYaml(value: Json, hideManagedFields = false): string {
 function nodeText(value: Json, indent: string): string {
   if (typeof value === "string") return scalarText(value, indent);
   if (typeof value === "number" && !Number.isInteger(value)) return stringify(value, OPTIONS).trimEnd();
-  if (value === null || typeof value !== "object") return String(value);
   if (Array.isArray(value)) return value.length === 0 ? "[]" : listText(value, indent);
+  if (!isJsonObject(value)) return String(value);
   const names = Object.keys(value);
   return names.length === 0 ? "{}" : mapText(value, names, indent);
 }

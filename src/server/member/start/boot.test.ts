@@ -97,7 +97,7 @@ test("a log that ends before db is rejected", async () => {
   await changeDb(disk, (backend) =>
     backend.put("meta", utf8FromText("consistent_index"), Uint8Array.of(0, 0, 0, 0, 0, 0, 9, 9)),
   );
-  await refuses(disk, "LOG_BEHIND_DB", /has entries up to 2313, but the log in .*wal ends at \d+/);
+  await refuses(disk, "LOG_BEHIND_DB", /has entries up to 2313, but the log in .*wal ends at \d+.*an older copy/);
 });
 
 test("a db without a log is rejected", async () => {

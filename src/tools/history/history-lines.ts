@@ -73,7 +73,7 @@ function* textLines(
   version: KeyVersion,
   { object, summary, stampMs, changes }: Details,
   time: TimeText,
-  { showSecrets }: HistoryLineOptions,
+  { showSecrets, key }: HistoryLineOptions,
 ): Generator<string> {
   const { revision, entry, isCertain } = version;
   yield `${revision === undefined ? "revision unknown" : `revision ${revision}`}: ${whatHappened(version)}`;
@@ -81,7 +81,7 @@ function* textLines(
     if (stampMs > 0) yield `  time      unknown; the newest time in the object is ${time.local(stampMs)}`;
     yield "  request   not in the log, or not certain";
   } else {
-    const request = summary ?? requestText(masked(entry.request, showSecrets), showSecrets);
+    const request = summary ?? requestText(masked(entry.request, showSecrets), showSecrets, key);
     const user = entry.user === "" ? "" : `${entry.user} `;
     yield `  time      ${describeTime(entry.time, time)}`;
     yield `  request   ${user}through ${entry.member}, entry ${entry.index}: ${request}`;

@@ -3,13 +3,11 @@
  * as strings, because a log has millions of lines.
  */
 import { utf8FromText } from "../../base/binary/text.js";
+import { quote, TEXT_BYTES_MAX } from "../inspect/describe-request.js";
 
 const INITIAL_BYTES = 1024 * 1024;
-/** As in `describe-request.ts`: longer keys and values are shortened. */
-const QUOTED_BYTES_MAX = 64;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-const HEX = "0123456789abcdef";
 
 export class LineBuffer {
   #bytes = new Uint8Array(INITIAL_BYTES);
@@ -96,10 +94,10 @@ export class LineBuffer {
     this.#length = end;
   }
 
-  /** The bytes in quotes if they are printable, otherwise in hexadecimal; in the same form as everywhere (`tools/inspect/describe-request.ts`). */
+  /** Adds what `quote` returns, for printable ASCII without making a string. */
   quoted(bytes: Uint8Array, start: number, end: number): void {
-    const shownEnd = Math.min(end, start + QUOTED_BYTES_MAX);
-    this.#reserve(2 * QUOTED_BYTES_MAX + 2);
+    const shownEnd = Math.min(end, start + TEXT_BYTES_MAX);
+    this.#reserve(2 * TEXT_BYTES_MAX + 2);
     const to = this.#bytes;
     let at = this.#length;
     to[at++] = QUOTE;
@@ -110,17 +108,10 @@ export class LineBuffer {
       if (byte === QUOTE || byte === BACKSLASH) to[at++] = BACKSLASH;
       to[at++] = byte;
     }
-    if (from === shownEnd) {
-      to[at++] = QUOTE;
-      this.#length = at;
-    } else this.#hexadecimal(bytes, start, shownEnd);
+    if (from < shownEnd) return this.text(quote(bytes.subarray(start, end)));
+    to[at++] = QUOTE;
+    this.#length = at;
     if (end > shownEnd) this.text(`… (${end - start} bytes)`);
-  }
-
-  #hexadecimal(bytes: Uint8Array, start: number, end: number): void {
-    let text = "0x";
-    for (let i = start; i < end; i++) text += HEX[bytes[i]! >> 4]! + HEX[bytes[i]! & 15]!;
-    this.text(text);
   }
 
   #reserve(size: number): void {

@@ -3,6 +3,7 @@ import { unicodeEscape } from "../../base/display/control-characters.js";
 import { CodedError } from "../../base/errors.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { leaseText } from "../../base/display/lease-text.js";
+import { hasKey } from "../../recovery/inference/index.js";
 import { describeEntryRequest, describeRequest } from "../inspect/describe-request.js";
 import { readObjectFacts } from "../kubernetes/object-facts.js";
 import { decodeAttributes, decodeChangeContext, memberIdText } from "../../storage/membership/member.js";
@@ -17,11 +18,15 @@ const RIGHTS = ["read", "write", "read and write"];
  * Any request as one line.
  *
  * @param showSecrets whether the request has its secrets, which are then part of the text
+ * @param key reduces a large transaction to what concerns this key
  */
-export function requestText(request: InternalRaftRequest, showSecrets: boolean): string {
+export function requestText(request: InternalRaftRequest, showSecrets: boolean, key?: Uint8Array): string {
   const { authenticate, authUserAdd, authUserChangePassword } = request;
   const hasSecrets = (authenticate ?? authUserAdd ?? authUserChangePassword) !== undefined;
-  return (showSecrets && hasSecrets ? undefined : plainRequest(request)) ?? describeRequest(request, objectText);
+  return (
+    (showSecrets && hasSecrets ? undefined : plainRequest(request)) ??
+    describeRequest(request, { valueText: objectText, isWanted: key && ((range) => hasKey(range, key)) })
+  );
 }
 
 /** The kind of an object of Kubernetes. Its managers are not named: the API server did not make this request for one of them. */

@@ -35,7 +35,9 @@ test("unprintable bytes are shown in hexadecimal; long values are shortened, wit
     text({ put: { key: Uint8Array.of(0, 255), value: bytes('say "x"\\') } }),
     'put 0x00ff "say \\"x\\"\\\\"',
   );
-  assert.equal(text({ put: { key: bytes("ä") } }), 'put 0xc3a4 ""');
+  assert.equal(text({ put: { key: bytes("ä"), value: bytes("{}\r\n") } }), String.raw`put "ä" "{}\r\n"`);
+  assert.equal(text({ put: { key: bytes("\u202ea"), value: bytes("\u001b") } }), String.raw`put "\u202ea" 0x1b`);
+  assert.equal(text({ put: { key: bytes("€".repeat(30)) } }), `put "${"€".repeat(21)}"… (90 bytes) ""`);
   assert.equal(
     text({ put: { key: bytes("k"), value: bytes("v".repeat(65)) } }),
     `put "k" "${"v".repeat(64)}"… (65 bytes)`,

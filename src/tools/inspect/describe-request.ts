@@ -1,9 +1,9 @@
 /** Describes the request in a log entry, as text and as JSON, the same way wherever an entry is shown. */
 import { unicodeEscape } from "../../base/display/control-characters.js";
 import { leaseText } from "../../base/display/lease-text.js";
-import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
+import { hexOfBytes, latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
 import { describeError } from "../../base/errors.js";
-import { equalBytes } from "../../base/binary/bytes.js";
+import { EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
@@ -20,7 +20,13 @@ import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import type { V2Request } from "../../base/proto/v2-request.js";
 
 /** Longer keys and values are shortened in text, with their length; JSON contains them completely. */
-const TEXT_BYTES_MAX = 64;
+export const TEXT_BYTES_MAX = 64;
+
+/** Malformed UTF-8, and control characters other than tabs and line ends. */
+const BINARY = /\ufffd|[^\P{Cc}\t\n\r]/u;
+const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
+/** A longer list of conditions or operations is reduced to those on the wanted key, if there is one. */
+const LISTED_MAX = 3;
 
 const CHANGES: Readonly<Record<ConfChangeType, string>> = {
   [ConfChangeType.addNode]: "add member",
@@ -32,6 +38,13 @@ const CHANGES: Readonly<Record<ConfChangeType, string>> = {
 /** Describes a value better than as text or in hexadecimal; undefined where it cannot. */
 export type ValueText = (key: Uint8Array, value: Uint8Array) => string | undefined;
 
+/** How the requests on keys are described. */
+export interface RequestStyle {
+  readonly valueText?: ValueText;
+  /** Whether a condition or an operation concerns the key that the reader has asked for. */
+  readonly isWanted?: ((range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }) => boolean) | undefined;
+}
+
 /** Returns one line. Bytes that cannot be decoded are described as such: inspecting a log never fails because of an entry. */
 export function describeEntryRequest(entry: Entry): string {
   try {
@@ -42,8 +55,8 @@ export function describeEntryRequest(entry: Entry): string {
 }
 
 /** The same for a request that is already decoded; without its user. */
-export function describeRequest(request: InternalRaftRequest, valueText?: ValueText): string {
-  return oneLine(describeV3(request, valueText));
+export function describeRequest(request: InternalRaftRequest, style: RequestStyle = {}): string {
+  return oneLine(describeV3(request, style));
 }
 
 /** Describes bytes that cannot be decoded. */
@@ -74,11 +87,11 @@ function describe({ type, data }: Entry): string {
   return `${describeV3(request)}${username === "" ? "" : ` user=${JSON.stringify(username)}`}`;
 }
 
-function describeV3(request: InternalRaftRequest, valueText?: ValueText): string {
-  if (request.put !== undefined) return describePut(request.put, valueText);
+function describeV3(request: InternalRaftRequest, style: RequestStyle = {}): string {
+  if (request.put !== undefined) return describePut(request.put, style.valueText);
   if (request.range !== undefined) return describeRange(request.range);
   if (request.deleteRange !== undefined) return describeDelete(request.deleteRange);
-  if (request.txn !== undefined) return describeTxn(request.txn, valueText);
+  if (request.txn !== undefined) return describeTxn(request.txn, style);
   const [kind, value] = kindOf(request);
   return value === undefined ? kind : `${kind} ${plainJson(kind, value)}`;
 }
@@ -106,23 +119,48 @@ function describeDelete(request: DeleteRangeRequest): string {
   return `delete ${describeSpan(request.key, request.rangeEnd)}`;
 }
 
-function describeTxn(txn: TxnRequest, valueText?: ValueText): string {
-  const branch = (operations: readonly RequestOp[]): string =>
-    `[${operations.map((operation) => describeOperation(operation, valueText)).join("; ")}]`;
-  const compares = txn.compare.map(describeCompare).join(" and ");
+function describeTxn(txn: TxnRequest, style: RequestStyle): string {
+  const { isWanted = () => true } = style;
+  const branch = (operations: readonly RequestOp[]): string => {
+    const shown = listed(
+      operations,
+      (each) => hasWanted(each, isWanted),
+      (each) => describeOperation(each, style),
+    );
+    return `[${shown.join("; ")}]`;
+  };
+  const compares = listed(txn.compare, isWanted, describeCompare).join(" and ");
   return `txn if ${compares === "" ? "true" : compares} then ${branch(txn.success)} else ${branch(txn.failure)}`;
 }
 
-function describeOperation({ request }: RequestOp, valueText?: ValueText): string {
+/** The texts of the items; of a long list those of the wanted ones, and the number of the others. */
+function listed<Item>(
+  items: readonly Item[],
+  isWanted: (item: Item) => boolean,
+  textOf: (item: Item) => string,
+): string[] {
+  const shown = items.length <= LISTED_MAX ? items : items.filter(isWanted);
+  const others = items.length - shown.length;
+  return [...shown.map(textOf), ...(others === 0 ? [] : [`${others} on other keys`])];
+}
+
+function hasWanted({ request }: RequestOp, isWanted: NonNullable<RequestStyle["isWanted"]>): boolean {
+  if (request === undefined) return isWanted({ key: EMPTY_BYTES, rangeEnd: EMPTY_BYTES });
+  if (request.$case !== "requestTxn") return isWanted({ rangeEnd: EMPTY_BYTES, ...request.value });
+  const operations = [...request.value.success, ...request.value.failure];
+  return operations.length === 0 || operations.some((each) => hasWanted(each, isWanted));
+}
+
+function describeOperation({ request }: RequestOp, style: RequestStyle): string {
   switch (request?.$case) {
     case "requestPut":
-      return describePut(request.value, valueText);
+      return describePut(request.value, style.valueText);
     case "requestRange":
       return describeRange(request.value);
     case "requestDeleteRange":
       return describeDelete(request.value);
     case "requestTxn":
-      return describeTxn(request.value, valueText);
+      return describeTxn(request.value, style);
     case undefined:
       return "nothing";
   }
@@ -149,14 +187,14 @@ function describeSpan(key: Uint8Array, end: Uint8Array): string {
   return `[${quote(key)}, ${quote(end)})`;
 }
 
-/** Printable ASCII as quoted text, anything else in hexadecimal; shortened when it is long. */
-function quote(bytes: Uint8Array): string {
+/** A key or a value: UTF-8 as quoted text with JSON's escapes, binary data in hexadecimal; shortened when it is long. */
+export function quote(bytes: Uint8Array): string {
   const shown = bytes.subarray(0, TEXT_BYTES_MAX);
-  const printable = shown.every((byte) => byte >= 0x20 && byte < 0x7f);
-  const text = printable
-    ? JSON.stringify(latin1FromBytes(shown))
-    : `0x${[...shown].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
-  return bytes.length > shown.length ? `${text}… (${bytes.length} bytes)` : text;
+  const isCut = bytes.length > shown.length;
+  const decoded = textFromUtf8(shown);
+  const text = isCut ? decoded.replace(/\ufffd$/, "") : decoded; // the cut may be inside a character
+  const quoted = BINARY.test(text) ? `0x${hexOfBytes(shown)}` : JSON.stringify(text).replace(INVISIBLE, unicodeEscape);
+  return isCut ? `${quoted}… (${bytes.length} bytes)` : quoted;
 }
 
 /** The field that is set, and its message. */

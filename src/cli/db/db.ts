@@ -6,6 +6,7 @@ import { withBar } from "../print/progress.js";
 import { databasePath, sourceAt } from "../sources/source.js";
 import type { OwnContext } from "../command-line/command.js";
 import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
+import { withSha256 } from "../sources/with-sha256.js";
 
 const EXIT_DAMAGE = 1;
 
@@ -13,7 +14,7 @@ export async function dbCheck({ platform }: OwnContext, [path]: [string]): Promi
   const file = await databasePath(platform.disk, await sourceAt(platform.disk, path, "existing"), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
-    const findings = describeFindings(file, await readFindings(platform, { path: file, isChecked: true }));
+    const findings = describeFindings(file, await readFindings(withSha256(platform), { path: file, isChecked: true }));
     print(...(findings.length === 0 ? [`${file}: consistent`] : findings));
     return findings.length === 0 ? 0 : EXIT_DAMAGE;
   }

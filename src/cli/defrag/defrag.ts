@@ -12,6 +12,7 @@ import { CommandFailure, describeCallError, ExitCode, requiredFlags } from "../c
 import { clientName } from "../program-name.js";
 import { endpointsOf } from "../cluster/cluster.js";
 import { describeFindings, readFindings } from "../../recovery/restore/findings.js";
+import { withSha256 } from "../sources/with-sha256.js";
 
 /**
  * Defragments the file. While a member has it open, it waits, as etcdutl does.
@@ -32,7 +33,8 @@ async function defragmentFile(dataDir: string, timeoutMs: number, { err }: Comma
   if (source.kind === "archive" || source.kind === "backup")
     throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
   const { path } = await databaseOf(platform.disk, source);
-  for (const line of describeFindings(path, await readFindings(platform, { path }))) err(`walnut: ${line}\n`);
+  for (const line of describeFindings(path, await readFindings(withSha256(platform), { path })))
+    err(`walnut: ${line}\n`);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;
   // A stopped member with a wrong sum needs a repair, which may need the old pages that a defragmentation drops.
   const checking = makeBoltEngine({ pageSum: "check" });

@@ -19,9 +19,9 @@ import { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { issuedBy, userOf } from "../cluster-dir/issued.js";
 import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
-import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
+import { databaseOf, maybeDatabaseOf, maybePartText } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
-import { type BackupFlags, sourceOrEndpoint } from "../sources/source.js";
+import { type BackupFlags, maybeSourceAt, sourceOrEndpoint } from "../sources/source.js";
 import { checkBackupFlags, withLog } from "../sources/sources.js";
 import { globalsOf, connectionOf, parseEndpoints } from "../connection/client-flags.js";
 import { LOCAL_TIME } from "../print/local-time.js";
@@ -30,6 +30,7 @@ import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.j
 import type { OwnContext } from "../command-line/command.js";
 import { verdictParts } from "../doctor/directory-report.js";
 import { maybeFetchBackup } from "./timeline-backup.js";
+import { noteUnapplied } from "../sources/scope-notes.js";
 
 const EXIT_FAILED = 1;
 
@@ -68,6 +69,9 @@ async function openSource(platform: OpenPlatform, path: string | undefined, flag
         `${source.given} is an archive: the page lists the keys of its newest snapshot, with their versions up to the end of its log`,
       );
     }
+    // The page would show the keys of the database beside that file.
+    if (maybePartText(source) !== undefined) await databaseOf(platform.disk, source);
+    await noteUnapplied(platform.disk, source, note, await maybeSourceAt(platform.disk, flags.walDir));
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
     return serve(platform, { path: source.path, walDir }, flags);
   }

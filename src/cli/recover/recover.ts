@@ -28,6 +28,7 @@ import { sourceAt } from "../sources/source.js";
 import { doubtAbout, type Point } from "../command-line/flag-values.js";
 import { withPhases, withStore } from "../sources/backup-store.js";
 import type { Findings } from "../../recovery/restore/findings.js";
+import { noteWholeLog } from "../sources/scope-notes.js";
 
 const EXIT_DOUBTFUL = 4;
 
@@ -51,6 +52,7 @@ export async function recoverPoint(
   checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
   if (flags.base !== undefined && (await platform.disk.stat(flags.base))?.kind === "folder")
     reject(`--base takes a snapshot, not a folder. ${SNAPSHOT_OF_BACKUP}`);
+  noteWholeLog(source);
   const output = resolve(flags.output);
   const { access, ...recovered } = await recoverTo(platform, source, output, flags);
   const later = access === undefined ? { lines: [], commands: [] } : describeLaterAccess(access, "");

@@ -5,6 +5,7 @@ import type { NodePlatform } from "../command-line/command.js";
 import { note } from "../print/print.js";
 import { describeFindings, readFindings, type FilePlace, type Findings } from "../../recovery/restore/findings.js";
 import type { Disk } from "../../base/platform/disk.js";
+import { withSha256 } from "./with-sha256.js";
 
 /** A platform with which damage is no error. */
 export type ReadingPlatform = NodePlatform & {
@@ -44,7 +45,8 @@ export async function withDamageNotes(
     const { path } = file;
     if (damaged.has(path) || checked.has(path)) return;
     checked.add(path);
-    if (noteFindings(path, await readFindings(platform, { ...file, copy: { disk: view, path } }))) suspect.add(path);
+    if (noteFindings(path, await readFindings(withSha256(platform), { ...file, copy: { disk: view, path } })))
+      suspect.add(path);
   };
   const code = await work({ ...platform, onDamage, checkFile });
   return damaged.size > 0 || suspect.size > 0 ? exitDamaged : code;

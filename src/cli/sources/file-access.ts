@@ -7,7 +7,7 @@ import type { Disk } from "../../base/platform/disk.js";
 import { RestoreError } from "../../recovery/restore/index.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { databasePath, sourceAt } from "./source.js";
+import { keysPath, sourceAt } from "./source.js";
 
 const RETRY_MS = 100;
 /** Attempts after which the user is told what the command waits for. */
@@ -17,7 +17,7 @@ const ATTEMPTS_SILENT = 10;
 export async function findDatabaseFile(disk: Disk, given: string, { err }: CommandIo): Promise<string> {
   const source = await sourceAt(disk, given, "existing");
   if (source.kind === "unknown" && !source.exists) return source.path;
-  return databasePath(disk, source, (text) => err(`walnut: ${escapeLines(text)}\n`));
+  return keysPath(disk, source, (text) => err(`walnut: ${escapeLines(text)}\n`));
 }
 
 /** The data directory of which `given` is a part. Any other folder is returned, likewise. @throws SourceError for other kinds of source */

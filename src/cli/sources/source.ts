@@ -18,6 +18,7 @@ import type { ReadingPlatform } from "./damage-notes.js";
 import { FILES, maybeClusterDir, IDENTITY_VARIABLE } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import type { NodePlatform } from "../command-line/command.js";
+import { noteUnapplied } from "./scope-notes.js";
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
@@ -125,6 +126,13 @@ export async function databasePath(disk: Disk, source: Source, tell: (text: stri
   return path;
 }
 
+/** The same for a command that shows its keys. `tell` also learns if the log has later writes. */
+export async function keysPath(disk: Disk, source: Source, tell: (text: string) => void): Promise<string> {
+  const path = await databasePath(disk, source, tell);
+  await noteUnapplied(disk, source, tell);
+  return path;
+}
+
 /** The same for a command that also reads a server. @param clients must be given for a server */
 export async function databaseLocation(
   disk: Disk,
@@ -133,7 +141,7 @@ export async function databaseLocation(
   clients: Clients | undefined,
 ): Promise<DatabaseLocation> {
   if (source.kind === "file" && isBackupUrl(source.given)) return { path: source.path, name: source.given };
-  if (source.kind !== "server") return { path: await databasePath(disk, source, tell) };
+  if (source.kind !== "server") return { path: await keysPath(disk, source, tell) };
   return { client: clients!.open(source.given), endpoint: source.given };
 }
 

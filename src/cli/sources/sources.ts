@@ -10,6 +10,7 @@ import type { Sources } from "../../recovery/replay/index.js";
 import type { NodePlatform } from "../command-line/command.js";
 import { type BackupFlags, type Local, maybeSourceAt } from "./source.js";
 import type { Point } from "../command-line/flag-values.js";
+import { noteWholeLog } from "./scope-notes.js";
 
 /** @param local the values of flags that only apply to files, by their names @throws SourceError */
 export function checkBackupFlags(
@@ -37,6 +38,7 @@ export async function withLog<Value>(
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
   checkBackupFlags([source], flags);
+  noteWholeLog(source);
   if (source.kind !== "backup") return work({ source, hasGap: false, shown: (text) => text });
   return (await import("./fetched-backup.js")).withFetchedLog(platform, source.given, flags, need, work);
 }

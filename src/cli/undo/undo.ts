@@ -31,6 +31,7 @@ import { deletedSince } from "./later-deletions.js";
 import { UndoReport } from "./report.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { noteFindings } from "../sources/damage-notes.js";
+import { withSha256 } from "../sources/with-sha256.js";
 
 const EXIT_FAILED = 1;
 /** Time for the controllers of Kubernetes to see the objects of one stage, before those of the next are written. */
@@ -100,7 +101,7 @@ async function undoIn(
       onProgress: ({ bytesDone, bytesTotal }: ReplayProgress) => bar?.show(bytesDone, bytesTotal),
     };
     let isComplete = true;
-    await visitPlan(platform, options, async (plan) => {
+    await visitPlan(withSha256(platform), options, async (plan) => {
       bar?.close();
       const isSingle = flags.index !== undefined || flags.revision !== undefined;
       const report = new UndoReport(plan, {

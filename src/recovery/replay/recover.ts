@@ -18,7 +18,7 @@ import { Backend, MvccError } from "../../storage/mvcc/index.js";
 import { parentPath, silentLog, type DiskFile } from "../../base/platform/index.js";
 import { WalError } from "../../storage/wal/index.js";
 import { readHistory } from "../../storage/wal/history.js";
-import { describeFindings } from "../restore/findings.js";
+import { ACCEPT_LOSS, describeDigestFault, describeFindings } from "../restore/findings.js";
 import { copyBase, withOriginal } from "./base.js";
 import { checkBaseKeys, maybeEndBefore } from "./check-base.js";
 import { maybeTermOf } from "./entry-term.js";
@@ -162,7 +162,12 @@ async function writeDatabase(
   const hasOwnLog = options.isOfMember === true && walFolder !== undefined;
   const databases = hasOwnLog && options.base === undefined ? await withoutOldRoots(d, all) : all;
   const warningsOf = async (base: BaseFile | undefined): Promise<Pick<Recovered, "warnings">> => {
-    const warnings = base === undefined ? [] : describeFindings(base.name, await findingsOf(d, base, walFolder));
+    if (base === undefined) return {};
+    const findings = await findingsOf(d, base, walFolder);
+    // The result gets a new SHA-256, which would make changed bytes look right.
+    if (findings.digestFault !== undefined && pageSum === "check")
+      throw notReached(to, [`${describeDigestFault(base.name, findings.digestFault)}. ${ACCEPT_LOSS}`], databases);
+    const warnings = describeFindings(base.name, findings);
     return warnings.length === 0 ? {} : { warnings };
   };
   const given = options.base === undefined || walFolder === undefined ? undefined : databases.found[0]!;

@@ -3,6 +3,7 @@
  * does not notice it. Every tool asks here, so that all report the same.
  *
  * A wrong sum of the pages is a proof. A file from etcd or an earlier release has no sum, and can only show a sign: a gap in its revisions.
+ * The SHA-256 at the end of a snapshot proves another kind of damage: that the file has changed since it was saved.
  */
 import { CodedError } from "../../base/errors.js";
 import { silentLog, type Clock, type Disk } from "../../base/platform/index.js";
@@ -12,6 +13,7 @@ import { openBolt, type BoltDatabase, type BoltError, type ReadTransaction } fro
 import { dataDirOfDb, layoutOf } from "../../storage/data-directory/index.js";
 import { reachOfLogAlone, salvageHistory } from "../../storage/wal/history.js";
 import { readGaps } from "./revision-gaps.js";
+import { maybeDigestFault, type Digest, type DigestFault } from "./snapshot-file.js";
 import { readV2Index } from "./v2-content.js";
 
 /** Something that damage leaves, but that does not prove it. It stops no start and no restore, and autopilot does not act on it. */
@@ -27,6 +29,7 @@ export interface Findings {
   /** The proof, `BOLT_PAGE_SUM`. */
   readonly wrongSum: BoltError | undefined;
   readonly signs: readonly Sign[];
+  readonly digestFault?: DigestFault | undefined;
 }
 
 /** Where a file is. If `path` is the `db` of a data directory, the other files there may explain a gap. */
@@ -48,6 +51,8 @@ export interface FindingsOptions extends FilePlace {
 interface Dependencies {
   readonly disk: Disk;
   readonly clock: Clock;
+  /** Checks the SHA-256 of a snapshot. Leave it out only for the `db` of a member, or for a file whose SHA-256 was checked already. */
+  readonly sha256?: () => Digest;
 }
 
 export const NO_FINDINGS: Findings = { wrongSum: undefined, signs: [] };
@@ -70,7 +75,11 @@ export async function mustReadFindings(d: Dependencies, options: FindingsOptions
     txid: options.txid,
   });
   try {
-    return await findingsIn(d, database, options);
+    const findings = await findingsIn(d, database, options);
+    // A snapshot that was copied into a data directory keeps its old SHA-256 while the member writes to it.
+    if (d.sha256 === undefined || dataDirOfDb(options.path) !== undefined) return findings;
+    const digestFault = await maybeDigestFault({ disk, sha256: d.sha256 }, path);
+    return digestFault === undefined ? findings : { ...findings, digestFault };
   } finally {
     await database.close();
   }
@@ -136,11 +145,22 @@ export function describeWrongSum(name: string): string {
   return `one of the pages of ${name} is not the one that was written (BOLT_PAGE_SUM), so any key, lease, user or role may be missing or out of date`;
 }
 
+/** The fault, as a clause. @param name of the file */
+export function describeDigestFault(name: string, fault: DigestFault): string {
+  const found = fault === "wrong" ? "does not match its content" : "is cut off, or other bytes were appended";
+  return `the SHA-256 at the end of ${name} ${found}, so any key or value may have changed since the snapshot was saved`;
+}
+
 /** A line for each finding. @param name of the file */
-export function describeFindings(name: string, { wrongSum, signs }: Findings): string[] {
+export function describeFindings(name: string, { wrongSum, signs, digestFault }: Findings): string[] {
   const proof = `Damaged: ${describeWrongSum(name)}. Prefer another member or an older backup; walnut diff shows how their keys differ.`;
   return [
     ...(wrongSum === undefined ? [] : [proof]),
+    ...(digestFault === undefined
+      ? []
+      : [
+          `Damaged: ${describeDigestFault(name, digestFault)}. A restore refuses it: copy it again, or use another snapshot.`,
+        ]),
     ...signs.map((sign) => `${describeSign(name, sign)} ${SETTLE_SIGN}`),
   ];
 }

@@ -6,6 +6,7 @@
  * | 0 to n - 1     | a bolt file; n is a multiple of its page size, so of 512      |
  * | n to n + 31    | SHA-256 of those bytes; missing in a copy of a member's `db`  |
  */
+import { equalBytes } from "../../base/binary/bytes.js";
 import type { DetailParts } from "../../base/errors.js";
 import { mebibytes } from "../../base/units.js";
 import type { Disk, DiskFile } from "../../base/platform/index.js";
@@ -66,6 +67,35 @@ export async function copyDatabase(
     }
   } finally {
     await from.close();
+  }
+}
+
+/** What is wrong with the end of a snapshot, for which a restore refuses it. */
+export type DigestFault = "wrong" | "cut";
+
+/** Undefined for a right SHA-256, and for a file of whole sectors, which has none. */
+export async function maybeDigestFault(
+  d: { readonly disk: Disk; readonly sha256: () => Digest },
+  path: string,
+): Promise<DigestFault | undefined> {
+  const file = await d.disk.open(path, "read");
+  try {
+    const size = await file.size();
+    if (size % SECTOR_BYTES === 0) return undefined;
+    if (size % SECTOR_BYTES !== DIGEST_BYTES) return "cut";
+    const databaseBytes = size - DIGEST_BYTES;
+    const digest = d.sha256();
+    const buffer = new Uint8Array(CHUNK_BYTES);
+    for (let at = 0; at < databaseBytes; at += CHUNK_BYTES) {
+      const chunk = buffer.subarray(0, Math.min(CHUNK_BYTES, databaseBytes - at));
+      if ((await file.read(chunk, at)) < chunk.length) return "cut";
+      digest.update(chunk);
+    }
+    const stored = new Uint8Array(DIGEST_BYTES);
+    await file.read(stored, databaseBytes);
+    return equalBytes(stored, digest.digest()) ? undefined : "wrong";
+  } finally {
+    await file.close();
   }
 }
 

@@ -3,8 +3,9 @@ import { listSnapshots, SNAPSHOTS_FOLDER, type SnapshotName } from "../../backup
 import { CodedError } from "../../base/errors.js";
 import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import type { Layout } from "../../storage/data-directory/index.js";
-import { joinPath, type Disk } from "../../base/platform/disk.js";
-import { listSegments } from "../../storage/wal/index.js";
+import { baseName, joinPath, type Disk } from "../../base/platform/disk.js";
+import { parseSnapshotName } from "../../storage/snap/format.js";
+import { listSegments, parseSegmentName } from "../../storage/wal/index.js";
 import type { Source } from "./source.js";
 
 /** `INSPECT_NOT_FOUND` the source lacks what the command reads, `DIRECTORY_NOT_FOUND` it is not the directory of a member. */
@@ -16,6 +17,14 @@ export class SourceError extends CodedError<"INSPECT_NOT_FOUND" | "DIRECTORY_NOT
 export function maybeDatabaseFile(source: Source): string | undefined {
   if (source.kind === "file") return source.path;
   return source.kind === "directory" && source.path === source.layout.dbPath ? source.path : undefined;
+}
+
+/** What was named, if it is a single file that means nothing without the others around it. */
+export function maybePartText(source: Source): string | undefined {
+  if (source.kind !== "directory" && source.kind !== "archive") return undefined;
+  const name = baseName(source.path);
+  if (parseSegmentName(name) !== undefined) return "one segment of a log";
+  return parseSnapshotName(name) === undefined ? undefined : "a .snap file, which has the members but no keys";
 }
 
 // ---- the log --------------------------------------------------------------------------------------------------------
@@ -82,9 +91,16 @@ export async function maybeDatabaseOf(disk: Disk, source: Source): Promise<Found
   return archived && { path: joinPath(source.folder, SNAPSHOTS_FOLDER, archived.name), archived };
 }
 
-/** As `maybeDatabaseOf`. @throws SourceError */
+/** As `maybeDatabaseOf`. @throws SourceError, also for a segment or a `.snap` file: the database beside it has another state */
 export async function databaseOf(disk: Disk, source: Source): Promise<FoundDatabase> {
   const found = await maybeDatabaseOf(disk, source);
+  const part = maybePartText(source);
+  if (part !== undefined) {
+    const newest =
+      found === undefined ? "name a data directory or a snapshot" : `for the newest state, name ${found.path}`;
+    const detail = `${source.given} is only ${part}: ${newest}; for an earlier state, write a snapshot with \`walnut recover\``;
+    throw new SourceError("INSPECT_NOT_FOUND", detail);
+  }
   if (found !== undefined) return found;
   if (source.kind === "server" || source.kind === "backup")
     throw wrongKind(source, "a database file", snapshotAdvice(source));

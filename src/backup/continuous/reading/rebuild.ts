@@ -203,7 +203,8 @@ async function fetchSnapshot(
     withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
   const { consistentIndex } = await orReject(readDatabasePoint(d, path), "its snapshot is not a database");
   if (consistentIndex !== snapshot.index) throw rejection("its snapshot ends with another entry");
-  return orReject(mustReadFindings(d, { path }), "its snapshot has a malformed page");
+  // The download has checked the SHA-256.
+  return orReject(mustReadFindings({ disk: d.disk, clock: d.clock }, { path }), "its snapshot has a malformed page");
 }
 
 /** The snapshots from which a point can be reached. */

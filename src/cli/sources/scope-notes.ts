@@ -1,0 +1,45 @@
+/** Notes for an answer that covers more or less than the path that was given suggests. */
+import { CodedError, describeError } from "../../base/errors.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { NodeClock } from "../../base/platform/node/clock.js";
+import { maybeDatabaseFile, maybeLogOf, maybePartText, snapshotAdvice } from "../../tools/inspect/source-parts.js";
+import type { Source } from "../../tools/inspect/source.js";
+import { counted, note } from "../print/print.js";
+
+/** For a command that reads a whole log, whichever of its files was named. */
+export function noteWholeLog(source: Source): void {
+  const part = maybePartText(source);
+  if (part === undefined || !("layout" in source)) return;
+  note(`${source.given} is only ${part}: this output is of the whole log in ${source.layout.walDir}`);
+}
+
+/**
+ * For a command that answers for a data directory from its `db` alone: says how far that is behind the log.
+ *
+ * @param separate what `--wal-dir` names
+ */
+export async function noteUnapplied(
+  disk: Disk,
+  source: Source,
+  tell: (text: string) => void,
+  separate?: Source,
+): Promise<void> {
+  if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return;
+  const { maybeUnapplied } = await import("../../recovery/restore/unapplied.js");
+  const { dbPath } = source.layout;
+  if ((await disk.stat(dbPath)) === undefined) return;
+  try {
+    const log = await maybeLogOf(disk, source, separate);
+    const unapplied = log && (await maybeUnapplied({ disk, clock: new NodeClock() }, log.layout));
+    if (unapplied === undefined) return;
+    const { consistentIndex, count, lastIndex } = unapplied;
+    tell(
+      `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +
+        `${counted(count, "later write")}, up to entry ${lastIndex}. The keys shown here may be old or missing. ` +
+        `To apply the log, start the member, or ${snapshotAdvice(source)}`,
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    tell(`it is unknown whether ${dbPath} has all writes of its log: ${describeError(error)}`);
+  }
+}

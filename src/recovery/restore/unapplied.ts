@@ -1,0 +1,48 @@
+/** How far a `db` is behind its log. A member commits `db` only now and then, so after a crash the newest writes are only in the log. */
+import type { Clock, Disk } from "../../base/platform/index.js";
+import { EntryType, type Entry } from "../../base/proto/raft.js";
+import { decodeRaftRequest } from "../../base/proto/raft-request.js";
+import { unlessRefused } from "../../server/member/start/unless-refused.js";
+import { readDatabasePoint, type Layout } from "../../storage/data-directory/index.js";
+import { scanWal } from "../../storage/wal/index.js";
+
+/** The requests in a log that can change keys, and that its `db` has not applied. */
+export interface Unapplied {
+  readonly consistentIndex: number;
+  readonly count: number;
+  /** The entry of the last one. */
+  readonly lastIndex: number;
+}
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
+/**
+ * Undefined if there are none, if there is no log, or if `db` is locked or damaged: whoever reads it learns that.
+ *
+ * @throws DiskError
+ */
+export function maybeUnapplied(d: Dependencies, { dbPath, walDir }: Layout): Promise<Unapplied | undefined> {
+  return unlessRefused(async () => {
+    const { consistentIndex } = await readDatabasePoint(d, dbPath);
+    const indexes: number[] = [];
+    for await (const record of scanWal(d, walDir, { fromIndex: consistentIndex })) {
+      if (record.kind !== "entry") continue;
+      const { entry } = record;
+      while (indexes.length > 0 && indexes.at(-1)! >= entry.index) indexes.pop(); // they were overwritten
+      if (entry.index > consistentIndex && mayChangeKeys(entry)) indexes.push(entry.index);
+    }
+    return indexes.length === 0 ? undefined : { consistentIndex, count: indexes.length, lastIndex: indexes.at(-1)! };
+  });
+}
+
+/** etcd does not always store the index of other entries, so even a `db` that was closed properly can be behind those. */
+function mayChangeKeys({ type, data }: Entry): boolean {
+  if (type !== EntryType.normal || data.length === 0) return false;
+  const decoded = decodeRaftRequest(data);
+  if (decoded.kind !== "v3") return false;
+  const { put, deleteRange, txn, leaseRevoke, compaction } = decoded.request;
+  return (put ?? deleteRange ?? txn ?? leaseRevoke ?? compaction) !== undefined;
+}

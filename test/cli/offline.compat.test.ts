@@ -148,8 +148,11 @@ test("verify reports a torn record with exit code 2; repair removes it and keeps
   assert.match(repair.stdout, /was truncated at byte \d+; \d+ bytes were removed; the original is in .*\.wal\.broken/);
   assert.ok(filesBelow(memberConfig.dataDir).some((name) => name.endsWith(".wal.broken")));
   const again = await command("wal", "verify", memberConfig.dataDir);
-  assert.ok(again.code === 0 || again.code === 2, again.stderr);
-  assert.doesNotMatch(again.stdout, /torn|cut off/);
+  assert.equal(again.code, 0, again.stderr);
+  assert.match(again.stdout, /\.wal\.broken .*copy from before a repair[^]*\nverdict +repaired: /);
+  assert.doesNotMatch(again.stdout, /wal repair/);
+  const copy = await command("wal", "dump", `${segment}.broken`);
+  assert.match(copy.stdout, /\.wal\.broken +\d+ DAMAGE +torn, .*\n$/);
 });
 
 test("a log that ends before the database file: verify, repair and the server report the same error and change nothing", async (t) => {
@@ -221,6 +224,7 @@ test("a directory that a member uses can be verified, but not repaired", async (
   await server.client.put("a", "1");
   const verify = await command("wal", "verify", memberConfig.dataDir);
   assert.equal(verify.code, 0, verify.stderr);
+  assert.match(verify.stdout, /\.wal .* replayed: entries 1 to \d+\n[^]*a running member has it open/);
   const repair = await command("wal", "repair", memberConfig.dataDir);
   assert.equal(repair.code, 1);
   assert.match(repair.stderr, /^walnut: WAL_LOCKED: .*(stop|server|process)/);

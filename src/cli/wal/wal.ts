@@ -3,42 +3,59 @@
  *
  * Exit codes: 0 no damage; 1 damage, or the command failed; 2 a torn record at the end of the log, which the next start repairs.
  */
+import { basename, dirname, resolve } from "node:path";
+import { SEGMENTS_KEPT } from "../../base/limits.js";
 import { escapeLine } from "../../base/display/control-characters.js";
-import type { Layout } from "../../storage/data-directory/index.js";
+import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../../storage/data-directory/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
-import { memberIdText } from "../../storage/membership/member.js";
-import { decodeWalMetadata } from "../../base/proto/wal.js";
+import { oneFileDisk } from "../../tools/database-view/one-file-disk.js";
+import { listLogFiles, listSnapshotFiles, type RoleFacts } from "../../tools/doctor/directory/file-roles.js";
 import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../tools/doctor/directory/log-verdict.js";
-import { reachFrom, readHistory, type HistoryOptions, type LogHistory } from "../../storage/wal/history.js";
+import { reachFrom, readHistoryBySegment, type HistoryOptions } from "../../storage/wal/history.js";
 import { repairWal } from "../../storage/wal/index.js";
+import { maybeBrokenSegment, parseSegmentName } from "../../storage/wal/segment-names.js";
 import { isOutputLost } from "../output.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import { note, print, writeSlowly } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
-import { sourceAt, type Search } from "../sources/source.js";
+import { maybeSourceAt, sourceAt } from "../sources/source.js";
+import { reportJson, reportLines, verdictLines } from "./verify-report.js";
+import { noteWholeLog } from "../sources/scope-notes.js";
 
 const EXIT_DAMAGE = 1;
 const EXIT_TORN = 2;
 
-async function layoutOfLog({ disk }: NodePlatform, dir: string, search?: Search): Promise<Layout> {
-  return (await logOf(disk, await sourceAt(disk, dir, search))).layout;
+const EXIT_CODES: Readonly<Record<LogVerdict["end"], number>> = {
+  whole: 0,
+  repaired: 0,
+  torn: EXIT_TORN,
+  fetch: EXIT_TORN,
+  refused: EXIT_DAMAGE,
+};
+
+interface VerifyFlags {
+  readonly walDir?: string;
+  readonly maxWals: number;
+  readonly all: boolean;
+  readonly json: boolean;
 }
 
 export async function walVerify({ platform }: OwnContext, [dir]: [string]): Promise<number> {
-  const layout = await layoutOfLog(platform, dir);
-  const { log, start } = await readLogAndDb(platform, layout, "Verifying");
-  const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
-  const { term, vote, commit } = log.hardState;
-  print(
-    `log         ${layout.walDir}`,
-    `member      ${memberIdText(nodeId)} of cluster ${memberIdText(clusterId)}`,
-    `segments    ${log.counts.segments}, ${log.counts.bytes} bytes, ${log.counts.records} records`,
-    `entries     ${describeEntries(log)}`,
-    `snapshots   ${log.counts.snapshots}`,
-    `hard state  term ${term}, vote ${memberIdText(vote)}, commit ${commit}`,
-  );
-  print(...verdictLines(log, start));
-  return EXIT_CODES[start.end];
+  const flags: VerifyFlags = { maxWals: SEGMENTS_KEPT, all: false, json: false };
+  const { disk } = platform;
+  const source = await sourceAt(disk, dir);
+  noteWholeLog(source);
+  const { layout } = await logOf(disk, source, await maybeSourceAt(disk, flags.walDir));
+  const facts = { ...(await readLogAndDb(platform, layout, "Verifying")), segmentsKept: flags.maxWals };
+  const files = await listLogFiles(disk, layout, facts);
+  const report = {
+    ...facts,
+    walDir: layout.walDir,
+    files,
+    snapshotFiles: await listSnapshotFiles(disk, layout, facts),
+  };
+  print(...(flags.json ? [JSON.stringify(reportJson(report))] : reportLines(report, flags.all)));
+  return EXIT_CODES[facts.verdict.end];
 }
 
 /** Reads the whole log strictly, and finds out what a start does with it and the database file next to it. */
@@ -46,51 +63,41 @@ async function readLogAndDb(
   platform: NodePlatform,
   layout: Layout,
   title: string,
-): Promise<{ readonly log: LogHistory; readonly start: LogVerdict }> {
-  const database = await readDatabaseBeside(platform, layout); // first, so that its memory is free again when the log is read
-  const read = (options: HistoryOptions): Promise<LogHistory> =>
+): Promise<Omit<RoleFacts, "segmentsKept"> & { readonly verdict: LogVerdict }> {
+  // First, so that its memory is free again when the log is read.
+  const database = await readDatabaseBeside(platform, layout, (path) => readWithoutLock(platform, path));
+  const read = (options: HistoryOptions): ReturnType<typeof readHistoryBySegment> =>
     withBar(title, (show) =>
-      readHistory(platform, layout.walDir, {
+      readHistoryBySegment(platform, layout.walDir, {
         ...options,
         onProgress: ({ bytesRead, bytesTotal }) => show(bytesRead, bytesTotal),
       }),
     );
-  const log = await read({});
+  const { history: log, summaries } = await read({});
   // Only a gap after the newest snapshot is damage. The second reading throws with its place.
   const openAt = log.snapshots.reduce((newest, { index }) => Math.max(newest, index), 0);
   if (reachFrom(log.ranges, openAt) < log.lastIndex) await read({ openAt });
-  return { log, start: await judgeLog(platform, layout, log, database) };
+  const verdict = await judgeLog(platform, layout, log, database);
+  return { log, summaries, verdict, start: verdict.start, isRunning: database.kind === "running" };
 }
 
-const EXIT_CODES: Readonly<Record<LogVerdict["end"], number>> = {
-  whole: 0,
-  torn: EXIT_TORN,
-  fetch: EXIT_TORN,
-  refused: EXIT_DAMAGE,
-};
-
-/** Returns `125, 1 to 57, 1077 to 1144`. Entries between two ranges are only contained in a snapshot. */
-function describeEntries({ counts, ranges }: LogHistory): string {
-  const list = ranges.map(({ low, high }) => `${low} to ${high}`).join(", ");
-  return list === "" ? String(counts.entries) : `${counts.entries}, ${list}`;
+/** The facts are in a few pages, which a server reuses only two commits later. That spares a copy of the whole file. */
+async function readWithoutLock({ disk, clock }: NodePlatform, path: string): Promise<DatabaseFacts> {
+  const file = await disk.open(path, "read");
+  try {
+    return await readDatabaseFacts({ disk: oneFileDisk(file), clock }, path);
+  } finally {
+    await file.close();
+  }
 }
 
-/** What the next start will do with the log. */
-function verdictLines({ damagedTail: tail, lastIndex }: LogHistory, start: LogVerdict): string[] {
-  const found = tail === undefined ? [] : [tail.summary];
-  const compared = start.notCompared === undefined ? [] : [`not compared with db: ${start.notCompared}`];
-  const comparison = `db contains entries up to ${start.consistentIndex}, the log ends at ${lastIndex}`;
-  const lines = {
-    whole: ["whole", ...compared],
-    torn: [...found, "the next start repairs it; so does `walnut wal repair`", ...compared],
-    fetch: [...found, comparison, "the next start succeeds, and the leader sends the missing entries again"],
-    refused: [
-      ...found,
-      start.refusal?.code === "LOG_BEHIND_DB" ? comparison : (start.refusal?.detail ?? ""),
-      `the next start fails (${start.refusal?.code}): \`${start.doctor}\` shows the commands that repair it`,
-    ],
-  }[start.end];
-  return lines.map((line, i) => `${i === 0 ? "verdict     " : "            "}${line}`);
+/** The folder of the log, and the name of the file if one segment or `.broken` copy was given. */
+async function findDumped({ disk }: NodePlatform, given: string): Promise<{ folder: string; file?: string }> {
+  const path = resolve(given);
+  const file = basename(path);
+  const isLogFile = (parseSegmentName(file) ?? maybeBrokenSegment(file)) !== undefined;
+  if (isLogFile && (await disk.stat(path))?.kind === "file") return { folder: dirname(path), file };
+  return { folder: (await logOf(disk, await sourceAt(disk, given))).layout.walDir };
 }
 
 interface DumpCommandOptions {
@@ -101,7 +108,7 @@ interface DumpCommandOptions {
 }
 
 export async function walDump({ platform }: OwnContext, [dir]: [string], options: DumpCommandOptions): Promise<number> {
-  const layout = await layoutOfLog(platform, dir);
+  const { folder, file } = await findDumped(platform, dir);
   // Loaded only here: it decodes every kind of request, and `wal verify` must use little memory.
   const { DUMP_HEADING, dumpWal } = await import("../../tools/inspect/wal-dump.js");
   // On a terminal the lines themselves show the progress.
@@ -109,8 +116,9 @@ export async function walDump({ platform }: OwnContext, [dir]: [string], options
   const outcome = { exitCode: 0 };
   try {
     if (!options.json) await writeSlowly(`${DUMP_HEADING}\n`);
-    const lines = dumpWal(platform, layout.walDir, {
+    const lines = dumpWal(platform, folder, {
       ...options,
+      file,
       onProgress: ({ bytesRead, bytesTotal }) => bar?.show(bytesRead, bytesTotal),
       onPurged: ({ name }) => note(`${name} is missing: the server purged it while the log was read`),
       onDamage: (verdict) => {
@@ -133,10 +141,12 @@ export async function walDump({ platform }: OwnContext, [dir]: [string], options
 }
 
 export async function walRepair({ platform }: OwnContext, [dir]: [string]): Promise<number> {
-  const layout = await layoutOfLog(platform, dir, "existing");
-  const { log, start } = await readLogAndDb(platform, layout, "Reading");
-  if (log.damagedTail !== undefined && start.end === "refused") {
-    print("nothing was changed: the server would not start with a repaired log either", ...verdictLines(log, start));
+  const source = await sourceAt(platform.disk, dir, "existing");
+  noteWholeLog(source);
+  const { layout } = await logOf(platform.disk, source);
+  const { log, verdict } = await readLogAndDb(platform, layout, "Reading");
+  if (log.damagedTail !== undefined && verdict.end === "refused") {
+    print("nothing was changed: the server would not start with a repaired log either", ...verdictLines(log, verdict));
     return EXIT_DAMAGE;
   }
   const report = await repairWal(platform, layout.walDir);

@@ -22,12 +22,14 @@ import {
   type DamagedTail,
   type LogCounts,
   type OnProgress,
+  type OpenSegment,
   type ReadDependencies,
   type SegmentOffset,
   type RecordSink,
 } from "./reader.js";
 import { scanWal } from "./scan.js";
 import { segmentsWithoutGap, type SegmentName } from "./segment-names.js";
+import { SegmentSummaries, type SegmentSummary } from "./segment-summary.js";
 
 /** A summary of a log. Its size does not depend on the size of the log. */
 export interface LogHistory {
@@ -95,22 +97,36 @@ export async function readHistory(
   folder: string,
   options: HistoryOptions = {},
 ): Promise<LogHistory> {
-  const { disk, clock } = dependencies;
+  return (await readInto(dependencies, folder, options, (firstIndex) => new HistorySink(firstIndex))).history;
+}
+
+/** The same, with what each segment holds. */
+export async function readHistoryBySegment(
+  dependencies: ReadDependencies,
+  folder: string,
+  options: HistoryOptions = {},
+): Promise<{ readonly history: LogHistory; readonly summaries: readonly SegmentSummary[] }> {
+  const { history, sink } = await readInto(dependencies, folder, options, (first) => new HistoryBySegment(first));
+  return { history, summaries: sink.segments.summaries() };
+}
+
+async function readInto<Sink extends HistorySink>(
+  { disk, clock }: ReadDependencies,
+  folder: string,
+  options: HistoryOptions,
+  makeSink: (firstIndex: number) => Sink,
+): Promise<{ readonly history: LogHistory; readonly sink: Sink }> {
   const allSegments = await listSegments(disk, folder);
   const names = segmentsWithoutGap(allSegments);
   if (names.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no log in ${folder}`);
   const segments = await openSegments(names, ({ name }) => disk.open(joinPath(folder, name), "read"));
   try {
     const { openAt = Number.MAX_SAFE_INTEGER } = options;
-    const { sink, end } = await readLog(clock, segments, () => new HistorySink(names[0]!.index), {
-      ...options,
-      openAt,
-    });
+    const { sink, end } = await readLog(clock, segments, () => makeSink(names[0]!.index), { ...options, openAt });
     const { metadata, damagedTail, counts } = end;
     const summary = { ...sink.summary(), allSegments, segments: names, metadata, damagedTail, counts };
-    return damagedTail === undefined
-      ? { ...summary, end: { segment: names.at(-1)!.name, offset: end.offset } }
-      : summary;
+    const place = { segment: names.at(-1)!.name, offset: end.offset };
+    return { history: damagedTail === undefined ? { ...summary, end: place } : summary, sink };
   } finally {
     await closeAll(segments);
   }
@@ -285,7 +301,7 @@ export class HistorySink implements RecordSink {
     if (state.term === 1 && state.vote !== 0n) this.#restoredAt = state.commit;
   }
 
-  dropAfter(): void {
+  dropAfter(_index: number): void {
     // `snapshot` finds the contradiction itself.
   }
 
@@ -363,5 +379,35 @@ export class HistorySink implements RecordSink {
       damagedAfter: [...this.#damagedAfter].sort((a, b) => a - b),
       termAt: (index) => (index > this.#last ? undefined : (this.#lateTerms.get(index) ?? this.#terms.at(index))),
     };
+  }
+}
+
+/** Passes each record on to the summaries of the segments, so that one reading gives both. */
+class HistoryBySegment extends HistorySink {
+  readonly segments = new SegmentSummaries();
+
+  override entry(
+    type: EntryType,
+    term: number,
+    index: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+  ): string | undefined {
+    this.segments.entry(type, term, index);
+    return super.entry(type, term, index, bytes, start, end);
+  }
+
+  override snapshot(snapshot: WalSnapshot): void {
+    this.segments.snapshot(snapshot);
+    super.snapshot(snapshot);
+  }
+
+  override dropAfter(index: number): void {
+    this.segments.dropAfter(index);
+  }
+
+  endSegment(segment: OpenSegment, usedBytes: number): void {
+    this.segments.endSegment(segment, usedBytes);
   }
 }

@@ -48,6 +48,8 @@ export interface RecordSink {
   snapshot(snapshot: WalSnapshot, place: { readonly segment: string; readonly offset: number }): void;
   /** The entries after this index are gone: a leader's snapshot replaced them. */
   dropAfter(index: number): void;
+  /** @param usedBytes where its last good record ends */
+  endSegment?(segment: OpenSegment, usedBytes: number): void;
 }
 
 /**
@@ -206,6 +208,7 @@ class LogRun {
       this.#segment = this.#segments[i]!;
       this.#position = i;
       end = await this.#readSegment();
+      this.sink.endSegment?.(this.#segment, end.offset);
       this.#bytesBefore += this.#segment.size;
     }
     const violation = this.#rules.checkEnd();

@@ -4,7 +4,7 @@ import { checkLogPlace } from "./arguments.js";
 import { WalError } from "./errors.js";
 import { listSegments, openFailure, openLocked } from "./folder.js";
 import { closeAll, openSegments, readLog, type DamagedTail, type LogEnd, type OpenSegment } from "./reader.js";
-import { segmentsWithoutGap } from "./segment-names.js";
+import { brokenName, segmentsWithoutGap } from "./segment-names.js";
 import { START_CHUNK_BYTES } from "./segment-stream.js";
 import { SummarySink } from "./verify.js";
 import type { WalDependencies } from "./writer.js";
@@ -58,7 +58,7 @@ export async function cutDamagedEnd(
   const bytesRemoved = dirtyEnd - offset;
   const report = { segment: name, offset, bytesRemoved, damagedTail };
   if (bytesRemoved === 0) return { ...report, changed: false, brokenCopy: undefined };
-  const brokenCopy = `${name}.broken`;
+  const brokenCopy = brokenName(name);
   const copy = await disk.open(joinPath(folder, brokenCopy), "replace");
   try {
     await copyBytes(file, copy, dirtyEnd);

@@ -3,7 +3,7 @@
  * kind `damage`, and the scan continues at the next place where frames chain again.
  */
 import { describeError } from "../../base/errors.js";
-import { joinPath } from "../../base/platform/disk.js";
+import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { decodeHardState, type Entry, type HardState } from "../../base/proto/raft.js";
 import { decodeWalSnapshot, type WalSnapshot } from "../../base/proto/wal.js";
 import { chainCrc, checksumText, RecordType } from "./encoder.js";
@@ -14,7 +14,7 @@ import { EntryFields } from "./log-rules.js";
 import { listSegments } from "./folder.js";
 import type { ReadDependencies } from "./reader.js";
 import { findDamagedTail } from "./verify.js";
-import { segmentsHolding, type SegmentName } from "./segment-names.js";
+import { maybeBrokenSegment, segmentsHolding, segmentsWithoutGap, type SegmentName } from "./segment-names.js";
 import { maybeOpenSegment } from "./purged-segments.js";
 import { SegmentStream } from "./segment-stream.js";
 
@@ -41,6 +41,8 @@ export type ScannedRecord = SegmentSpan &
 export interface ScanOptions {
   /** Segments that end before this index are skipped. */
   readonly fromIndex?: number | undefined;
+  /** The name of the only file to read: a segment, or the `.broken` copy of one. */
+  readonly file?: string | undefined;
   readonly onProgress?: ((progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void) | undefined;
   /** Called for a segment that a running server has purged before its turn. Without it, that is an error once records were returned. */
   readonly onPurged?: ((segment: SegmentName) => void) | undefined;
@@ -60,9 +62,7 @@ export async function* scanWal(
 ): AsyncGenerator<ScannedRecord> {
   checkLogPlace("scanWal", dependencies, folder);
   const { disk, clock } = dependencies;
-  const all = await listSegments(disk, folder);
-  if (all.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no log in ${folder}`);
-  const names = segmentsHolding(all, options.fromIndex ?? 0);
+  const { names, log } = await chooseSegments(disk, folder, options);
   const sizes = new Map<string, number>();
   for (const { name } of names) sizes.set(name, (await disk.stat(joinPath(folder, name)))?.size ?? 0);
   const bytesTotal = [...sizes.values()].reduce((sum, size) => sum + size, 0);
@@ -83,7 +83,7 @@ export async function* scanWal(
     }
     const size = await file.size();
     const stream = new SegmentStream(file, segment.name, size, false, spares);
-    const isLast = segment === names.at(-1);
+    const isLast = segment === log.at(-1);
     const scanner = new SegmentScanner(segment, size, crc);
     try {
       let chunks = 0;
@@ -97,7 +97,7 @@ export async function* scanWal(
             yield record;
             continue;
           }
-          tornFrom ??= await tornOffset(dependencies, folder);
+          tornFrom ??= await tornOffset(dependencies, folder, log);
           yield { ...record, verdict: record.offset >= tornFrom ? "torn" : "corrupt" };
         }
       } while (more);
@@ -111,10 +111,31 @@ export async function* scanWal(
   options.onProgress?.({ bytesRead: bytesTotal, bytesTotal });
 }
 
+/** The files to read, and the log whose end decides whether damage in them is torn. */
+async function chooseSegments(
+  disk: Disk,
+  folder: string,
+  { file, fromIndex = 0 }: ScanOptions,
+): Promise<{ readonly names: readonly SegmentName[]; readonly log: readonly SegmentName[] }> {
+  const original = file === undefined ? undefined : maybeBrokenSegment(file);
+  if (original !== undefined) {
+    const copy = [{ ...original, name: file! }]; // it was the last segment when it was made
+    return { names: copy, log: copy };
+  }
+  const all = await listSegments(disk, folder);
+  const names = file === undefined ? segmentsHolding(all, fromIndex) : all.filter(({ name }) => name === file);
+  if (names.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no ${file ?? "log"} in ${folder}`);
+  return { names, log: segmentsWithoutGap(all) };
+}
+
 /** Where the last segment's torn end begins; infinite when a start would reject the log. */
-async function tornOffset(dependencies: ReadDependencies, folder: string): Promise<number> {
+async function tornOffset(
+  dependencies: ReadDependencies,
+  folder: string,
+  log: readonly SegmentName[],
+): Promise<number> {
   try {
-    return (await findDamagedTail(dependencies, folder))?.offset ?? Number.POSITIVE_INFINITY;
+    return (await findDamagedTail(dependencies, folder, log))?.offset ?? Number.POSITIVE_INFINITY;
   } catch (error) {
     if (error instanceof WalError) return Number.POSITIVE_INFINITY;
     throw error;

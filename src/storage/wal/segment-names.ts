@@ -29,6 +29,16 @@ export function parseSegmentName(name: string): SegmentName | undefined {
   return { name, sequence, index };
 }
 
+const BROKEN_SUFFIX = ".broken";
+
+/** The name of the copy that a repair makes of a segment. */
+export const brokenName = (segment: string): string => `${segment}${BROKEN_SUFFIX}`;
+
+/** For the name of such a copy, the segment from which it was made. */
+export function maybeBrokenSegment(name: string): SegmentName | undefined {
+  return name.endsWith(BROKEN_SUFFIX) ? parseSegmentName(name.slice(0, -BROKEN_SUFFIX.length)) : undefined;
+}
+
 /** The segments among file names, ordered by sequence number. */
 export function segmentsAmong(names: readonly string[]): SegmentName[] {
   const segments: SegmentName[] = [];

@@ -63,6 +63,9 @@ type Prepared = { readonly segment: PreparedSegment } | { readonly error: unknow
 
 const TEMPORARY_NAMES = ["0.tmp", "1.tmp"] as const;
 
+/** Whether a file of this name is space for the next segment. */
+export const isPipelineFile = (name: string): boolean => (TEMPORARY_NAMES as readonly string[]).includes(name);
+
 export class SegmentPipeline {
   readonly #disk: Disk;
   readonly #clock: Clock;
@@ -202,6 +205,6 @@ function wasFull(error: unknown): boolean {
 /** Removes the pipeline files of an earlier run. */
 export async function removeStalePipelineFiles(disk: Disk, folder: string): Promise<void> {
   for (const { name } of await disk.list(folder)) {
-    if ((TEMPORARY_NAMES as readonly string[]).includes(name)) await disk.removeFile(joinPath(folder, name));
+    if (isPipelineFile(name)) await disk.removeFile(joinPath(folder, name));
   }
 }

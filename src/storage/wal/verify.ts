@@ -16,7 +16,7 @@ import {
   type ReadDependencies,
   type RecordSink,
 } from "./reader.js";
-import { segmentsWithoutGap } from "./segment-names.js";
+import { segmentsWithoutGap, type SegmentName } from "./segment-names.js";
 import { SnapshotMatch } from "./snapshot-match.js";
 
 /** The contents of a valid log, as `verifyWal` returns them. */
@@ -85,15 +85,15 @@ export async function validSnapshotEntries(dependencies: ReadDependencies, folde
 }
 
 /**
- * How the last segment ends, as the next start would judge it.
+ * How the last of these segments ends, as the next start would judge it.
  *
  * @throws WalError when the log is corrupted, not merely torn at its end
  */
 export async function findDamagedTail(
   dependencies: ReadDependencies,
   folder: string,
+  names: readonly SegmentName[],
 ): Promise<DamagedTail | undefined> {
-  const names = segmentsWithoutGap(await listSegments(dependencies.disk, folder));
   const segments = await openSegments(names, ({ name }) => dependencies.disk.open(joinPath(folder, name), "read"));
   try {
     const openAt = Number.MAX_SAFE_INTEGER; // gaps do not matter here

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RecordType } from "../../storage/wal/encoder.js";
-import { WalError, type WalOptions } from "../../storage/wal/index.js";
+import { repairWal, WalError, type WalOptions } from "../../storage/wal/index.js";
 import { entries, entry, FOLDER, METADATA, state, valueOf, WalFixture } from "../../storage/wal/testing/fixture.js";
 import { LogBuilder } from "../../storage/wal/testing/log-builder.js";
 import { DUMP_HEADING, dumpWal, type DumpOptions } from "./wal-dump.js";
@@ -44,7 +44,7 @@ test("a line for each record, in columns below the heading", async () => {
     `${FIRST}        16 metadata                     member=8e9e05c52164694d cluster=cdf818d99f0c6fc1`,
     `${FIRST}        56 snapshot       0           0`,
     `${FIRST}        80 normal         2           1 empty: a leader's term begins`,
-    `${FIRST}       104 confchange     2           2 1 bytes that cannot be decoded (WIRE_TRUNCATED: a varint is cut off at byte 1)`,
+    `${FIRST}       104 confchange     2           2 1 bytes that cannot be decoded (WIRE_TRUNCATED: a varint is cut off at byte 1) [not committed in this log]`,
     `${FIRST}       136 state          2             vote=1234 commit=1`,
     `${FIRST}       168 snapshot       2           1 voters=abc`,
   ]);
@@ -141,6 +141,61 @@ test("an entry that was overwritten is shown each time it was written", async ()
     (await shape(fixture, { from: 2, to: 2 })).filter((line) => line.includes("entry")),
     ["0 entry 2", "0 entry 2"],
   );
+});
+
+/** Index, term and mark of each entry. */
+async function marks(builder: LogBuilder, options: DumpOptions = {}): Promise<string[]> {
+  const fixture = new WalFixture();
+  builder.onto(fixture.disk);
+  return (await dump(fixture, { ...options, json: true }))
+    .map((line) => JSON.parse(line) as { kind: string; index: number; term: number; mark?: string })
+    .filter(({ kind }) => kind === "entry")
+    .map(({ index, term, mark = "" }) => `${index}/${term} ${mark}`.trimEnd());
+}
+
+/** Entries 1 to 4 of term 1, of which the first is committed. */
+const withOldLeader = (): LogBuilder =>
+  new LogBuilder()
+    .begin()
+    .entry(...entries(1, 5))
+    .state(state(1, 1));
+
+test("overwritten and uncommitted entries are marked, also when only an earlier part is shown", async () => {
+  const log = (): LogBuilder =>
+    withOldLeader()
+      .segment(5)
+      .state(state(1, 1))
+      .entry(entry(3, "new", 2))
+      .state(state(2, 3))
+      .entry(entry(4, "newer", 2));
+  const first = ["1/1", "2/1", "3/1 overwritten", "4/1 overwritten"];
+  assert.deepEqual(await marks(log()), [...first, "3/2", "4/2 uncommitted"]);
+  assert.deepEqual(await marks(log(), { file: FIRST }), first);
+  assert.deepEqual(await marks(log(), { from: 3, to: 3 }), ["3/1 overwritten", "3/2"]);
+});
+
+test("entries that a leader's snapshot has replaced do not look committed", async () => {
+  const log = withOldLeader().snapshot(3, 2).state(state(2, 3));
+  assert.deepEqual(await marks(log), ["1/1", "2/1 replaced", "3/1 replaced", "4/1 overwritten"]);
+});
+
+test("a save that was not completed overwrites nothing", async () => {
+  const log = withOldLeader()
+    .state(state(1, 3))
+    .entry(entry(4, "new", 2));
+  assert.deepEqual(await marks(log), ["1/1", "2/1", "3/1", "4/1 uncommitted", "4/2 uncommitted"]);
+});
+
+test("the copy that a repair leaves is shown alone, with its torn end", async () => {
+  const fixture = new WalFixture();
+  withOldLeader()
+    .raw(Uint8Array.of(64, 0, 0, 0, 0, 0, 0, 0x84, 8, 2, 16))
+    .onto(fixture.disk, 0);
+  const { brokenCopy } = await repairWal(fixture, FOLDER);
+  const lines = await dump(fixture, { file: brokenCopy });
+  assert.ok(lines.every((line) => line.startsWith(`${FIRST}.broken `)));
+  assert.match(lines.at(-1)!, / DAMAGE +torn, /);
+  assert.equal(lines.length, (await dump(fixture)).length + 1);
 });
 
 test("damage is shown in its own line, followed by the readable records after it", async () => {

@@ -1,10 +1,12 @@
-/** Prints one line for each record of a log, as text or as JSON. Memory use does not grow with the log. */
+/** Prints one line for each record of a log, as text or as JSON. It reads the log twice, because only later records show which entries count. Memory use does not grow with the log. */
 import { columnsLine } from "../../base/display/columns.js";
 import { describeError } from "../../base/errors.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata, type WalMetadata } from "../../base/proto/wal.js";
+import { EntryMarks, type EntryMark } from "../../storage/wal/entry-marks.js";
+import { maybeBrokenSegment } from "../../storage/wal/segment-names.js";
 import { scanWal, type ReadDependencies, type ScannedRecord, type SegmentName } from "../../storage/wal/index.js";
 import { describeEntryRequest, entryRequestJson, undecodable } from "./describe-request.js";
 import { withoutSecrets } from "./secrets.js";
@@ -13,6 +15,8 @@ export interface DumpOptions {
   /** Shows entries with an index in `[from, to]`, and the other records between them. */
   readonly from?: number;
   readonly to?: number;
+  /** The name of the only file to show: a segment, or the `.broken` copy of one. */
+  readonly file?: string | undefined;
   readonly json?: boolean;
   /** Shows passwords, their hashes, session tokens and the values of Kubernetes Secrets, which are masked otherwise. */
   readonly showSecrets?: boolean;
@@ -27,6 +31,12 @@ const TYPE_NAMES: Readonly<Record<EntryType, string>> = {
   [EntryType.normal]: "normal",
   [EntryType.confChange]: "confchange",
   [EntryType.confChangeV2]: "confchange2",
+};
+
+const MARK_TEXTS: Readonly<Record<EntryMark, string>> = {
+  overwritten: "[overwritten]",
+  replaced: "[replaced by a leader's snapshot]",
+  uncommitted: "[not committed in this log]",
 };
 
 /** One line of the text format. */
@@ -49,8 +59,10 @@ export async function* dumpWal(
   const to = options.to ?? Number.MAX_SAFE_INTEGER;
   /** Whether the last entry was in the range: the records after it are shown, too. */
   let inside = from === 0;
-  const scan = { ...options, fromIndex: from };
+  const marks = await readMarks(dependencies, folder, options);
+  const scan = { ...options, fromIndex: from, onProgress: inHalf(options.onProgress, 1) };
   for await (const record of scanWal(dependencies, folder, scan)) {
+    if (!marks.hasSeen(record)) return;
     if (record.kind === "entry") inside = record.entry.index >= from && record.entry.index <= to;
     if (record.kind === "damage") options.onDamage?.(record.verdict);
     else if (!inside) continue;
@@ -58,8 +70,33 @@ export async function* dumpWal(
       record.kind === "entry" && options.showSecrets !== true
         ? { ...record, entry: withoutSecrets(record.entry) }
         : record;
-    yield options.json === true ? JSON.stringify(jsonOf(shown)) : listOf(shown);
+    const mark = record.kind === "entry" ? marks.markOf(record, record.entry.index) : undefined;
+    if (options.json === true) yield JSON.stringify(jsonOf(shown, mark));
+    else yield mark === undefined ? listOf(shown) : `${listOf(shown)} ${MARK_TEXTS[mark]}`;
   }
+}
+
+/** Later segments decide about the entries of one segment, too. A `.broken` copy is no part of the log, and is judged alone. */
+async function readMarks(
+  dependencies: ReadDependencies,
+  folder: string,
+  { from, file, onProgress }: DumpOptions,
+): Promise<EntryMarks> {
+  const marks = new EntryMarks();
+  const isCopy = file !== undefined && maybeBrokenSegment(file) !== undefined;
+  const scan = {
+    file: isCopy ? file : undefined,
+    fromIndex: file === undefined ? from : 0,
+    onProgress: inHalf(onProgress, 0),
+    onPurged: () => undefined, // the second reading reports what it misses
+  };
+  for await (const record of scanWal(dependencies, folder, scan)) marks.add(record);
+  return marks;
+}
+
+/** Each of the two readings is half of the work. */
+function inHalf(onProgress: DumpOptions["onProgress"], half: 0 | 1): DumpOptions["onProgress"] {
+  return ({ bytesRead, bytesTotal }) => onProgress?.({ bytesRead: (half * bytesTotal + bytesRead) / 2, bytesTotal });
 }
 
 function listOf(record: ScannedRecord): string {
@@ -98,7 +135,7 @@ function metadataText(metadata: Uint8Array): string {
   return `member=${memberIdText(nodeId)} cluster=${memberIdText(clusterId)}`;
 }
 
-function jsonOf(record: ScannedRecord): unknown {
+function jsonOf(record: ScannedRecord, mark: EntryMark | undefined): unknown {
   const { segment, offset, size, kind } = record;
   const place = { segment, offset, size, kind };
   switch (record.kind) {
@@ -109,7 +146,7 @@ function jsonOf(record: ScannedRecord): unknown {
     case "entry": {
       const { type, term, index, data } = record.entry;
       const request = entryRequestJson(record.entry);
-      return { ...place, type: TYPE_NAMES[type], term, index, data: base64FromBytes(data), request };
+      return { ...place, type: TYPE_NAMES[type], term, index, mark, data: base64FromBytes(data), request };
     }
     case "state": {
       const { term, vote, commit } = record.hardState;

@@ -21,6 +21,8 @@ export interface ExportedPair {
 }
 
 export interface ExportOptions extends ShownOptions {
+  /** An object is written as it is stored, unless it is masked. */
+  readonly raw?: boolean;
   /** Collects what is masked or left out. */
   readonly omissions?: Omissions;
 }
@@ -63,7 +65,8 @@ function markedAsMasked(object: JsonObject, paths: readonly string[]): JsonObjec
 function valueFields(shown: ShownValue, { key, value }: ExportedPair, options: ExportOptions): JsonObject {
   switch (shown.kind) {
     case "object":
-      return { object: shown.object };
+      if (options.raw !== true || shown.masked !== undefined) return { object: shown.object };
+      return isPrintable(value) ? { value: decodeText(value) } : { valueBase64: base64FromBytes(value) };
     case "json":
       return { value: decodeText(value) };
     case "text":

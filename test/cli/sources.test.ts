@@ -4,15 +4,17 @@
  * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's snapshot is of revision 2; its log has both.
  */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { utf8FromText } from "../../src/base/binary/text.js";
+import { shellWord } from "../../src/base/display/shell-word.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { until } from "../../src/base/testing/until.js";
 import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/tools/explorer/views.js";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
+import { COPIED_ARCHIVE } from "../support/copied-archive.js";
 import { allCommands } from "../../src/cli/command-line/command-names.js";
 import { flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.js";
 
@@ -37,7 +39,7 @@ interface Row extends Record<keyof typeof SOURCES, Cell> {
   /** The words after the name. `SOURCE` is replaced by the source, and `NEW` by a path that does not exist. */
   readonly words: string;
   /** For a command that runs until Ctrl-C: waits until it has done its work, and returns what is checked in place of its output. */
-  readonly observe?: (output: CommandOutput, made: string) => Promise<string>;
+  readonly observe?: (output: CommandOutput) => Promise<string>;
 }
 
 const prints =
@@ -134,6 +136,12 @@ const VERIFIED = prints(/entries 1 to \d+[^]*revision 3/);
 const BOTH_PUTS = prints(/put "color" "green"[^]*put "color" "blue"/);
 const RESTORED = prints(/^$/, /is member \w+ of cluster/);
 const UNDAMAGED = prints(/^$/, /has no damaged page/, 1);
+/** The archiver has found the log, and has read who wrote it: the server is of another cluster. */
+const OF_ANOTHER_MEMBER = prints(
+  /^$/,
+  /ARCHIVE_OTHER_LOG: the log in \S+\/(member|archive)\/wal is that of member \w+/,
+  1,
+);
 const DEFRAGMENTED = prints(/^$/, /^walnut: the size of \S+ is/);
 const OPENED = (kind: string, versions: string, stderr?: RegExp): Cell =>
   prints(new RegExp(`^${kind}: ${versions}$`), stderr);
@@ -242,10 +250,7 @@ const TABLE: Readonly<Record<string, Row>> = {
     ...noDb(),
   },
   // Last, because it lowers the priority of the process.
-  "archive run": {
-    ...readsLog("SOURCE --to NEW --backup-recipient=none --endpoints serverUrl", prints(new RegExp(`^${SEGMENT}$`))),
-    observe: firstSegment,
-  },
+  "archive run": readsLog("SOURCE --to storeUrl --backup-recipient=none --endpoints serverUrl", OF_ANOTHER_MEMBER),
 };
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-sources-"));
@@ -253,10 +258,12 @@ const runner = new CommandRunner(folder);
 let server: Walnut;
 let paths = 0;
 const backupUrl = `file://${join(folder, "bucket")}`;
+const storeUrl = `file://${join(folder, "store")}`;
 
 const start = (name: string, url?: string): Promise<Walnut> =>
   Walnut.start({
     dataDir: join(folder, name),
+    initialClusterToken: name,
     backup: url === undefined ? undefined : { url, recipients: ["none"] },
     member: { emulate: "3.5", segmentBytes: 64 * 1024 },
   });
@@ -269,29 +276,14 @@ async function paint({ member }: Walnut, color: string): Promise<void> {
 const namesIn = (path: string): string[] => (existsSync(join(folder, path)) ? readdirSync(join(folder, path)) : []);
 
 before(async () => {
-  mkdirSync(join(folder, "empty"));
+  for (const name of ["empty", "store"]) mkdirSync(join(folder, name));
+  const restore = `cp ${shellWord(COPIED_ARCHIVE)}/%f %p`;
+  assert.equal((await runner.start(["archive", "fetch", "archive", "--restore-command", restore]).ended).code, 0);
   const first = await start("data");
   try {
     const endpoints = `--endpoints=${first.clientUrls[0]!}`;
     await paint(first, "green");
-    const archiver = runner.start([
-      "archive",
-      "run",
-      "data",
-      "--to",
-      "archive",
-      "--backup-recipient=none",
-      "--copy-interval=10ms",
-      endpoints,
-    ]);
-    await until(() => namesIn("archive/snapshots").some((name) => name.endsWith(".db")), "a snapshot");
     await paint(first, "blue");
-    // The put can be recovered once a hard state commits it. That is written with the next entry at the latest.
-    await first.member.deleteRange({ key: utf8FromText("no such key"), rangeEnd: new Uint8Array(0), prevKv: false });
-    const segment = join(folder, "archive", "wal", SEGMENT);
-    await until(() => existsSync(segment) && readFileSync(segment).includes("no such key"), "the archived put");
-    runner.interrupt();
-    assert.equal((await archiver.ended).code, 0);
     assert.equal((await runner.start(["snapshot", "save", "backup.db", endpoints]).ended).code, 0);
   } finally {
     await first.stop();
@@ -317,12 +309,6 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function firstSegment(output: CommandOutput, archive: string): Promise<string> {
-  const copied = (): boolean => namesIn(`${archive}/wal`).includes(SEGMENT);
-  await until(() => output.code !== undefined || copied(), "a copy of the log");
-  return copied() ? SEGMENT : output.stdout;
-}
-
 /** The kind of source that the page shows, and the versions of `color`. */
 async function readPage(output: CommandOutput): Promise<string> {
   await until(() => output.code !== undefined || output.stdout !== "", "the address");
@@ -341,13 +327,17 @@ async function readPage(output: CommandOutput): Promise<string> {
 }
 
 async function runCell(name: string, { words, observe }: Row, given: string): Promise<CommandOutput> {
-  const made = `new-${++paths}`;
-  const values: Record<string, string> = { SOURCE: given, NEW: made, serverUrl: server.clientUrls[0]! };
+  const values: Record<string, string> = {
+    SOURCE: given,
+    NEW: `new-${++paths}`,
+    storeUrl,
+    serverUrl: server.clientUrls[0]!,
+  };
   const { output, ended } = runner.start(`${name} ${words}`.split(" ").map((word) => values[word] ?? word));
   if (observe === undefined) return ended;
   let observed: string;
   try {
-    observed = await observe(output, made);
+    observed = await observe(output);
   } finally {
     if (output.code === undefined) runner.interrupt();
     await ended;

@@ -1,25 +1,18 @@
 /** `walnut archive --to URL` beside real etcd: the backup has etcd's keys, and belongs to one cluster. */
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { silentLog } from "../../src/base/platform/log.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { mustHaveTimeline, rebuild } from "../../src/backup/continuous/index.js";
 import { openBackupDependencies } from "../../src/backup/continuous/node/index.js";
-import { ArchiverProcess } from "../support/archiver-process.js";
+import { ArchiverProcess, storeIn } from "../support/archiver-process.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 import { older, skipWithoutOlder } from "./versions.js";
 
-const PREFIX = "walnut_backup_";
 const QUICK = { flags: ["--heartbeat-interval=20", "--election-timeout=200"] };
-
-function storeIn({ folder }: TestServers): string {
-  mkdirSync(join(folder, "store"));
-  return `file://${folder}/store`;
-}
 
 const archive = (...args: string[]): Promise<Output> =>
   run(walnut().command[0]!, [...walnut().command.slice(1), "archive", ...args]);
@@ -50,7 +43,7 @@ for (const [version, binary] of [
     { skip: skipReason() || skipWithoutOlder() },
     async (t) => {
       const servers = TestServers.for(t);
-      const url = storeIn(servers);
+      const url = storeIn(servers.folder);
       const server = await servers.start(binary(), await servers.memberConfig(), QUICK);
       const { client } = server;
       for (const key of ["a", "b", "a"]) await client.put(key, "before");
@@ -59,9 +52,9 @@ for (const [version, binary] of [
       await client.put("c", "before");
       const archiver = await startArchiver(server, url, "--copy-interval=200ms", "--backup-rehearsal-interval=500ms");
       t.after(() => archiver.end());
-      await archiver.reach("timeline", 1, PREFIX);
+      await archiver.reach("timeline", 1);
       for (let i = 0; i < 20; i++) await client.put(`key${i % 7}`, `value ${i}`);
-      await archiver.reach('rehearsal_outcome{outcome="restored"}', 1, PREFIX);
+      await archiver.reach('rehearsal_outcome{outcome="restored"}', 1);
       await client.put("last", "just before the stop");
       await archiver.stop();
       assert.doesNotMatch(archiver.log.join("\n"), /BACKUP_DIFFERS/);
@@ -75,11 +68,11 @@ test(
   { skip: skipReason() },
   async (t) => {
     const servers = TestServers.for(t);
-    const url = storeIn(servers);
+    const url = storeIn(servers.folder);
     const [first, second] = await servers.startPair(reference(), reference(), QUICK);
     const owner = await startArchiver(first, url);
     t.after(() => owner.end());
-    await owner.reach("timeline", 1, PREFIX);
+    await owner.reach("timeline", 1);
     await owner.stop();
 
     const { dataDir } = second.memberConfig;
@@ -94,7 +87,7 @@ test(
     assert.match((await archive(...advice!.split(" "))).stdout, /^Timeline 1 .* has ended/);
     const heir = await startArchiver(second, url);
     t.after(() => heir.end());
-    await heir.reach("timeline", 2, PREFIX);
+    await heir.reach("timeline", 2);
     await heir.stop();
   },
 );

@@ -23,8 +23,7 @@ test(
     };
     const verified = run("archive", "verify", report.archive);
     assert.equal(verified.status, 0, verified.stdout + verified.stderr);
-    assert.match(verified.stdout, /Can be recovered: the state after each entry from 1 to \d+ \(.*Z to .*Z\)\.\n/);
-    assert.match(verified.stdout, /with the same result\.\n/);
+    assert.match(verified.stdout, /Can be recovered[^]*Recovered as a test/);
     const output = join(testServers.folder, "recovered-500.db");
     const recovered = run("recover", report.archive, "--to", "rev:500", "--output", output);
     assert.equal(recovered.status, 0, recovered.stderr);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import {
   chmodSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -17,6 +18,7 @@ import test from "node:test";
 import { NODE, PACKAGES } from "../../packaging/release.js";
 import { brokenLinks } from "../docs/links.js";
 import { reference } from "../support/binaries.js";
+import { COPIED_ARCHIVE } from "../support/copied-archive.js";
 import { checkSbom } from "../support/sbom.js";
 import { host, type Program, Root, type Start } from "./root.js";
 import { allCommands } from "../../src/cli/command-line/command-names.js";
@@ -43,7 +45,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["recover default.etcd --to=rev:2 -o old.db", /old\.db/],
   ["undo default.etcd --revision=3", /greeting/],
   ["diff backup.db default.etcd", /No key differs/],
-  ["archive verify archive", /snapshot/],
+  ["archive verify file:///data/archive", /Recovered as a test/],
   ["snapshot status old.db", /^[0-9a-f]+, 2,/],
   ["snapshot restore backup.db --data-dir=restored.etcd", /^/],
   ["hashkv restored.etcd/member/snap/db", /^\d+, \d{13,},/],
@@ -191,18 +193,19 @@ test("the executable on a machine without Node", async (t) => {
 
   await t.test("archive run", async () => {
     await walnut("snapshot save backup.db");
-    for (const program of ["/bin/sh", "/usr/bin/install"]) root.addProgram(program); // for its commands
-    const copy = "--archive-command=install -D %p /data/remote/%f";
+    mkdirSync(root.path("/data/archive"));
+    chmodSync(root.path("/data/archive"), 0o777);
     const archiver = root.start(
-      [WALNUT, "archive", "run", "default.etcd", "--to=archive", "--backup-recipient=none", copy],
+      [WALNUT, "archive", "run", "default.etcd", "--to=file:///data/archive", "--backup-recipient=none"],
       AS_USER,
     );
-    await archiver.until(() => existsSync(root.path("/data/remote/carried.txt")));
+    await archiver.until(() => existsSync(root.path("/data/archive/timelines/000001.json")));
     assert.equal((await archiver.stop()).code, 0, archiver.describe());
   });
 
   // A pipe needs the library, which keeps its mode (docs/decisions/standard-streams.md).
   await t.test("a brief command whose output is no pipe writes no library", async () => {
+    root.addProgram("/bin/sh");
     const changedAt = (): bigint => statSync(root.path("/tmp"), { bigint: true }).mtimeNs;
     const before = changedAt();
     for (const command of ["version", "--help", "--endpoints=127.0.0.1:2379 get greeting"])
@@ -238,6 +241,8 @@ test("the executable on a machine without Node", async (t) => {
   });
 
   await t.test("archive fetch", async () => {
+    root.addProgram("/usr/bin/install");
+    cpSync(COPIED_ARCHIVE, root.path("/data/remote"), { recursive: true });
     await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install /data/remote/%f %p"], AS_USER);
     assert.match(await walnut("archive verify fetched"), /snapshot/);
   });

@@ -1,4 +1,7 @@
 /** Runs `walnut archive` as a process. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { walnut } from "./binaries.js";
 import { metricsOf } from "./metrics-page.js";
 import { freePort } from "./ports.js";
@@ -6,10 +9,18 @@ import { describeExit, endOfLog, Running, whileRunning } from "./running.js";
 
 export interface ArchiverConfig {
   readonly dataDir: string;
+  /** The URL of the backup. */
   readonly to: string;
   /** Host and port of the server. */
   readonly endpoint: string;
   readonly flags?: readonly string[];
+}
+
+/** Creates an empty backup store in a folder, and returns its URL. */
+export function storeIn(folder: string): string {
+  const store = join(folder, "store");
+  mkdirSync(store);
+  return pathToFileURL(store).href;
 }
 
 export class ArchiverProcess extends Running {
@@ -33,11 +44,11 @@ export class ArchiverProcess extends Running {
     return new ArchiverProcess(config, `127.0.0.1:${await freePort()}`);
   }
 
-  /** Waits until a metric has at least this value. @throws when the process has ended */
-  async reach(name: string, value: number, prefix = "walnut_archive_"): Promise<void> {
+  /** Waits until the metric `walnut_backup_NAME` has at least this value. @throws when the process has ended */
+  async reach(name: string, value: number): Promise<void> {
     await whileRunning([this], `${name} reaches ${value}`, async () => {
       const page = await metricsOf(this.#metrics).catch(() => undefined); // it does not listen yet
-      return (page?.series.get(prefix + name) ?? -1) >= value;
+      return (page?.series.get(`walnut_backup_${name}`) ?? -1) >= value;
     });
   }
 

@@ -7,13 +7,15 @@
  * Before, it compares the puts per second with and without the archiver. The exit code is 1 when something is missing, or when the server reaches less
  * than 95 % with it.
  */
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodePlatform } from "../../../src/base/platform/node/index.js";
-import { until } from "../../../src/base/testing/until.js";
-import { listSnapshots } from "../../../src/backup/archive/layout.js";
+import { listSnapshots, SNAPSHOTS_FOLDER, WAL_FOLDER } from "../../../src/backup/archive/layout.js";
+import { Catalog, fetchBackup } from "../../../src/backup/continuous/index.js";
+import { openBackupDependencies } from "../../../src/backup/continuous/node/index.js";
 import { replay } from "../../../src/recovery/replay/index.js";
-import { ArchiverProcess } from "../../support/archiver-process.js";
+import { ArchiverProcess, storeIn } from "../../support/archiver-process.js";
 import { serverNamed, type ServerBinary } from "../../support/binaries.js";
 import { fastPutter } from "../../support/fast-puts.js";
 import { PutLedger, valueOf } from "../../support/ledger.js";
@@ -41,6 +43,7 @@ export interface ArchiveRunReport {
   /** Entries that were replayed from the archive. */
   readonly entries: number;
   readonly revision: number;
+  /** The URL of the backup. */
   readonly archive: string;
 }
 
@@ -83,9 +86,11 @@ export async function archiveUnderLoad(
 ): Promise<ArchiveRunReport> {
   const memberConfig = await testServers.memberConfig();
   let server = await testServers.start(options.binary, memberConfig);
-  const archive = join(testServers.folder, "archive");
+  const archive = storeIn(testServers.folder);
   const start = async (): Promise<ArchiverProcess> => startArchiver(memberConfig, archive, options.flags);
   let archiver = await start();
+  // The puts follow the first snapshot, so that each of them must be in the log.
+  await archiver.reach("timeline", 1);
   const ledger = new RevisionLedger("archive/");
   const begin = performance.now();
   let seconds: number;
@@ -111,9 +116,6 @@ export async function archiveUnderLoad(
       report(`${load.acknowledged} puts: killed the ${step % 2 === 1 ? "archiver" : "server"}`);
     }
     await load.reach(options.puts);
-    // A short load can end before the first snapshot is due.
-    const { disk } = nodePlatform({ log: { level: "warn" } });
-    await until(async () => (await listSnapshots(disk, archive)).length > 0, "the archive has a snapshot");
     await load.stop();
     seconds = (performance.now() - begin) / 1000;
     const { index } = await server.client.status();
@@ -134,17 +136,24 @@ function startArchiver(
   return ArchiverProcess.start({ dataDir, to, endpoint: `127.0.0.1:${clientPort}`, flags });
 }
 
-/** Replays the whole archive and compares it with what was acknowledged. */
+/** Replays the whole log of the newest timeline from its first snapshot, and compares it with what was acknowledged. */
 async function checkArchive(
   testServers: TestServers,
   archive: string,
   ledger: RevisionLedger,
 ): Promise<Omit<ArchiveRunReport, "seconds">> {
   const platform = nodePlatform({ log: { level: "warn" } });
+  const folder = join(testServers.folder, "fetched");
+  mkdirSync(folder);
+  const d = await openBackupDependencies({ url: archive }, platform);
+  const need = { kind: "log", from: undefined, to: undefined, isReplayed: true } as const;
+  await fetchBackup(d, await Catalog.open(d), { folder, need }).finally(() => d.store.close());
+  const [base] = await listSnapshots(platform.disk, folder);
   let found = 0;
   let entries = 0;
   const { revision } = await replay(platform, {
-    walFolder: join(archive, "wal"),
+    walFolder: join(folder, WAL_FOLDER),
+    base: join(folder, SNAPSHOTS_FOLDER, base!.name),
     database: join(testServers.folder, "recovered.db"),
     onEntry: (applied) => {
       const { revision } = applied;
@@ -174,11 +183,12 @@ async function compareThroughput(
   return TestServers.with(async (testServers) => {
     const memberConfig = await testServers.memberConfig();
     const server = await testServers.start(binary, memberConfig);
+    const archive = storeIn(testServers.folder);
     const puts = { with: 0, without: 0 };
     for (let round = 0; round < rounds; round++) {
       // Each goes first in every second round.
       for (const how of round % 2 === 0 ? (["with", "without"] as const) : (["without", "with"] as const)) {
-        puts[how] += await measure(server, how === "with" ? join(testServers.folder, "archive") : undefined);
+        puts[how] += await measure(server, how === "with" ? archive : undefined);
       }
     }
     const share = puts.with / puts.without;
@@ -197,7 +207,6 @@ async function measure(server: Server, archive: string | undefined): Promise<num
   const archiver =
     archive === undefined ? undefined : await startArchiver(server.memberConfig, archive, ["--keep", "forever"]);
   await archiver?.reach("last_index", (await server.client.status()).index);
-  await archiver?.reach("snapshot_index", 1);
   const load = new PutLoad(new RevisionLedger("speed/"), {
     addresses: () => [server.address],
     clients: CLIENTS,

@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
+import { storeIn } from "../support/archiver-process.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { walnut } from "../support/binaries.js";
@@ -59,12 +60,7 @@ test("commands end on a signal as process 1, and those that clean up still do", 
     ["SIGINT", ["lease", "keep-alive", lease, endpoints], /keepalived/, 130],
     ["SIGTERM", ["txn", "-i", endpoints], /compares/, 143],
     ["SIGINT", ["log", dataDir, "--follow"], /value/, 130],
-    [
-      "SIGTERM",
-      ["archive", dataDir, "--to", join(folder, "archive"), "--backup-recipient=none", endpoints],
-      /archiving/,
-      0,
-    ],
+    ["SIGTERM", ["archive", dataDir, "--to", storeIn(folder), "--backup-recipient=none", endpoints], /archiving/, 0],
     ["SIGTERM", ["elect", "held/election", "me", endpoints], /me\n/, 0],
     ["SIGTERM", ["lock", "held/lock", endpoints, "--", "sh", "-c", "echo running; exec sleep 600"], /running/, 255],
   ];

@@ -145,7 +145,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["top", "--endpoints", `unix://${missing}:0`, "--dial-timeout=100ms"], // top.test.ts has its screens
     ["archive", "verify", missing],
     ["archive", "hand-over", `file:///${missing}`, "--cluster-id", "1"],
-    ["archive", "run", missing, "--to", "archive", "--backup-recipient=none"],
+    ["archive", "run", missing, "--to", "file:///none", "--backup-recipient=none"],
     ["init", "prod", `m1${CONTROLS}`],
     ["certificate", `shop${CONTROLS}`, "--cluster-dir", missing],
     ...["add", "switch", "remove", "list"].map((step) => ["authority", step, "--cluster-dir", missing]),

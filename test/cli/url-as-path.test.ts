@@ -31,7 +31,7 @@ after(async () => {
 
 /** The words that a command needs. `PATH` is a path; its flags for paths are found in its help. */
 const WORDS: Readonly<Record<string, string>> = {
-  "archive run": "PATH --to folder --backup-recipient=none",
+  "archive run": "PATH --to file:///none --backup-recipient=none",
   "archive hand-over": "file:///none --cluster-id 1",
   "archive fetch": "PATH --restore-command false",
   "authority add": "--cluster-dir PATH",
@@ -96,7 +96,7 @@ test("a URL of a server is no place to write to, and `archive` names the way to 
   const http = await runner.start(["archive", "fetch", "http://localhost/a", "--restore-command", "false"]).ended;
   assert.match(http.stderr, /is a URL, not a path/);
   const { stderr } = await runner.start(["archive", "data", "--to", "gs://bucket/etcd"]).ended;
-  assert.match(stderr, /^error: --to: .*give s3:.*a local folder, and an --archive-command/);
+  assert.match(stderr, /BACKUP_SETTING_INVALID: .*is not supported: use s3:/);
   assert.deepEqual(readdirSync(folder), []);
 });
 

@@ -87,8 +87,12 @@ interrupt() {
   running=()
 }
 
-# FOLDER: an archive has a snapshot, and times of entries.
-has_archived() { compgen -G "$1/snapshots/*.db" >/dev/null && compgen -G "$1/times/*.txt" >/dev/null; }
+# -o FILE: the tests do not need the program age.
+age-keygen() {
+  mkdir -p "$(dirname "$2")"
+  (cd "$PROJECT" && node --input-type=module -e 'console.log(await (await import("age-encryption")).generateX25519Identity())') >"$2"
+  chmod 600 "$2"
+}
 
 # COMMAND...: returns when the command succeeds.
 await() {
@@ -153,7 +157,7 @@ walnut() {
         "$PROJECT/dist/package/walnut.cjs" "$@"
       else
         until_interrupted archive "ETCDCTL_ENDPOINTS=127.0.0.1:$CLIENT_PORT" "$PROJECT/dist/package/walnut.cjs" "$@"
-        await has_archived "$4"
+        await test -e "${4#file://}/timelines/000001.json"
       fi
       ;;
     open)

@@ -1,5 +1,5 @@
 /**
- * When the entries of a log arrived. etcd's entries have no date, so the archiver notes one each time it finds new ones. For each segment there
+ * When the entries of a log arrived. etcd's entries have no date, so one is noted each time new ones are found. For each segment there
  * is a text file with a line for each range of entries:
  *
  *     FIRST LAST TIME WITHIN
@@ -7,12 +7,13 @@
  * The entries FIRST to LAST arrived at TIME, in milliseconds since 1970, or at most WITHIN milliseconds earlier. A later line replaces earlier
  * ones for the same entries: a change of leaders can replace entries that were not committed. A last line without a line break is incomplete.
  */
-import { utf8FromText } from "../../base/binary/text.js";
-import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { joinPath, type Disk } from "../../base/platform/disk.js";
 import type { SegmentName } from "../../storage/wal/index.js";
 import { ArchiveError } from "./errors.js";
 import { listTimes, TIMES_FOLDER, timesName, maybeReadText } from "./layout.js";
 import { isInOrder, selectByTime } from "./time-order.js";
+
+const LINE_BYTES_MAX = 100;
 
 /** The entries `first` to `last`, and the time span in which they arrived, in milliseconds since 1970. */
 export interface Arrival {
@@ -136,69 +137,11 @@ export async function timeOfEntry(disk: Disk, archive: string, index: number): P
   return segment === undefined ? undefined : arrivalOf(await readArrivals(disk, archive, segment), index);
 }
 
-/** Writes the arrival times, into one file for each segment. */
-export class ArrivalNotes {
-  readonly #disk: Disk;
-  readonly #archive: string;
-  #open: { readonly segment: string; readonly file: DiskFile; size: number } | undefined;
-
-  constructor(disk: Disk, archive: string) {
-    this.#disk = disk;
-    this.#archive = archive;
+/** The newest line of the archive. */
+export async function lastArrival(disk: Disk, archive: string): Promise<Arrival | undefined> {
+  for (const segment of (await listTimes(disk, archive)).toReversed()) {
+    const found = (await readArrivals(disk, archive, segment, 2 * LINE_BYTES_MAX)).at(-1);
+    if (found !== undefined) return found;
   }
-
-  /** The last line of a segment, or of the newest one that has any. */
-  async last(segment?: SegmentName): Promise<Arrival | undefined> {
-    const segments = segment === undefined ? await listTimes(this.#disk, this.#archive) : [segment];
-    for (const each of segments.reverse()) {
-      const found = (await readArrivals(this.#disk, this.#archive, each, 2 * LINE_BYTES_MAX)).at(-1);
-      if (found !== undefined) return found;
-    }
-    return undefined;
-  }
-
-  /** Adds a line. It is durable when the segment is finished: without it, the entries get a wider span. */
-  async note(segment: SegmentName, arrival: Arrival): Promise<void> {
-    const open = await this.#fileOf(segment);
-    const line = utf8FromText(formatArrival(arrival));
-    await open.file.write([line], open.size);
-    open.size += line.length;
-  }
-
-  /** Syncs and closes the file of the current segment. */
-  async close(): Promise<void> {
-    const open = this.#open;
-    this.#open = undefined;
-    if (open === undefined) return;
-    try {
-      await open.file.sync();
-    } finally {
-      await open.file.close();
-    }
-  }
-
-  async #fileOf(segment: SegmentName): Promise<{ readonly file: DiskFile; size: number }> {
-    if (this.#open?.segment === segment.name) return this.#open;
-    await this.close();
-    const folder = joinPath(this.#archive, TIMES_FOLDER);
-    const path = joinPath(folder, timesName(segment));
-    const exists = (await this.#disk.stat(path)) !== undefined;
-    const file = await this.#disk.open(path, exists ? "write" : "create");
-    this.#open = { segment: segment.name, file, size: await endOfLines(file) };
-    if (!exists) await this.#disk.syncFolder(folder);
-    return this.#open;
-  }
-}
-
-const LINE_BYTES_MAX = 100;
-
-/** The position after the last complete line: a torn one is overwritten. */
-async function endOfLines(file: DiskFile): Promise<number> {
-  const size = await file.size();
-  const from = Math.max(0, size - LINE_BYTES_MAX);
-  const tail = new Uint8Array(size - from);
-  await file.read(tail, from);
-  const end = from + tail.lastIndexOf(0x0a) + 1;
-  if (end < size) await file.truncate(end);
-  return end;
+  return undefined;
 }

@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { segmentName } from "../../storage/wal/index.js";
 import { bestSnapshot, missingEntries, reachableRanges } from "./coverage.js";
 import { snapshotName } from "./layout.js";
 import type { LogPart } from "./read-log.js";
-import { expiredFiles } from "./retention.js";
 
 const part = (first: number, last: number): LogPart => ({ first, last, segments: 1, bytes: 1 });
 const snapshots = (...indexes: number[]): ReturnType<typeof snapshotName>[] =>
@@ -31,22 +29,6 @@ test("a recovery begins at the newest snapshot that is not after the point", () 
   assert.equal(bestSnapshot(all, { revision: 21 })?.index, 20);
   assert.equal(bestSnapshot(all, { revision: 20 })?.index, 10);
   assert.equal(bestSnapshot(all, { index: 9 }), undefined);
-});
-
-test("retention keeps the newest snapshot before the oldest point, and the log from there on", () => {
-  const segments = [0, 10, 20, 30].map((index, sequence) => ({ name: segmentName(sequence, index), sequence, index }));
-  const expired = (oldest: number | undefined): number[][] => {
-    const found = expiredFiles(segments, snapshots(5, 15, 29), oldest);
-    return [found.snapshots.map(({ index }) => index), found.segments.map(({ index }) => index)];
-  };
-  assert.deepEqual(expired(undefined), [[], []]);
-  assert.deepEqual(expired(4), [[], []]);
-  assert.deepEqual(expired(14), [[], []]);
-  assert.deepEqual(expired(15), [[5], [0]]);
-  assert.deepEqual(expired(1000), [
-    [5, 15],
-    [0, 10],
-  ]);
 });
 
 test("entries before the log are missing only if a snapshot precedes them", () => {

@@ -7,12 +7,13 @@
 import { joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
 import { parseSegmentName } from "../../storage/wal/index.js";
-import { isCarriedName, pathInArchive, readListLines, type RunCommand } from "./carrier.js";
+import { finishedName, isCarriedName, isPartial, pathInArchive } from "./carried-list.js";
 import { bestSnapshot } from "./coverage.js";
 import { ArchiveError } from "./errors.js";
 import {
   CARRIED_FILE,
   listNames,
+  maybeReadText,
   parseSnapshotName,
   PARTIAL_FOLDER,
   segmentOfTimes,
@@ -21,12 +22,13 @@ import {
   UNFINISHED,
   WAL_FOLDER,
 } from "./layout.js";
-import { finishedName, isPartial } from "./partial-names.js";
-import { expiredFiles } from "./retention.js";
 import { readState, writeState } from "./state.js";
 
 /** The number of characters that an error shows of an invalid line of the list. */
 const SHOWN_CHARS_MAX = 100;
+
+/** Runs the restore command for a file, and rejects when it fails. @param path relative to the archive's folder */
+export type RunCommand = (path: string, name: string) => Promise<void>;
 
 /** Names of files by what happened to them. */
 export interface Fetched {
@@ -91,15 +93,18 @@ export function neededFiles(names: readonly string[], from: number | undefined):
     .filter((segment) => segment !== undefined)
     .sort((a, b) => a.sequence - b.sequence);
   const base = bestSnapshot(snapshots, from === undefined ? undefined : { index: from });
-  const old = expiredFiles(segments, snapshots, base?.index);
-  const isOld = new Set([...old.snapshots, ...old.segments].map(({ name }) => name));
+  if (base === undefined) return [...names];
+  // Readers also need the segment with the last entry of the snapshot.
+  const oldSegments = segments.filter((_segment, at) => (segments[at + 1]?.index ?? Infinity) <= base.index);
+  const oldSnapshots = snapshots.filter(({ index }) => index < base.index);
+  const isOld = new Set([...oldSnapshots, ...oldSegments].map(({ name }) => name));
   return names.filter((name) => !isOld.has(segmentOfTimes(name)?.name ?? name));
 }
 
 /** Returns the names in the list. It comes from other storage, so it is checked before it is used or replaces the list in the folder. */
 async function fetchList(disk: Disk, archive: string, run: RunCommand): Promise<string[]> {
   const temporary = await fetchTemporary(disk, archive, run, CARRIED_FILE);
-  const lines = await readListLines(disk, temporary);
+  const lines = (await maybeReadText(disk, temporary))?.split("\n") ?? [];
   const bad = lines.findIndex((line) => line !== "" && !isCarriedName(line));
   if (bad >= 0) {
     await disk.removeFile(temporary);

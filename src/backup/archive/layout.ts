@@ -3,13 +3,12 @@
  *
  * | file                      | content                                                                            |
  * |---------------------------|------------------------------------------------------------------------------------|
- * | `wal/SEQUENCE-INDEX.wal`  | segments of the log under their own names; the newest one grows                    |
+ * | `wal/SEQUENCE-INDEX.wal`  | segments of the log under their own names                                          |
  * | `times/SEQUENCE-INDEX.txt`| when the entries of that segment arrived (`arrival-times.ts`)                      |
  * | `snapshots/INDEX-REVISION.db` | the database with all entries up to INDEX, and its SHA-256, as `snapshot save` writes it |
  * | `archive.json`            | the member and its cluster, and the time of the last snapshot                      |
  * | `carried.txt`             | names of the files that the archive command has carried away                       |
- * | `partial/`                | copies of the open segment while they are carried; marks of those that were fetched |
- * | `lock`                    | locked while an archiver runs                                                      |
+ * | `partial/`                | marks of the partial copies that were fetched                                      |
  *
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are incomplete.
  */
@@ -24,7 +23,6 @@ export const SNAPSHOTS_FOLDER = "snapshots";
 export const PARTIAL_FOLDER = "partial";
 export const STATE_FILE = "archive.json";
 export const CARRIED_FILE = "carried.txt";
-export const LOCK_FILE = "lock";
 
 /** Suffix of a file that is being written. */
 export const UNFINISHED = ".tmp";

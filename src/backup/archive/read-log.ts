@@ -76,7 +76,7 @@ class PartsReader {
       part.last = records.missing.low - 1;
       this.#beginPart(records.missing.high);
     }
-    // A write that was interrupted is not damage at the end of the newest segment: the archiver overwrites it.
+    // A write that was interrupted is not damage at the end of the newest segment.
     if (isFirst || (!isNewest && (await follower.hasBytesAfter()))) {
       this.damage.push({ segment: segment.name, offset: follower.position.offset });
     }

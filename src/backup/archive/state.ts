@@ -3,7 +3,6 @@ import { maybeJson } from "../../base/input/json.js";
 import { utf8FromText } from "../../base/binary/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
-import type { AgeMark } from "./age-marks.js";
 import { ArchiveError } from "./errors.js";
 import { STATE_FILE, UNFINISHED, maybeReadText } from "./layout.js";
 
@@ -24,8 +23,6 @@ export interface ArchiveState {
   /** Time of the last snapshot in milliseconds since 1970; 0 when there is none. */
   readonly snapshotAt: number;
   readonly gaps: readonly Gap[];
-  /** The ages of the snapshots, for retention. */
-  readonly ages?: readonly AgeMark[];
 }
 
 /** Reads the state; undefined when the folder has no archive yet. @throws ArchiveError when the file is damaged */
@@ -35,7 +32,7 @@ export async function readState(disk: Disk, archive: string): Promise<ArchiveSta
   if (text === undefined) return undefined;
   const state = maybeJson(text) as ArchiveState | undefined;
   if (state?.format === 1 && Array.isArray(state.gaps)) return state;
-  throw new ArchiveError("ARCHIVE_NOT_FOUND", `${path} is not the state of an archive: choose another folder`);
+  throw new ArchiveError("ARCHIVE_NOT_FOUND", `${path} is not the state of an archive: name the archive's folder`);
 }
 
 /** Replaces the state durably. */
@@ -43,18 +40,4 @@ export async function writeState(disk: Disk, archive: string, state: ArchiveStat
   const path = joinPath(archive, STATE_FILE);
   const text = `${JSON.stringify(state, undefined, 2)}\n`;
   await publishFile(disk, path + UNFINISHED, path, (file) => file.write([utf8FromText(text)], 0));
-}
-
-/** Whether the entries after the last gap can only be reached with a snapshot that does not exist yet. */
-export function needsSnapshot(state: ArchiveState, newestSnapshotIndex: number | undefined): boolean {
-  const gap = state.gaps.at(-1);
-  return newestSnapshotIndex === undefined || (gap !== undefined && newestSnapshotIndex + 1 < gap.high);
-}
-
-/** Whether entries precede everything in the archive: the log begins after them, and no snapshot needs them. They are not a gap. */
-export function precedesArchive(
-  { low, high }: Pick<Gap, "low" | "high">,
-  oldestSnapshotIndex: number | undefined,
-): boolean {
-  return low === 1 && (oldestSnapshotIndex === undefined || oldestSnapshotIndex + 1 >= high);
 }

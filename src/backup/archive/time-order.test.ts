@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ArrivalNotes, entryAt } from "./arrival-times.js";
-import { ARCHIVE, ArchiveFixture } from "./testing/fixture.js";
+import { WalFixture } from "../../storage/wal/testing/fixture.js";
+import { entryAt, formatArrival } from "./arrival-times.js";
 
 const DAY = 24 * 3600 * 1000;
 const NOW = 1000 * DAY;
@@ -23,14 +23,13 @@ const CASES: [title: string, days: number[], wanted: number, outcome: number | R
 
 for (const [title, days, wanted, outcome] of CASES) {
   test(`${title}: ${typeof outcome === "number" ? `entry ${outcome}` : "nothing"} is selected`, async () => {
-    const fixture = new ArchiveFixture();
-    await fixture.makeFolders();
-    const notes = new ArrivalNotes(fixture.disk, ARCHIVE);
-    const segment = { name: "0000000000000000-0000000000000000.wal", sequence: 0, index: 0 };
-    for (const [nth, day] of days.entries())
-      await notes.note(segment, { first: nth + 1, last: nth + 1, after: 0, before: NOW + day * DAY });
-    await notes.close();
-    const found = entryAt(fixture.disk, ARCHIVE, NOW + wanted * DAY, NOW);
+    const { disk } = new WalFixture();
+    await disk.makeFolder("/data/times");
+    const lines = days.map((day, nth) =>
+      formatArrival({ first: nth + 1, last: nth + 1, after: 0, before: NOW + day * DAY }),
+    );
+    disk.writeAll("/data/times/0000000000000000-0000000000000000.txt", Buffer.from(lines.join("")));
+    const found = entryAt(disk, "/data", NOW + wanted * DAY, NOW);
     if (typeof outcome === "number") assert.equal(await found, outcome);
     else await assert.rejects(found, outcome);
   });

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { serveMetrics } from "./run.js";
-import { ShellCommand } from "./shell-command.js";
+import { pathToFileURL } from "node:url";
+import { serveMetrics } from "./serve-metrics.js";
 import { parseClusterId } from "../command-line/flag-values.js";
 import { runCommand } from "../command-line/dispatch.js";
 import { archiveVerify } from "./verify.js";
@@ -21,14 +20,6 @@ test("a scratch folder or a metrics address that cannot be used is reported with
   );
 });
 
-test("a stop ends the running command and refuses further ones", async () => {
-  const command = new ShellCommand("exec tail -f /dev/null", tmpdir());
-  const running = command.run("path", "name");
-  command.stop();
-  await assert.rejects(running, /ended by SIGTERM/);
-  await assert.rejects(command.run("path", "name"), /not run/);
-});
-
 test("the ID of a cluster is accepted as logs and JSON print it", () => {
   for (const text of [
     "df818194e3a8c32",
@@ -41,16 +32,16 @@ test("the ID of a cluster is accepted as logs and JSON print it", () => {
     assert.throws(() => parseClusterId(text), /ID of a cluster/);
 });
 
-test("archive rejects a flag that its kind of destination would ignore, and a plain folder that nobody asked for", async (t) => {
+test("a path for --to is rejected with the URL to give, before a flag of the older format is", async (t) => {
   const { mock } = t.mock.method(process.stderr, "write", () => true);
-  for (const [to, flag, message] of [
-    ["file:///none", "--archive-command=true", /--archive-command is for a folder/],
-    ["file:///none", "--archive-timeout=1m", /--archive-timeout is for a folder/],
-    ["none", "--backup-recipient=age1", /older format, and that cannot be encrypted/],
-    ["none", "--keep=1d", /age-keygen -o FILE.*--backup-recipient=none/],
-    ["none", "--scratch=tmp", /--scratch is for a URL/],
+  for (const [to, flag, url] of [
+    ["/backup/etcd", "--backup-recipient=none", "file:///backup/etcd"],
+    ["/backup/100% etcd", "--archive-command=true", "file:///backup/100%25%20etcd"],
+    ["folder", "--keep=1d", pathToFileURL("folder").href],
   ] as const) {
-    assert.equal(await runCommand(["archive", "data", "--to", to, flag]), 1);
-    assert.match(String(mock.calls.at(-1)?.arguments[0]), message);
+    mock.resetCalls();
+    assert.equal(await runCommand(["archive", "data", flag, "--to", to]), 1);
+    const printed = mock.calls.map((call) => String(call.arguments[0])).join("");
+    assert.ok(printed.includes(`give --to ${url}.`), printed);
   }
 });

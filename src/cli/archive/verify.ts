@@ -44,7 +44,8 @@ function archiveFolderOf(source: Source): string {
   // An archive of which only the log is left looks like the folder `member`.
   const hasOnlyLog = source.kind === "directory" && source.layout.walDir === join(source.path, WAL_FOLDER);
   if (source.kind === "unknown" || hasOnlyLog) return source.path;
-  const wayOut = "name the folder that `walnut archive` was given with --to";
+  const wayOut =
+    "give the URL that `walnut archive` was given with --to, or the folder of an archive in the older format";
   throw new ArchiveError("ARCHIVE_NOT_FOUND", describeWrongKind(source, "an archive", wayOut));
 }
 

@@ -1,4 +1,5 @@
 /** Parsers for the values of flags in `command-table.ts`. Each throws `InvalidArgumentError` with a sentence on the valid values. */
+import { pathToFileURL } from "node:url";
 import { InvalidArgumentError } from "commander";
 import { parseDuration } from "../../base/go/go-values.js";
 import { parseTime, parseSize, parseInterval } from "../../base/input/typed-values.js";
@@ -37,6 +38,15 @@ export const parseFileCount = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a number 
 export const parseDepth = wholeNumber(1, 16, "a number from 1 to 16");
 export const parsePort = wholeNumber(0, 65_535, "a number up to 65535");
 export const parsePid = wholeNumber(1, 9_999_999_999, "the ID of a process");
+
+/** For `archive run --to`. A URL is checked later, by code that repeats no secret in it. */
+export function checkNoPath(text: string): string {
+  if (text === "" || /:\/\/|@/.test(text)) return text;
+  return invalid(
+    `It is a path, and the older archive format is no longer written: give --to ${pathToFileURL(text).href}. ` +
+      "If that folder has an older archive, keep it for recoveries, and give the URL of a new, empty folder.",
+  );
+}
 
 /** For a flag that can be repeated. */
 export function collect(text: string, before: readonly string[] = []): string[] {

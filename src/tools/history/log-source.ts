@@ -1,5 +1,5 @@
 /** A log, and the files with more information about its entries. They are beside it, unless it has a directory of its own or is in an archive. */
-import { ArrivalNotes, readArrivals } from "../../backup/archive/arrival-times.js";
+import { lastArrival, readArrivals } from "../../backup/archive/arrival-times.js";
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember } from "../../storage/data-directory/index.js";
 import type { FoundLog } from "../inspect/source-parts.js";
@@ -52,7 +52,7 @@ export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Pr
   const hasTimes = (await listTimes(disk, archive)).length > 0;
   const snapshots = await listSnapshots(disk, archive);
   // Versions are matched to requests from the newest one back, so the log must have all entries up to the snapshot.
-  const lastIndex = (hasTimes ? await new ArrivalNotes(disk, archive).last() : undefined)?.last ?? Infinity;
+  const lastIndex = (await lastArrival(disk, archive))?.last ?? Infinity;
   const newest = snapshots.findLast(({ index }) => index <= lastIndex);
   const [oldest] = snapshots;
   return {

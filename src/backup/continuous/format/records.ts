@@ -16,7 +16,7 @@ import {
 import { textFromUtf8, utf8FromText } from "../../../base/binary/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError, type AutomaticRestore, type Rehearsal } from "../../service/index.js";
-import type { AgeMark } from "../../archive/age-marks.js";
+import type { AgeMark } from "./age-marks.js";
 
 export const FORMAT = 1;
 export const RECORD_BYTES_MAX = mebibytes(1);

@@ -1,6 +1,6 @@
 /** A store whose reads wait while it is busy. The writer repeats its own tasks, but a restore that fails must begin again from nothing. */
 import { BackupError } from "../../service/index.js";
-import { Retry } from "../../archive/retry.js";
+import { Retry } from "../retry.js";
 import type { ObjectStore } from "../object-store.js";
 
 const PAUSE_MS_MIN = 500;

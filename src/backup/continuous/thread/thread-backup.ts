@@ -8,7 +8,7 @@ import { formatDuration } from "../../../base/go/go-values.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
 import type { BackupService, BackupSetup, BackupSource, BackupState, RestoreOrder } from "../../service/index.js";
-import { Retry } from "../../archive/retry.js";
+import { Retry } from "../retry.js";
 import { BackupThread, isOutOfMemory } from "./backup-thread.js";
 import type { Forwarded } from "./calls.js";
 import { ShownState } from "./shown-state.js";

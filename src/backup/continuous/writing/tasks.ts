@@ -3,7 +3,7 @@ import { CodedError, describeFailure } from "../../../base/errors.js";
 import { formatDuration } from "../../../base/go/go-values.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import { BackupError, type BackupState, type BackupTask } from "../../service/index.js";
-import { Retry } from "../../archive/retry.js";
+import { Retry } from "../retry.js";
 
 /** The same failure is logged again after this time. */
 const REPEATED_LOG_MS = 60_000;

@@ -13,7 +13,7 @@ import {
   type SourceStatus,
 } from "../../service/index.js";
 import type { Handled } from "../../service/contract.js";
-import { Retry } from "../../archive/retry.js";
+import { Retry } from "../retry.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { Owner, OwnerProbe } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";

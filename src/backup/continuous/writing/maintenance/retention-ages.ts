@@ -2,7 +2,7 @@
  * Keeps the ages for retention in the store, so that each leader continues the count. A writer adds only its own running time since it has read
  * them. So whatever two writers overwrite, and if the object is lost, an age is never too high.
  */
-import { advanceMarks, maybeExpiredMark } from "../../../archive/age-marks.js";
+import { advanceMarks, maybeExpiredMark } from "../../format/age-marks.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { RETENTION_KEY } from "../../format/keys.js";
 import { decodeRetention, type RetentionMark, type TimelineRecord } from "../../format/records.js";

@@ -1,0 +1,32 @@
+/** The archiver's port for metrics. */
+import { createServer, type Server } from "node:http";
+import { ArchiveError } from "../../backup/archive/errors.js";
+
+/** Serves the page at `/metrics`. @throws ArchiveError `ARCHIVE_FLAG_UNUSABLE` */
+export async function serveMetrics(address: string, page: () => string): Promise<Server> {
+  try {
+    return await listen(address, page);
+  } catch (error) {
+    throw new ArchiveError(
+      "ARCHIVE_FLAG_UNUSABLE",
+      `cannot serve metrics on ${address} (${(error as Error).message}): give --listen-metrics-url a free address, such as http://127.0.0.1:9109`,
+    );
+  }
+}
+
+async function listen(address: string, page: () => string): Promise<Server> {
+  const url = new URL(address);
+  const server = createServer((request, response) => {
+    const isPage = request.url === "/metrics" && request.method === "GET";
+    response.writeHead(isPage ? 200 : 404, { "content-type": "text/plain; version=0.0.4; charset=utf-8" });
+    response.end(isPage ? page() : "see /metrics\n");
+  });
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(
+      { port: Number(url.port || 80), host: url.hostname.replace(/^\[|\]$/g, ""), exclusive: true },
+      resolve,
+    );
+  });
+  return server;
+}

@@ -120,6 +120,8 @@ function contentOf({ url, state }: BackupService, mayRead: boolean, now: number)
     gapAgeSeconds: age(state.gapAt ?? 0),
     seen: seen && { ...seen, at: undefined, ageSeconds: age(seen.at) },
     restore: restore && Math.abs(now - restore.at) < RESTORE_SHOWN_MS ? restore : undefined,
-    problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
+    problems: state.problems.map(({ task, code, reason, rejection }) =>
+      mayRead ? { task, code, reason, rejection } : { task, code, rejection: rejection && { cause: rejection.cause } },
+    ),
   };
 }

@@ -101,8 +101,8 @@ export class JournalPage {
         backupUrls: undefined,
         storeError: undefined,
         ...(!mayRead && { situation: undefined, brief: undefined, unreached: undefined }),
-        choices: wait.choices?.map(({ kind, command, effect, when, loses }) =>
-          mayRead ? { kind, command, effect, when, loses } : { kind },
+        choices: wait.choices?.map(({ kind, command, effect, when, loses, losesNothing }) =>
+          mayRead ? { kind, command, effect, when, loses, losesNothing } : { kind },
         ),
       })),
     };

@@ -40,7 +40,16 @@ export function offer(
   const state = `${topic}-${own.memberId}-${own.last.index}`;
   const choices = proposals.map(({ kind, when, does, loses, promise }): Choice => {
     const effect = `${does}. This choice loses ${loses}`;
-    return { kind, state, effect, command: commandOf(kind, dataDir), when, loses, promise };
+    return {
+      kind,
+      state,
+      effect,
+      command: commandOf(kind, dataDir),
+      when,
+      loses,
+      promise,
+      losesNothing: loses === NO_LOSS,
+    };
   });
   const advice = brief.cure === undefined ? brief.advice : `${brief.advice}: \`${brief.cure}\``;
   const situation = joined([brief.finding, ...brief.sides.map(sideText), brief.question, advice]);
@@ -63,13 +72,15 @@ export function byLoss(proposals: readonly Proposal[]): readonly Proposal[] {
 export const writesText = (count: number): string =>
   count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
 
-/** Whether no lost write was counted. An earlier release says that only in words. */
-export const isLossless = ({ promise, effect }: Choice): boolean =>
-  promise?.lostWrites === 0 || effect.endsWith(writesText(0));
+/** The `loses` of a proposal that gives up no write of a client. */
+const NO_LOSS = writesText(0);
+
+/** Whether no lost write was counted. */
+export const isLossless = ({ promise }: Choice): boolean => promise?.lostWrites === 0;
 
 /** The words for a loss of the writes that only one side has. @param holder for example `this member has` */
 export function lossText(lostWrites: number | undefined, holder: string): string {
-  if (lostWrites === 0) return writesText(0);
+  if (lostWrites === 0) return NO_LOSS;
   return `${lostWrites === undefined ? "any writes" : writesText(lostWrites)} that only ${holder}`;
 }
 

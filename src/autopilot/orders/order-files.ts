@@ -33,6 +33,7 @@ const choice = object<Choice>({
   when: optional(text),
   loses: optional(text),
   promise: optional(promise),
+  losesNothing: optional(flag),
 });
 
 /** @throws CodedError */

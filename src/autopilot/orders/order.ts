@@ -45,4 +45,6 @@ export interface Choice extends Omit<Order, "at"> {
   readonly when?: string | undefined;
   readonly loses?: string | undefined;
   readonly promise?: Promised | undefined;
+  /** Whether it gives up no write of a client. A count of 0 in `promise` says less: there may be writes that nobody could count. */
+  readonly losesNothing?: boolean | undefined;
 }

@@ -8,6 +8,7 @@ import type { PilotContext } from "../part.js";
 import { Run, type Ports } from "../run.js";
 import { timingOf } from "../settings.js";
 import { historyOf } from "../testing/answers.js";
+import type { MemberHistory } from "../report.js";
 import { byLoss, continueChoice, lossText, offer, setAsideChoice } from "./choices.js";
 import { giveOrder } from "./order-files.js";
 import { Orders } from "./orders.js";
@@ -65,6 +66,21 @@ test("the choice that loses fewer writes comes first, and each names its loss", 
     "set-aside: any writes that only this member has",
     "continue: no client write",
   ]);
+});
+
+test("a choice is marked as losing nothing only if no write was counted, and none can have escaped the count", () => {
+  const uncounted = continueChoice({ condition: "If so", lostWrites: 0, loses: "any writes that were not uploaded" });
+  const offerer = { dataDir: "/data", own: { memberId: "a1", last: { index: 9 } } as MemberHistory };
+  const { choices } = offer(offerer, "forked", { finding: "why", sides: [] }, [
+    keep(0),
+    keep(1),
+    keep(undefined),
+    uncounted,
+  ]);
+  assert.deepEqual(
+    choices?.map(({ losesNothing }) => losesNothing),
+    [true, false, false, false],
+  );
 });
 
 test("a wait without service asks for a person once it is overdue, and not for a choice", async () => {

@@ -3,6 +3,7 @@
  * arguments and results but `BackupSource` are plain data, so that they can pass between threads.
  */
 import type { Entry } from "../../base/proto/raft.js";
+import type { Rejection } from "../../base/reports/backup-rejection.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
 import type { Relation, WriteCounts } from "./histories.js";
 
@@ -122,7 +123,12 @@ export interface BackupState {
   /** The tenure of another owner that keeps this cluster from being backed up; see `Ownership.conflict`. */
   readonly conflict?: string | undefined;
   /** The tasks that failed at their last attempt, and the reason why the backup needs a new snapshot before it can be restored. */
-  readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
+  readonly problems: readonly {
+    readonly task: BackupTask;
+    readonly code: string;
+    readonly reason: string;
+    readonly rejection?: Rejection;
+  }[];
   /** Totals since the start of the process. */
   readonly uploadedBytes: Readonly<Record<"log" | "snapshot", number>>;
   readonly failures: Readonly<Record<BackupTask, number>>;

@@ -1,5 +1,6 @@
 /** Errors of a backup, with stable codes. */
 import { CodedError } from "../../base/errors.js";
+import type { Rejection } from "../../base/reports/backup-rejection.js";
 
 /**
  * - `BACKUP_SETTING_INVALID` the URL, a recipient or the identity file cannot be used
@@ -36,6 +37,17 @@ export class BackupError extends CodedError<BackupErrorCode> {
   /** Whether the store has answered, and asks for the request again later. */
   get isBusy(): boolean {
     return false;
+  }
+}
+
+/** The backup does not accept the writes of this cluster. */
+export class BackupRejection extends BackupError {
+  readonly rejection: Rejection;
+
+  /** @param advice the ways out, as sentences for the reader of a log */
+  constructor(rejection: Rejection & { readonly finding: string }, advice: string) {
+    super("BACKUP_OTHER_CLUSTER", `${rejection.finding}. ${advice}`);
+    this.rejection = rejection;
   }
 }
 

@@ -1,7 +1,7 @@
 /** A member's side of its continuous backup (docs/operate/backup.md). `backup/continuous` does the work. */
 export * from "./contract.js";
 export { isClientWrite } from "./client-writes.js";
-export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
+export { BackupError, BackupRejection, isUnreadable, type BackupErrorCode } from "./errors.js";
 export {
   UNCOUNTED,
   type WriteCounts,

@@ -1,17 +1,24 @@
-/** The parts of a `BACKUP_OTHER_CLUSTER` message that decide the way out. A member writes them, and `doctor` reads them. */
+/**
+ * Why a backup rejects a cluster (`BACKUP_OTHER_CLUSTER`). A member sends this beside its sentences, and `doctor` chooses the way out by it.
+ *
+ * - `other-owner` the backup belongs to another cluster or history
+ * - `old-disk` the same, but this cluster is at the owner's addresses, and has no client write of its own
+ * - `other-addresses` this cluster has all that the backup has, but may be a clone whose original is only switched off
+ * - `left-over` this cluster was restored, and gets the backup once the last member of the former one has stopped
+ * - `copy` this cluster is from `snapshot restore --copy`, and never gets the backup of another one
+ */
+export type RejectionCause = (typeof CAUSES)[number];
 
-/** The message without the sentences for the reader of a log. */
-export const withoutAdvice = (message: string): string =>
-  message.replace(/(?<=so this cluster \(\w+\) is not backed up)\. .*/, "");
+const CAUSES = ["other-owner", "old-disk", "other-addresses", "left-over", "copy"] as const;
 
-/** A restored cluster gets the backup once the last member of the former one has stopped. */
-export const HELD_BY_LEFT_OVER = "was held by a leaderless member of the former cluster when this one last asked";
+export const isKnownCause = (cause: string | undefined): cause is RejectionCause =>
+  CAUSES.some((each) => each === cause);
 
-/** It names the revision, because a client may write after the member has counted. */
-export const noOwnWrites = (revision: number | undefined): string =>
-  `(it has none of its own up to revision ${revision})`;
-
-export const AT_OTHER_ADDRESSES = "was written from other peer addresses";
-
-/** The cluster has all that the backup has, but may be a clone whose original is only switched off. */
-export const atOtherAddresses = (urls: readonly string[]): string => `${AT_OTHER_ADDRESSES} (${urls.join(", ")})`;
+/** @template Cause any text for a reader, because a newer member may have a cause that is unknown here */
+export interface Rejection<Cause extends string = RejectionCause> {
+  readonly cause: Cause;
+  /** The reason without the advice for the reader of a log. Only root gets it. */
+  readonly finding?: string | undefined;
+  /** For `old-disk`, the revision up to which the writes were counted: a client may write afterwards. Only root gets it. */
+  readonly revision?: number | undefined;
+}

@@ -4,7 +4,7 @@
  * Invariant: all writes of a `Backup` pass through here, also probes and questions.
  */
 import { isCopyId } from "../../../storage/data-directory/index.js";
-import { BackupError } from "../../service/index.js";
+import { BackupRejection } from "../../service/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { ObjectStore } from "../object-store.js";
 import { maybeNewest } from "./attach/attach-facts.js";
@@ -48,12 +48,12 @@ export class CopyGuard {
   async #check(clusterId: string): Promise<void> {
     const newest = await maybeNewest(this.#d);
     const owner = newest?.head?.successor ?? newest?.timeline.record.clusterId ?? clusterId;
-    if (owner !== clusterId)
-      throw new BackupError("BACKUP_OTHER_CLUSTER", copyRejection(this.store.url, owner, clusterId));
+    if (owner !== clusterId) throw copyRejection(this.store.url, owner, clusterId);
     this.#unchecked = undefined;
   }
 }
 
-const copyRejection = (url: string, owner: string, copy: string): string =>
-  `the backup at ${url} belongs to cluster ${owner}, and this cluster (${copy}) is a copy, so it is not backed up. ` +
-  "Give it a --backup-url of its own, or none";
+function copyRejection(url: string, owner: string, copy: string): BackupRejection {
+  const finding = `the backup at ${url} belongs to cluster ${owner}, and this cluster (${copy}) is a copy, so it is not backed up`;
+  return new BackupRejection({ cause: "copy", finding }, "Give it a --backup-url of its own, or none");
+}

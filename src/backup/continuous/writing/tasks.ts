@@ -2,7 +2,7 @@
 import { CodedError, describeFailure } from "../../../base/errors.js";
 import { formatDuration } from "../../../base/go/go-values.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
-import { BackupError, type BackupState, type BackupTask } from "../../service/index.js";
+import { BackupError, BackupRejection, type BackupState, type BackupTask } from "../../service/index.js";
 import { Retry } from "../retry.js";
 
 /** The same failure is logged again after this time. */
@@ -18,7 +18,7 @@ export class Tasks {
   readonly #running = new Map<BackupTask, Promise<void>>();
   /** Tasks that were given up while they ran. Their failure is not recorded, because no later attempt would clear it. */
   readonly #givenUp = new Set<BackupTask>();
-  readonly #problems = new Map<BackupTask, Problem & { readonly loggedAt: number }>();
+  readonly #problems = new Map<BackupTask, { readonly problem: Problem; readonly loggedAt: number }>();
 
   constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }, uploadMs: number) {
     this.#clock = clock;
@@ -30,7 +30,7 @@ export class Tasks {
   }
 
   get problems(): Problem[] {
-    return [...this.#problems.values()].map(({ task, code, reason }) => ({ task, code, reason }));
+    return [...this.#problems.values()].map(({ problem }) => problem);
   }
 
   isRunning(task: BackupTask): boolean {
@@ -82,8 +82,9 @@ export class Tasks {
     const [code, reason] =
       error instanceof CodedError ? [String(error.code), error.detail] : ["BACKUP_SOURCE_FAILED", String(error)];
     const before = this.#problems.get(task);
-    const isLogged = before?.code === code && now - before.loggedAt < REPEATED_LOG_MS;
-    this.#problems.set(task, { task, code, reason, loggedAt: isLogged ? before.loggedAt : now });
+    const isLogged = before?.problem.code === code && now - before.loggedAt < REPEATED_LOG_MS;
+    const problem = { task, code, reason, ...(error instanceof BackupRejection && { rejection: error.rejection }) };
+    this.#problems.set(task, { problem, loggedAt: isLogged ? before.loggedAt : now });
     if (isLogged) return;
     const fields = { task, error: describeFailure(error), after: formatDuration(pause) };
     if (code === "BACKUP_UNREACHABLE") this.#log.warn("the backup failed, it is tried again", fields);

@@ -3,6 +3,7 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
+import type { Rejection } from "../../../base/reports/backup-rejection.js";
 import type { HostPage } from "../../../base/reports/host-page.js";
 import type { EventRecord } from "../../../base/incidents/events.js";
 import type { QuotaPage } from "../../../base/reports/quota-page.js";
@@ -134,6 +135,8 @@ export interface PilotChoice {
   /** When it is right, and what it loses. */
   readonly when?: string;
   readonly loses?: string;
+  /** Set if the member vouches that it loses no client's write. */
+  readonly losesNothing?: true;
 }
 
 /** A member, whether it answers or not. */
@@ -271,7 +274,15 @@ export interface BackupPage {
   readonly seen?: Readonly<{ timeline: number; timelineId: string; index: number; ageSeconds: number }> | null;
   /** Whether a leader has just found its newest state in the store: `yes`, `no` or `unknown`. Null for a member of an earlier release. */
   readonly stored?: string | null;
-  readonly problems: readonly { readonly task: string; readonly code: string; readonly reason: string | null }[];
+  readonly problems: readonly BackupProblem[];
+}
+
+export interface BackupProblem {
+  readonly task: string;
+  readonly code: string;
+  readonly reason: string | null;
+  /** For `BACKUP_OTHER_CLUSTER`. A member of 0.7.0 does not send it. */
+  readonly rejection?: Rejection<string>;
 }
 
 /** Undefined if the member has no backup, or that is unknown. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { HELD_BY_LEFT_OVER, noOwnWrites } from "../../../base/reports/backup-rejection.js";
+import type { Rejection } from "../../../base/reports/backup-rejection.js";
 import type { SecurityPage } from "../../../base/reports/security-page.js";
 import type { BackupPage, ClusterFacts, PilotFacts, Unknown } from "./facts.js";
 import { isAlternative } from "./finding.js";
@@ -43,18 +43,30 @@ const PAGE: BackupPage = {
   rehearsalOverdueSeconds: 0,
   problems: [],
 };
-const failing = (code: string, reason: string): MemberChange => ({
-  backup: { ...PAGE, duty: "leader", lagSeconds: 90, problems: [{ task: "log", code, reason }] },
+const failing = (code: string, reason: string, rejection?: Rejection): MemberChange => ({
+  backup: {
+    ...PAGE,
+    duty: "leader",
+    lagSeconds: 90,
+    problems: [{ task: "log", code, reason, ...(rejection && { rejection }) }],
+  },
 });
 
 function withOldDisk(countedRevision: number): ClusterFacts {
-  return sampleFacts([failing("BACKUP_OTHER_CLUSTER", noOwnWrites(countedRevision))], { autopilot: [samplePilot(1)] });
+  return sampleFacts(
+    [failing("BACKUP_OTHER_CLUSTER", "why", { cause: "old-disk", finding: "why", revision: countedRevision })],
+    { autopilot: [samplePilot(1)] },
+  );
 }
 
 function withLeftOver(isNamed: boolean): ClusterFacts {
   const stray = { endpoint: "http://m3:2379", answer: { id: "f3", clusterId: "c0" }, leftOverName: "m3" };
   const unstarted = { member: { name: "", clientUrls: [], state: { unknown: "it has no client URL" } } };
-  const members = [failing("BACKUP_OTHER_CLUSTER", HELD_BY_LEFT_OVER), { backup: PAGE }, unstarted];
+  const members = [
+    failing("BACKUP_OTHER_CLUSTER", "why", { cause: "left-over", finding: "why" }),
+    { backup: PAGE },
+    unstarted,
+  ];
   return sampleFacts(members, { ...twoPilots(), strayEndpoints: isNamed ? [stray] : [] });
 }
 

@@ -134,10 +134,7 @@ export class Attacher {
     }
     if (!effects.includes("reject")) return effects;
     await this.firstSnapshot.drop();
-    throw new BackupError(
-      "BACKUP_OTHER_CLUSTER",
-      explainRejection(d.store.url, facts, { ...reply, counts: view.counts }),
-    );
+    throw explainRejection(d.store.url, facts, { ...reply, counts: view.counts });
   }
 
   async #withCounts(view: View, { status, newest }: Facts): Promise<View> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withoutAdvice } from "../../../../base/reports/backup-rejection.js";
+import type { BackupRejection } from "../../../service/index.js";
 import type { TimelineRecord } from "../../format/records.js";
 import type { Head } from "../../reading/timeline.js";
 import { AT_START, step } from "../../../service/index.js";
@@ -73,20 +73,29 @@ for (const [title, facts, outcome] of CASES) {
       step({ ...AT_START, held: viewOf(all).tenure }, { kind: "look", ...viewOf(all) }).effects.at(-1) ?? "wait";
     if (typeof outcome === "string")
       assert.equal(/begin|ask/.test(effect) ? `${effect} ${causeOf(all)}` : effect, outcome);
-    else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all) : effect, outcome);
+    else assert.match(effect === "reject" ? explainRejection("s3://bucket/prefix", all).detail : effect, outcome);
   });
 }
 
 test("a rejection advises a new URL unless the member knows a better way", () => {
   const status = { ...standIn.status, role: "leader", revision: 9 } as const;
   const base = { status, ...own, comparison: "differs", isLongBehind: false, startIndex: 0 } as const;
-  const explain = (evidence: Evidence, facts: Partial<AttachFacts> = {}): string =>
+  const explain = (evidence: Evidence, facts: Partial<AttachFacts> = {}): BackupRejection =>
     explainRejection("s3://b/p", { ...base, ...facts }, evidence);
   const counts = { own: 0, backup: 20, holder: "copied-here" } as const;
-  assert.match(withoutAdvice(explain({ counts })), /has 20 client writes .* up to revision 9\), .* not backed up$/);
-  assert.doesNotMatch(explain({ counts }), /URL of its own/);
+  const oldDisk = explain({ counts });
+  assert.deepEqual([oldDisk.rejection.cause, oldDisk.rejection.revision], ["old-disk", 9]);
+  assert.match(oldDisk.rejection.finding!, /has 20 client writes .* up to revision 9\), .* not backed up$/);
+  assert.doesNotMatch(oldDisk.detail, /URL of its own/);
+  const said = ({ rejection, detail }: BackupRejection): string => `${rejection.cause}: ${detail}`;
   for (const change of [{ own: 1 }, { own: undefined }, { holder: undefined }])
-    assert.match(explain({ counts: { ...counts, ...change } }), /Give it a URL of its own/);
-  assert.match(explain({ answeredBy: "member" }, { ...other, ...heir }), /not backed up\. Stop that member/);
-  assert.match(explain({ answeredBy: "leader" }, { ...other, ...heir }), /Give it a URL of its own/);
+    assert.match(said(explain({ counts: { ...counts, ...change } })), /^other-owner: .*Give it a URL of its own/);
+  assert.match(
+    said(explain({ answeredBy: "member" }, { ...other, ...heir })),
+    /^left-over: .*not backed up\. Stop that member/,
+  );
+  assert.match(
+    said(explain({ answeredBy: "leader" }, { ...other, ...heir })),
+    /^other-owner: .*Give it a URL of its own/,
+  );
 });

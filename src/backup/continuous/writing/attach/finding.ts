@@ -1,7 +1,6 @@
 /** Says what the newest timeline means for a member. `step` then decides whether the member may write. */
-import { atOtherAddresses, HELD_BY_LEFT_OVER, noOwnWrites } from "../../../../base/reports/backup-rejection.js";
 import { shellWord } from "../../../../base/display/shell-word.js";
-import { isConflict, relate, restoreCommand } from "../../../service/index.js";
+import { BackupRejection, isConflict, relate, restoreCommand } from "../../../service/index.js";
 import type {
   BackupEnd,
   Finding,
@@ -161,25 +160,38 @@ export interface Evidence {
 }
 
 /** The cause, and then the ways out, beginning with the one that loses least. */
-export function explainRejection(url: string, facts: AttachFacts, { answeredBy, counts }: Evidence = {}): string {
+export function explainRejection(
+  url: string,
+  facts: AttachFacts,
+  { answeredBy, counts }: Evidence = {},
+): BackupRejection {
   const { clusterId, revision } = facts.status;
   const fault = (clause: string): string =>
     `the backup at ${url} ${clause}, so this cluster (${clusterId}) is not backed up`;
-  if (answeredBy === "member" && findingOf(facts) === "restored")
-    return `${fault(HELD_BY_LEFT_OVER)}. Stop that member: the backup then goes on within a minute`;
+  if (answeredBy === "member" && findingOf(facts) === "restored") {
+    const finding = fault("was held by a leaderless member of the former cluster when this one last asked");
+    return new BackupRejection(
+      { cause: "left-over", finding },
+      "Stop that member: the backup then goes on within a minute",
+    );
+  }
   const handOver = `walnut archive hand-over ${shellWord(url)} --cluster-id ${clusterId}`;
   const successor = facts.newest!.head?.successor;
-  if (successor !== undefined && facts.status.memberIds?.includes(successor) === true)
-    return `${fault(`was handed over to ${successor}, which is the ID of a member, and not that of its cluster`)}. Run \`${handOver}\``;
+  if (successor !== undefined && facts.status.memberIds?.includes(successor) === true) {
+    const finding = fault(`was handed over to ${successor}, which is the ID of a member, and not that of its cluster`);
+    return new BackupRejection({ cause: "other-owner", finding }, `Run \`${handOver}\``);
+  }
   const position = positionOf(facts.newest!);
   if (answeredBy === undefined && findingOf(facts) !== "conflict" && viewOf(facts).isElsewhere === true) {
     const { lostAddress } = facts;
     const lost =
       lostAddress === undefined ? "" : `: this machine lacks ${lostAddress}, which the member has had before`;
-    const late = lostAddress === undefined ? "" : " If the address is only late, the backup goes on by itself.";
-    return (
-      `${fault(atOtherAddresses(urlsOf(position)) + lost)}.${late} If this cluster is a copy, give it a URL of its own. ` +
-      `If it replaces that cluster, or is that cluster at a new address, stop each clone that has its ID and this URL, and run \`${handOver}\``
+    const late = lostAddress === undefined ? "" : "If the address is only late, the backup goes on by itself. ";
+    const finding = fault(`was written from other peer addresses (${urlsOf(position).join(", ")})${lost}`);
+    return new BackupRejection(
+      { cause: "other-addresses", finding },
+      `${late}If this cluster is a copy, give it a URL of its own. ` +
+        `If it replaces that cluster, or is that cluster at a new address, stop each clone that has its ID and this URL, and run \`${handOver}\``,
     );
   }
   const others =
@@ -188,9 +200,15 @@ export function explainRejection(url: string, facts: AttachFacts, { answeredBy, 
   // At the same addresses and without a write of its own, this is an old disk of the backup's cluster.
   const isHere = counts?.holder === "copied-here" || counts?.holder === "restored-here";
   if (!isHere || counts.own !== 0 || !counts.backup || revision === undefined)
-    return `${fault(describeOwner(facts))}. Give it a URL of its own. ${others}`;
+    return new BackupRejection(
+      { cause: "other-owner", finding: fault(describeOwner(facts)) },
+      `Give it a URL of its own. ${others}`,
+    );
   const writes = `${counts.backup} client write${counts.backup === 1 ? "" : "s"}`;
-  return `${fault(`${describeOwner(facts)}. It has ${writes} that this cluster lacks ${noOwnWrites(revision)}`)}. ${others}`;
+  const finding = fault(
+    `${describeOwner(facts)}. It has ${writes} that this cluster lacks (it has none of its own up to revision ${revision})`,
+  );
+  return new BackupRejection({ cause: "old-disk", finding, revision }, others);
 }
 
 function describeOwner(facts: AttachFacts): string {

@@ -3,6 +3,8 @@ import test from "node:test";
 import type { ClusterFacts, PilotFacts } from "../facts.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
 import { type MemberChange, sampleFacts, samplePilot } from "../testing/sample-facts.js";
+import { parseJournal } from "../gather/journal.js";
+import { choiceStep } from "./autopilot.js";
 
 const judge = (facts: ClusterFacts): ClusterReport => judgeCluster(facts, { flags: {}, variables: [] });
 const commandsOf = (facts: ClusterFacts): string =>
@@ -12,6 +14,16 @@ const commandsOf = (facts: ClusterFacts): string =>
 
 const waiting = (needsPerson: boolean, reason: string | null): Partial<PilotFacts> => ({
   waits: [{ at: "2030-06-01T00:00:00Z", part: "members", name: "lists-differ", reason, needsPerson }],
+});
+
+test("a choice is shown without a loss only if the member marks it so, whatever its sentences say", () => {
+  const lossOf = (choice: object): string | null => {
+    const offered = { kind: "set-aside", command: "walnut autopilot set-aside /d", ...choice };
+    const page = { parts: [], actions: [], waits: [{ name: "forked", needsPerson: true, choices: [offered] }] };
+    return choiceStep(samplePilot(1), parseJournal(JSON.stringify(page))!.waits[0]!.choices![0]!).loses;
+  };
+  assert.equal(lossOf({ effect: "in other words", losesNothing: true }), null);
+  assert.match(lossOf({ effect: "moves the files. This choice loses no client write" })!, /^writes that only/);
 });
 
 test("a wait for a person is one finding for all members that have it; other waits are none", () => {

@@ -1,5 +1,4 @@
 /** What autopilot cannot settle without a person. */
-import { withoutAdvice } from "../../../../base/reports/backup-rejection.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { type ClusterView, counted, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
@@ -38,10 +37,10 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     return needsPerson && !(isRefuted(name) && cluster.answering.some(({ id }) => id === pilot.memberId));
   });
   const findings = groupsOf(asking, ({ reason, name }) => reason ?? name).map((same): Problem => {
-    const { name, situation, brief, choices = [], pilot: first } = same[0]!;
+    const { name, situation, brief, pilot: first } = same[0]!;
     const steps = isRefuted(name) ? [REJOIN] : stepsOf(cluster, first, same[0]!);
-    // The commands are steps of their own. Releases before 0.3 send them only as a part of the reason.
-    const told = situation ?? same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
+    // The commands are steps of their own. The check of the backup has the reason of a rejection, and chooses its ways out.
+    const told = name === "backup-rejected" ? null : (situation ?? same[0]!.reason);
     const reason = isRefuted(name) ? "it finds no leader, although other members have one" : told;
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
@@ -52,9 +51,9 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       summary:
         reason === null
           ? `${start}: ${waitSentence(waiting.length === 1 ? "the member" : "each member", same[0]!).lead}.`
-          : `${start}: ${withoutAdvice(reason)}.`,
+          : `${start}: ${reason}.`,
       ...(brief && !isRefuted(name) && { brief: { ...brief, finding: `${start}: ${brief.finding}` } }),
-      steps: reason === null ? [READ_WAIT, ...steps] : steps,
+      steps: same[0]!.reason === null && !isRefuted(name) ? [READ_WAIT, ...steps] : steps,
     };
   });
   findings.sort((a, b) => Number(a.steps.length === 0) - Number(b.steps.length === 0));
@@ -95,7 +94,10 @@ function tlsRemedy({ wrongClock, hasClusterDir, silent }: ClusterView): string {
 }
 
 /** The step for a command that a member offers. */
-export function choiceStep(pilot: PilotFacts, { kind, command, effect, when, loses: told }: PilotChoice): Step {
+export function choiceStep(
+  pilot: PilotFacts,
+  { kind, command, effect, when, loses: told, losesNothing }: PilotChoice,
+): Step {
   const isContinue = kind === "continue";
   const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
   const loses = isContinue
@@ -103,7 +105,7 @@ export function choiceStep(pilot: PilotFacts, { kind, command, effect, when, los
     : "writes that only this member has; its files are kept";
   return {
     title: `${aim} ${pilotName(pilot)}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
-    loses: effect?.endsWith("loses no client write") ? null : (told ?? loses),
+    loses: losesNothing ? null : (told ?? loses),
     template: [
       "# In Kubernetes, put `kubectl exec -it POD --` before it.",
       ...(command === null ? ["# Replace DIR with the member's --data-dir."] : []),

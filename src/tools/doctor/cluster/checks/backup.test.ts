@@ -35,6 +35,12 @@ const failing = (code: string, reason: string | null = "why"): Change => ({
   problems: [{ task: "log", code, reason }],
 });
 
+const rejected = (cause: string, reason = "why"): Change => ({
+  problems: [
+    { task: "log", code: "BACKUP_OTHER_CLUSTER", reason, rejection: { cause, finding: "why", revision: 400 } },
+  ],
+});
+
 test("the check shows the ages of the upload and the rehearsal, and is left out without a backup", () => {
   const { verdict, checks } = judge({}, {}, {});
   assert.deepEqual(
@@ -54,11 +60,7 @@ test("each fault of a backup is one finding, with a way out", () => {
     [[failing("BACKUP_UNREACHABLE", null), {}, {}], "warning backup-unreachable a1", /in the log/],
     [[failing("BACKUP_FULL"), {}, {}], "warning backup-full a1", /Enlarge .* Do not delete files of the backup/],
     [[failing("DISK_FULL"), {}, {}], "warning backup-disk-full a1", /Make room/],
-    [
-      [failing("BACKUP_OTHER_CLUSTER"), {}, {}],
-      "critical backup-other-cluster a1",
-      /hand-over s3:\/\/b\/p --cluster-id=c1/,
-    ],
+    [[rejected("other-owner"), {}, {}], "critical backup-other-cluster a1", /hand-over s3:\/\/b\/p --cluster-id=c1/],
     [[{ rehearsalOutcome: "failed" }, {}, {}], "critical backup-rehearsal-failed a1", /archive verify s3:/],
     [[{ rehearsalOverdueSeconds: 4000 }, {}, {}], "warning backup-rehearsal-overdue a1", /archive verify s3:/],
     [[{}, { isConditional: false }, {}], "warning backup-unconditional a2", /If-None-Match/],
@@ -102,6 +104,40 @@ test("a choice between two histories comes first, and no hand-over is advised wh
       ["critical", `autopilot-${name}`, "backup-other-cluster", "backup-lags"],
     );
     assert.doesNotMatch(JSON.stringify(findings), /hand-over/);
+  }
+});
+
+/** Words that once selected a way out, and the advice of a member's log. */
+const PROSE =
+  "it was held by a leaderless member of the former cluster when this one last asked, was written from other peer addresses " +
+  "(it has none of its own up to revision 400), so this cluster (c1) is not backed up. Run `walnut archive hand-over`";
+
+test("the cause of a rejection selects the first step, whatever its sentences say", () => {
+  for (const [cause, first] of [
+    ["other-owner", /^Give this cluster a --backup-url of its own/],
+    ["old-disk", /^To take the backup's data/],
+    ["other-addresses", /^If this cluster is a copy/],
+    ["left-over", /stop it/],
+    ["copy", /^If this cluster is a copy/],
+  ] as const) {
+    for (const reason of ["why", PROSE])
+      assert.match(judge(rejected(cause, reason), {}, {}).findings[0]!.steps[0]!.title, first);
+  }
+});
+
+test("a rejection without a cause, as from 0.7.0, or with an unknown one gets no advice that loses anything", () => {
+  for (const change of [failing("BACKUP_OTHER_CLUSTER", PROSE), rejected("of-a-later-release", PROSE)]) {
+    const waits = [
+      { at: "2030-06-01T00:00:00Z", part: "members", name: "backup-rejected", reason: PROSE, needsPerson: true },
+    ];
+    const facts = sampleFacts([{ backup: { ...PAGE, duty: "leader", ...change } }], {
+      autopilot: [samplePilot(1, { waits })],
+    });
+    const { findings } = judgeCluster(facts, { flags: {}, variables: [] });
+    assert.deepEqual([findings[0]!.severity, findings[0]!.code], ["critical", "backup-other-cluster"]);
+    assert.match(findings[0]!.steps[0]!.title, /in the log/);
+    assert.ok(findings.every(({ steps }) => steps.every(({ loses }) => loses === null)));
+    assert.doesNotMatch(JSON.stringify(findings), /hand-over|move their data/);
   }
 });
 

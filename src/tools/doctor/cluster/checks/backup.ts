@@ -1,10 +1,5 @@
 /** Whether the continuous backup is current, and can be restored. */
-import {
-  AT_OTHER_ADDRESSES,
-  HELD_BY_LEFT_OVER,
-  noOwnWrites,
-  withoutAdvice,
-} from "../../../../base/reports/backup-rejection.js";
+import { isKnownCause, type Rejection } from "../../../../base/reports/backup-rejection.js";
 import { formatDuration } from "../../../../base/go/go-values.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { shellWord } from "../../../../base/display/shell-word.js";
@@ -50,6 +45,9 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
 };
 
 const READ_LOG = 'The details are in the log there, in the lines about "the backup"';
+const COPY_GETS_OWN_URL = step(
+  "If this cluster is a copy, give it a --backup-url of its own, and restart its members one at a time",
+);
 
 export function checkBackup(cluster: ClusterView): Outcome {
   const all = withPages(cluster.answering);
@@ -202,23 +200,28 @@ function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): 
 /** Members and tasks with the same reason share a finding. */
 function problems(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
   const found = all.flatMap((each) => each.page.problems.map((problem) => ({ ...each, ...problem })));
-  return groupsOf(found, ({ code, reason }) => `${code} ${reason}`).map((same): Problem => {
-    const { code, reason, member } = same[0]!;
-    const members = membersOf(same);
-    const tasks = [...new Set(same.map(({ task }) => task))].join(", ");
-    const isRejected = code === "BACKUP_OTHER_CLUSTER";
-    const isLeader = members.length === 1 && member === cluster.leader;
-    const repair = Object.hasOwn(WAYS_OUT, code) ? [step(WAYS_OUT[code]!)] : [];
-    const read = reason === null || (repair.length === 0 && !isRejected) ? [step(READ_LOG)] : [];
-    const move = isLeader && /^BACKUP_(UNREACHABLE|DENIED)$/.test(code) ? leadElsewhere(cluster, same[0]!, all) : [];
-    return {
-      code: `backup-${code.replace(/^BACKUP_/, "")}`.replaceAll("_", "-").toLowerCase(),
-      severity: isRejected ? "critical" : "warning",
-      members: idsOf(members),
-      summary: `The backup fails on ${namesOf(members)}${isLeader ? ", the leader" : ""} (${tasks}): ${withoutAdvice(reason ?? code)}.`,
-      steps: [...move, ...read, ...(isRejected ? waysToOwn(cluster, same[0]!, reason ?? "") : repair)],
-    };
-  });
+  return groupsOf(found, ({ code, reason, rejection }) => `${code} ${rejection?.cause} ${reason}`).map(
+    (same): Problem => {
+      const { code, member, rejection } = same[0]!;
+      const members = membersOf(same);
+      const tasks = [...new Set(same.map(({ task }) => task))].join(", ");
+      const isRejected = code === "BACKUP_OTHER_CLUSTER";
+      // The reason of a rejection ends with advice that may not fit the whole cluster.
+      const reason = isRejected ? (rejection?.finding ?? null) : same[0]!.reason;
+      const isLeader = members.length === 1 && member === cluster.leader;
+      const repair = Object.hasOwn(WAYS_OUT, code) ? [step(WAYS_OUT[code]!)] : [];
+      const isExplained = isRejected ? isKnownCause(rejection?.cause) : repair.length > 0;
+      const read = reason === null || !isExplained ? [step(READ_LOG)] : [];
+      const move = isLeader && /^BACKUP_(UNREACHABLE|DENIED)$/.test(code) ? leadElsewhere(cluster, same[0]!, all) : [];
+      return {
+        code: `backup-${code.replace(/^BACKUP_/, "")}`.replaceAll("_", "-").toLowerCase(),
+        severity: isRejected ? "critical" : "warning",
+        members: idsOf(members),
+        summary: `The backup fails on ${namesOf(members)}${isLeader ? ", the leader" : ""} (${tasks}): ${reason ?? code}.`,
+        steps: [...move, ...read, ...(isRejected ? waysToOwn(cluster, same[0]!, rejection) : repair)],
+      };
+    },
+  );
 }
 
 /** Only to a voter that has read the store since the uploads stopped, and only once: the store may reject the writes of all. */
@@ -239,9 +242,16 @@ function letLead(cluster: ClusterView, some: readonly BackedUp[], seen: string):
 }
 
 /** The ways to a backup for a cluster whose URL has that of another one. */
-function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, reason: string): Step[] {
+function waysToOwn(
+  cluster: ClusterView,
+  { member, page: { url } }: BackedUp,
+  rejection: Rejection<string> | undefined,
+): Step[] {
   if (cluster.hasHistoryChoice) return []; // a hand-over would settle only half of that conflict
-  if (reason.includes(HELD_BY_LEFT_OVER)) return [stopLeftOver(cluster)];
+  // Most ways give something up, so none is advised on a guess. The member's log has its own advice.
+  if (rejection === undefined || !isKnownCause(rejection.cause)) return [];
+  if (rejection.cause === "left-over") return [stopLeftOver(cluster)];
+  if (rejection.cause === "copy") return [COPY_GETS_OWN_URL];
   const { clusterId } = cluster.facts;
   const move = step("Give this cluster a --backup-url of its own, and restart its members one at a time");
   const ownUrl = { ...move, loses: "the writes that only that backup has, if they belong here; its files are kept" };
@@ -257,15 +267,12 @@ function waysToOwn(cluster: ClusterView, { member, page: { url } }: BackedUp, re
   const command = `walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`;
   const give = step("Or, if this cluster replaces the other one, give it the backup", command);
   const handOver = { ...give, loses: "the other cluster's backup, once retention removes it" };
-  if (reason.includes(AT_OTHER_ADDRESSES)) {
+  if (rejection.cause === "other-addresses") {
     const moved =
       "Or, if this cluster replaces the other one, or is that cluster at a new address, stop each clone that has its ID and this URL, and give it the backup";
-    return [
-      step("If this cluster is a copy, give it a --backup-url of its own, and restart its members one at a time"),
-      { ...step(moved, command), loses: handOver.loses },
-    ];
+    return [COPY_GETS_OWN_URL, { ...step(moved, command), loses: handOver.loses }];
   }
-  if (!reason.includes(noOwnWrites(member.state.revision)))
+  if (rejection.cause !== "old-disk" || rejection.revision !== member.state.revision)
     return [ownUrl, { ...or(take), loses: "the writes of this cluster" }, handOver];
   return [{ ...take, loses: `any change after revision ${member.state.revision}` }, or(ownUrl), handOver];
 }

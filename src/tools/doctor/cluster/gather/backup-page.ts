@@ -1,9 +1,24 @@
 /** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
-import { count, fieldsOf, fits, maybeJson, object, textOf } from "../../../../base/input/json.js";
+import {
+  count,
+  fieldsOf,
+  fits,
+  maybeJson,
+  object,
+  optional,
+  text as anyText,
+  textOf,
+} from "../../../../base/input/json.js";
+import type { Rejection } from "../../../../base/reports/backup-rejection.js";
 import type { BackupPage } from "../facts.js";
 
 const restore = object({ at: count, stateAt: count, index: count });
 const seen = object({ timeline: count, index: count });
+const readRejection = object<Rejection<string>>({
+  cause: anyText,
+  finding: optional(anyText),
+  revision: optional(count),
+});
 
 /** Null for any other page, such as that of a proxy. */
 export function parseBackupPage(text: string): BackupPage | null {
@@ -29,10 +44,11 @@ export function parseBackupPage(text: string): BackupPage | null {
     gapAgeSeconds: number("gapAgeSeconds"),
     seen: fits(seen, page["seen"]) ? (page["seen"] as NonNullable<BackupPage["seen"]>) : null,
     stored: textOf(page["stored"]),
-    problems: problems.map(fieldsOf).map(({ task, code, reason }) => ({
+    problems: problems.map(fieldsOf).map(({ task, code, reason, rejection }) => ({
       task: textOf(task) ?? "",
       code: textOf(code) ?? "",
       reason: textOf(reason),
+      ...(fits(readRejection, rejection) && { rejection: readRejection(rejection, "rejection") }),
     })),
   };
 }

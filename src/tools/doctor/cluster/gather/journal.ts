@@ -30,11 +30,12 @@ function choicesOf(wait: unknown): { readonly choices?: readonly PilotChoice[] }
   const { choices } = fieldsOf(wait);
   if (!Array.isArray(choices)) return {};
   return {
-    choices: choices.map(fieldsOf).map(({ kind, command, effect, when, loses }) => ({
+    choices: choices.map(fieldsOf).map(({ kind, command, effect, when, loses, losesNothing }) => ({
       kind: textOf(kind) ?? "",
       command: textOf(command),
       effect: textOf(effect),
       ...(typeof when === "string" && typeof loses === "string" && { when, loses }),
+      ...(losesNothing === true && { losesNothing }),
     })),
   };
 }

@@ -12,6 +12,8 @@ import {
   timePassesUntil,
   machineOf,
 } from "../../server/member/testing/fixture.js";
+import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import { historyLines, readKeyHistory, type KeyVersion } from "./index.js";
 import { UTC } from "./testing/read-log.js";
 import { describeChanges } from "./value-changes.js";
@@ -67,10 +69,30 @@ test("the changes between two values are shown by path, by line or in bytes", ()
   assert.deepEqual(changes("a\nb\nc\n", "a\nB\nc\n"), ["- b", "+ B"]);
   assert.deepEqual(changes("1", "2"), []);
   assert.deepEqual(changes("1", "1"), ["the same value"]);
-  assert.deepEqual(changes('{"n":12345678901234567890}', '{"n":12345678901234567891}'), [], "no rounded numbers");
+  for (const [old, now] of [
+    ["12345678901234567890", "12345678901234567891"],
+    ["0.10000000000000001", "0.10000000000000002"],
+    ["1.1", "1.10"],
+    ["1e400", "null"],
+    ["-0", "0"],
+  ])
+    assert.deepEqual(changes(`{"n":${old}}`, `{"n":${now}}`), [`n: ${old} → ${now}`]);
   assert.deepEqual(describeChanges(Uint8Array.of(0, 1), Uint8Array.of(0, 2, 3)), [
     "2 bytes became 3; they differ from byte 1 on",
   ]);
+});
+
+test("of a large transaction, the history of a key shows the operation on that key, and counts the others", () => {
+  const txn = txnRequest({ success: Array.from({ length: 128 }, (_, i) => op.put(`f${i}`, "on")) });
+  const request = { ...InternalRaftRequest.decode(new Uint8Array(0)), txn };
+  const time = { after: 0, before: Infinity };
+  const entry = { index: 9, time, member: "m1", memberId: "1", user: "", request, size: 0, mayBeRejected: false };
+  const version = { revision: 2, version: 1, deleted: false, value: bytesOf("on"), lease: 0n, entry, isCertain: true };
+  const lines = [...historyLines([version], UTC, { json: false, showSecrets: false, key: bytesOf("f77") })];
+  assert.equal(
+    lines[2],
+    '  request   through m1, entry 9: txn if true then [put "f77" "on"; 127 on other keys] else []',
+  );
 });
 
 test("keys and values cannot disturb the terminal", () => {

@@ -1,7 +1,7 @@
 /**
  * `walnut open`: a data directory or a running server as a page in the browser of this machine, until Ctrl-C. Changes nothing.
  *
- * Exit codes: 0 after Ctrl-C; 1 there is nothing to open, or the command failed.
+ * Exit codes: 0 after Ctrl-C; 1 there is nothing to open, damage was found, or the command failed.
  */
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
@@ -14,6 +14,7 @@ import {
   type WarningView,
 } from "../../tools/explorer/index.js";
 import { escapeLine } from "../../base/display/control-characters.js";
+import { shellWord } from "../../base/display/shell-word.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { issuedBy, userOf } from "../cluster-dir/issued.js";
@@ -29,7 +30,7 @@ import { note, print, shownKey, withNoteListener } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
 import { verdictParts } from "../doctor/directory-report.js";
-import { maybeFetchBackup } from "./timeline-backup.js";
+import { backupFlagsToRepeat, maybeFetchBackup } from "./timeline-backup.js";
 import { noteUnapplied } from "../sources/scope-notes.js";
 
 const EXIT_FAILED = 1;
@@ -58,9 +59,22 @@ export function open({ platform }: OwnContext, [path]: [string?], flags: OpenFla
 async function openSource(platform: OpenPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   checkBackupFlags([source], flags);
+  const connection = connectionOf({ ...flags });
   if (source.kind === "backup") {
-    return withLog(platform, source, flags, { kind: "newest", log: "uncompacted" }, ({ folder }) =>
-      serve(platform, { path: folder!, name: source.given }, flags),
+    return withLog(
+      platform,
+      source,
+      flags,
+      { kind: "newest", log: "uncompacted" },
+      async ({ folder, timeline, hasGap }) => {
+        // Checking them here would download the whole retention.
+        note(
+          `older snapshots and log objects were not read: \`walnut archive verify ${shellWord(source.given)}\` checks them for damage`,
+        );
+        const undoFlags = { ...connection.flags, ...backupFlagsToRepeat(flags, timeline!) };
+        const code = await serve(platform, { path: folder!, name: source.given, undoFlags }, flags);
+        return hasGap ? EXIT_FAILED : code;
+      },
     );
   }
   if (source.kind !== "server") {
@@ -73,7 +87,7 @@ async function openSource(platform: OpenPlatform, path: string | undefined, flag
     if (maybePartText(source) !== undefined) await databaseOf(platform.disk, source);
     await noteUnapplied(platform.disk, source, note, await maybeSourceAt(platform.disk, flags.walDir));
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
-    return serve(platform, { path: source.path, walDir }, flags);
+    return serve(platform, { path: source.path, walDir, undoFlags: connection.flags }, flags);
   }
   const endpoints = parseEndpoints(flags.endpoints ?? source.given);
   const { client } = await globalsOf({ ...flags, endpoints: undefined });
@@ -81,7 +95,7 @@ async function openSource(platform: OpenPlatform, path: string | undefined, flag
   // A server that does not answer is reported here, not on the page.
   const live = await LiveCluster.open({
     client: { ...client, endpoints },
-    connection: connectionOf({ ...flags }),
+    connection,
     wording: { key: shownKey },
     issued: clusterDir === undefined ? undefined : () => issuedIn(new ClusterDir(clusterDir)),
     onBug: reportBug,

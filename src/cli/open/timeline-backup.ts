@@ -35,11 +35,18 @@ export function maybeFetchBackup(
       client,
       signal,
     });
-    const { backupIdentityFile: identity } = flags;
     return {
       url,
       warnings: [...(reach === undefined || reach.kind === "current" ? [] : [reach.text]), ...warnings],
-      undoFlags: { timeline: String(timeline), ...(identity ? { "backup-identity-file": resolve(identity) } : {}) },
+      undoFlags: backupFlagsToRepeat(flags, timeline),
     };
   };
+}
+
+/** The flags with which another command reads the same timeline of a backup. */
+export function backupFlagsToRepeat(
+  { backupIdentityFile: identity }: BackupFlags,
+  timeline: number,
+): Record<string, string> {
+  return { timeline: String(timeline), ...(identity ? { "backup-identity-file": resolve(identity) } : {}) };
 }

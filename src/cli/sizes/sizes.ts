@@ -7,6 +7,7 @@ import { readQuotas } from "../../tools/doctor/cluster/gather/read-quotas.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { shellWord } from "../../base/display/shell-word.js";
 import { dataDirOfDb } from "../../storage/data-directory/layout.js";
+import { compactionText } from "../../tools/database-view/database-file.js";
 import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
 import {
   type Advice,
@@ -100,11 +101,10 @@ function textLines(
   advice: readonly Advice[],
   quotas: readonly PrefixQuota[],
 ): string[] {
-  const { bytes, revision, compactRevision, keys, versions, file, problems } = report;
-  const compacted = compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`;
+  const { bytes, revision, keys, versions, file, problems } = report;
   const lines = [
     `${name}: ${humanBytes(bytes)}`,
-    `${count(keys, "key")}, ${count(versions, "version")}, revision ${revision}, ${compacted}`,
+    `${count(keys, "key")}, ${count(versions, "version")}, revision ${revision}, ${compactionText(report)}`,
     "",
     ...table(
       ["size", "share", "what"],

@@ -18,4 +18,6 @@ export const META_KEYS = {
   scheduledCompaction: bytesFromLatin1("scheduledCompactRev"),
   /** Revision of the last compaction that has ended. */
   finishedCompaction: bytesFromLatin1("finishedCompactRev"),
+  /** Only in the temporary copy that tools read of a damaged file: its compaction stands for one that is not known. */
+  unknownCompaction: bytesFromLatin1("walnutUnknownCompactRev"),
 } as const;

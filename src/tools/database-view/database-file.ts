@@ -16,6 +16,7 @@ import {
   type ReadTransaction,
 } from "../../storage/bolt/index.js";
 import { type AppliedIndex, databasePoint } from "../../storage/data-directory/index.js";
+import { META_KEYS } from "../../storage/mvcc/meta-keys.js";
 import { compactedError, futureError, MvccError } from "../../storage/mvcc/errors.js";
 import { isRevisionKey, isTombstoneKey, mainOf, revisionBytes, subOf } from "../../storage/mvcc/revision.js";
 import type { Clock, Disk, DiskFile, Log } from "../../base/platform/index.js";
@@ -105,13 +106,25 @@ const SCAN_BYTES = mebibytes(16);
 const PAGE_BYTES = 4096;
 
 const KEY_BUCKET = bytesFromLatin1("key");
+const META_BUCKET = bytesFromLatin1("meta");
 const ALARM_BUCKET = bytesFromLatin1("alarm");
+
+/** How far the history of a database reaches back, as a clause. */
+export function compactionText({
+  compactRevision,
+  isCompactionKnown,
+}: Pick<DatabaseFile, "compactRevision" | "isCompactionKnown">): string {
+  if (!isCompactionKnown) return "older versions cannot be read";
+  return compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`;
+}
 
 export class DatabaseFile implements PairSource {
   readonly name: string;
   readonly revision: number;
   /** Versions that a read at this revision does not see may be missing; 0 without a compaction. */
   readonly compactRevision: number;
+  /** False if damage has hidden the last compaction. Only the newest versions can then be read. */
+  readonly isCompactionKnown: boolean;
   /** The last entry of the log whose effects it has. */
   readonly applied: AppliedIndex;
   /** Whether this is a copy of a database that a running server has open. */
@@ -130,6 +143,7 @@ export class DatabaseFile implements PairSource {
     this.#opened = [opened];
     const point = databasePoint(opened.read);
     this.compactRevision = point.compactRevision;
+    this.isCompactionKnown = opened.read.bucket(META_BUCKET)?.get(META_KEYS.unknownCompaction) === undefined;
     this.revision = point.revision;
     this.applied = { consistentIndex: point.consistentIndex, term: point.term };
   }
@@ -249,7 +263,13 @@ export class DatabaseFile implements PairSource {
   ): AsyncGenerator<readonly KeyHistory[]> {
     const { revision = this.revision } = options;
     if (revision > this.revision) throw futureError(revision, this.revision);
-    if (revision < this.compactRevision) throw compactedError(revision, this.compactRevision);
+    if (revision < this.compactRevision) {
+      if (this.isCompactionKnown) throw compactedError(revision, this.compactRevision);
+      throw new MvccError(
+        "MVCC_CORRUPT",
+        `${this.name} is damaged: it has only the newest versions, not revision ${revision}`,
+      );
+    }
     const read = this.#read;
     try {
       yield* this.#sortedHistories(options, revision, onProgress);

@@ -14,6 +14,7 @@ export interface SizesReport {
   readonly file: FileParts;
   readonly revision: number;
   readonly compactRevision: number;
+  readonly isCompactionKnown: boolean;
   readonly keys: number;
   readonly versions: number;
   readonly prefixes: readonly PrefixPart[];
@@ -42,7 +43,7 @@ export interface SizesOptions {
 /** The parts of a `DatabaseFile` that give its sizes. */
 export type SizedDatabase = Pick<
   DatabaseFile,
-  "pages" | "histories" | "revision" | "compactRevision" | "hasSpaceAlarm"
+  "pages" | "histories" | "revision" | "compactRevision" | "isCompactionKnown" | "hasSpaceAlarm"
 >;
 
 /** Reads the whole file, twice. */
@@ -72,6 +73,7 @@ export async function measureSizes(database: SizedDatabase, options: SizesOption
     file: partsOf(pages, sum.live, sum.history),
     revision: database.revision,
     compactRevision: database.compactRevision,
+    isCompactionKnown: database.isCompactionKnown,
     keys: sum.keys,
     versions: sum.versions,
     prefixes: prefixes.parts(partsMax),

@@ -34,10 +34,19 @@ export interface ExplorerDependencies {
   readonly previewMs?: number;
 }
 
+/** A source that is no running server. */
+export interface FilesLocation {
+  readonly path: string;
+  readonly walDir?: string | undefined;
+  /** The URL of a backup, which is shown instead of the path of its temporary folder. */
+  readonly name?: string;
+  /** What `walnut undo` needs to read the same source and to reach its cluster, by the names of the flags. */
+  readonly undoFlags?: Readonly<Record<string, string>>;
+}
+
 /** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */
 export type ExplorerLocation =
-  /** `name` is shown instead of the path of a temporary folder. */
-  | { readonly path: string; readonly walDir?: string | undefined; readonly name?: string }
+  | FilesLocation
   /** `name` is shown instead of the endpoint. `connection` has the flags for printed commands. */
   | {
       readonly client: Client;

@@ -1,4 +1,5 @@
 /** What fills a database: the keys below a prefix, and the whole file. */
+import { compactionText } from "../database-view/database-file.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { signedLeaseText } from "../../base/display/lease-text.js";
 import { mebibytes } from "../../base/units.js";
@@ -147,22 +148,23 @@ export async function readFileSizes(
   target: AdviceTarget,
   onProgress: OnProgress,
 ): Promise<FileView> {
-  const { revision: newest, compactRevision: compacted, hasSpaceAlarm } = database;
+  const { revision: newest, compactRevision: compacted, isCompactionKnown, hasSpaceAlarm } = database;
   const report = await measureSizes(
     {
       revision: newest,
       compactRevision: compacted,
+      isCompactionKnown,
       hasSpaceAlarm,
       pages: (progress) => database.pages(progress),
       histories: () => catalog.histories(),
     },
     { partsMax: 1, keysMax: 1, onProgress: (done, total) => onProgress("Reading the file", done, total) },
   );
-  const { bytes, revision, compactRevision, file } = report;
+  const { bytes, revision, file } = report;
   return {
     bytes,
     revision,
-    compactRevision,
+    compaction: compactionText(report),
     parts: FILE_PARTS.map(([part, name]) => ({ name, bytes: file[part] })),
     advice: adviseOnSizes(report, target).map(({ reason, command }) => {
       const isAimless = target.endpointFlag === "" && /^walnut (?!.* --data-dir=)/.test(command);

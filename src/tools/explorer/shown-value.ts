@@ -1,6 +1,9 @@
 /** What the page shows of a value: Kubernetes objects as YAML, never a credential. */
 import { equalBytes } from "../../base/binary/bytes.js";
+import { textFromUtf8 } from "../../base/binary/text.js";
 import { describeChanges } from "../history/value-changes.js";
+import { isCbor } from "../kubernetes/decode-cbor.js";
+import { isProtobufObject } from "../kubernetes/decode-object.js";
 import { describeValue } from "../kubernetes/describe-value.js";
 import { fieldManagers } from "../kubernetes/field-managers.js";
 import { formatJson, isJsonObject, type JsonObject } from "../kubernetes/json.js";
@@ -15,7 +18,7 @@ const MANAGERS_MAX = 5;
 const FIELDS_MAX = 5;
 const YAML_LINES = 20;
 
-type ValueText = Pick<VersionView, "value" | "syntax" | "isCut" | "isMasked">;
+type ValueText = Pick<VersionView, "value" | "stored" | "syntax" | "isCut" | "isMasked">;
 
 /** @param key as text: it says which values are Secrets */
 export function valueText(key: string, value: Uint8Array): ValueText {
@@ -24,7 +27,15 @@ export function valueText(key: string, value: Uint8Array): ValueText {
   const shown = text.slice(0, TEXT_MAX);
   const isYaml = kind === "object" || (kind === "text" && looksLikeYaml(shown));
   const syntax = kind === "json" ? "json" : isYaml ? "yaml" : "text";
-  return { value: shown, syntax, isCut: text.length > TEXT_MAX, isMasked: masked !== undefined };
+  const isJson = kind === "json" || (kind === "object" && !isProtobufObject(value) && !isCbor(value));
+  const stored = isJson && masked === undefined && value.length <= TEXT_MAX ? textFromUtf8(value) : text;
+  return {
+    value: shown,
+    stored: stored === text ? null : stored,
+    syntax,
+    isCut: text.length > TEXT_MAX,
+    isMasked: masked !== undefined,
+  };
 }
 
 /** Whether most of its first lines are fields, items or comments. */

@@ -78,8 +78,8 @@ async function checkLostEntry(fixture: Fixture, path: string): Promise<void> {
 }
 
 async function checkTimeline(fixture: Fixture, path: string): Promise<void> {
-  const { first, last, segments, activity, damage } = await fixture.get<TimelineView>("timeline");
-  assert.ok(last > 70 && activity.length > 35 && activity.length <= 200, `${last} entries, ${activity.length} bars`);
+  const { first, last, segments, damage } = await fixture.get<TimelineView>("timeline");
+  assert.ok(last > 70, `${last} entries`);
   assert.deepEqual([first, segments.length, damage.length], [1, 1, 0]);
   const { versions } = await fixture.get<VersionsView>(`versions?key=${idOf("app/gone")}`);
   const { index } = versions[0]!.request!;
@@ -229,6 +229,17 @@ test("a transaction whose conditions were not met does not get the revision of t
   assert.deepEqual((await changesOf(await scene.open())).map(countsOf), ["+1 ~0 -0", "+0 ~0 -0"]);
 });
 
+test("the keys of a lease belong to its own end, and not to a later deletion that found none", async (t) => {
+  const scene = await Scene.start(t);
+  const { client } = scene;
+  const { ID: lease } = await client.leaseGrant({ ID: 0n, TTL: 600 });
+  await putMany(client, "jobs/", 25, lease);
+  await client.leaseRevoke(lease);
+  await client.deleteRange(prefixDeletionOf("jobs/"));
+  await scene.stop();
+  assert.deepEqual((await changesOf(await scene.open())).slice(-2).map(countsOf), ["+0 ~0 -25", "+0 ~0 -0"]);
+});
+
 test("bars are at the times of their requests, and a mass deletion belongs to the request that found the keys", async (t) => {
   const scene = await Scene.start(t);
   const { client, clock } = scene;
@@ -277,6 +288,24 @@ test("bars are at the times of their requests, and a mass deletion belongs to th
   ]) {
     assert.equal((await fetch(`${fixture.server.url}api/${bad}`)).status, 400, bad);
   }
+});
+
+test("every mass deletion is listed, and the commands have the flags of the source", async (t) => {
+  const scene = await Scene.start(t);
+  const prefixes = Array.from({ length: 10 }, (_, i) => `p${i}/`);
+  for (const prefix of prefixes) await putMany(scene.client, prefix, 20);
+  for (const prefix of prefixes) await scene.client.deleteRange(prefixDeletionOf(prefix));
+  await scene.stop();
+  const fixture = await scene.open({ path: scene.path, undoFlags: { "cluster-dir": "/etc/walnut" } });
+  const { deletions } = await activityOf(fixture);
+  assert.deepEqual(
+    deletions.map(({ what }) => what),
+    prefixes,
+  );
+  const { undo } = await fixture.get<RangeView>(`range?from=${deletions[0]!.range.from}`);
+  const { versions } = await fixture.get<VersionsView>(`versions?key=${idOf("p0/key-0")}`);
+  for (const command of [undo!.listing, versions[0]!.undo!.commands[0]!])
+    assert.match(command, / --cluster-dir=\/etc\/walnut /);
 });
 
 test("a member without changes has an empty chart, and one without db is estimated", async (t) => {

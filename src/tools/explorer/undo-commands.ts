@@ -3,6 +3,7 @@ import { equalBytes } from "../../base/binary/bytes.js";
 import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import { commandLine, type Connection, LONG_COMMAND } from "../doctor/cluster/index.js";
 import type { KeyVersion } from "../history/index.js";
+import type { FilesLocation } from "./dependencies.js";
 import type { CommandsView } from "./views.js";
 
 /** A longer key is named by its beginning. */
@@ -15,13 +16,20 @@ export interface UndoSource {
   readonly writes: boolean;
 }
 
-/** Without `--endpoints` the command only lists, and prints the one that writes. @param path as the user can name it, or the URL of a backup */
-export function undoOfFiles(path: string, walDir: string | undefined): UndoSource {
-  const words = ["walnut undo", shellPath(path), ...(walDir === undefined ? [] : ["--wal-dir", shellPath(walDir)])];
+/** Without `--endpoints` the command only lists, and prints the one that writes. */
+export function undoOfFiles({ path, name, walDir, undoFlags }: FilesLocation): UndoSource {
+  const words = [
+    "walnut undo",
+    shellPath(name ?? path),
+    ...(walDir === undefined ? [] : ["--wal-dir", shellPath(walDir)]),
+  ];
   return {
     writes: false,
     commands: (flags) => [
-      [...words, ...Object.entries(flags).map(([name, value]) => `--${name}=${shellWord(value)}`)].join(" "),
+      [
+        ...words,
+        ...Object.entries({ ...undoFlags, ...flags }).map(([flag, value]) => `--${flag}=${shellWord(value)}`),
+      ].join(" "),
     ],
   };
 }

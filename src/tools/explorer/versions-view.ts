@@ -36,7 +36,7 @@ export async function readVersions(
   const undo =
     "client" in place
       ? undoOfServer(place.connection ?? { flags: {}, variables: [] }, place.endpoint)
-      : undoOfFiles(place.name ?? place.path, place.walDir);
+      : undoOfFiles(place);
   for (let i = end - 1; i >= start; i--) {
     const { entry } = versions[i]!;
     const view = versionView({ key, undo }, versions[i]!, versions[i - 1], i === versions.length - 1);
@@ -90,7 +90,7 @@ async function readAll(
 
 const STEPS = { database: "Reading the keys", log: "Reading the log", replay: "Replaying the log" } as const;
 
-const NO_VALUE = { value: null, syntax: "text", isCut: false, isMasked: false } as const;
+const NO_VALUE = { value: null, stored: null, syntax: "text", isCut: false, isMasked: false } as const;
 
 /** A version without its request. @param before the version before it, if that is known */
 export function versionView(

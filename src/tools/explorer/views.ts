@@ -78,7 +78,10 @@ export interface PreviewView {
 }
 
 /** A value as it is shown in full. */
-export type ShownVersion = Pick<VersionView, "revision" | "value" | "valueBytes" | "syntax" | "isMasked" | "isCut">;
+export type ShownVersion = Pick<
+  VersionView,
+  "revision" | "value" | "stored" | "valueBytes" | "syntax" | "isMasked" | "isCut"
+>;
 
 /** A key with its newest value, if it exists. */
 export interface ValueView {
@@ -113,7 +116,8 @@ export interface KeysView {
 export interface FileView {
   readonly bytes: number;
   readonly revision: number;
-  readonly compactRevision: number;
+  /** Such as `never compacted`. */
+  readonly compaction: string;
   /** The parts of the file in bytes, by name. */
   readonly parts: readonly { readonly name: string; readonly bytes: number }[];
   readonly advice: readonly CommandsView[];
@@ -132,6 +136,8 @@ export interface VersionView {
   readonly value: string | null;
   readonly valueBytes: number;
   /** How `value` is highlighted. */
+  /** The JSON from which `value` was formatted; null for other values, and for masked and large ones. */
+  readonly stored: string | null;
   readonly syntax: "json" | "yaml" | "text";
   /** Whether credentials in `value` are masked. */
   readonly isMasked: boolean;

@@ -1,13 +1,12 @@
 /**
  * Finds for each version of a key the log entry that made it, without replaying the log.
- *
- * Both are ordered, and the last entry that `db` has applied leads to the last version. So the entries are walked through backwards, with all numbers
- * of versions that could have existed before each of them, and then forwards, to drop those that cannot be reached. Only where a single possibility is
- * left is an entry matched with a version.
  */
 import { equalBytes } from "../../base/binary/bytes.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { effectsOn, MISSING_KEY, UNKNOWN_KEY, type KeyEffect, type KeyFacts } from "../../recovery/inference/index.js";
+import { matchEntries, type Match, type Step } from "./match-entries.js";
+
+export type { Match };
 
 /** A version of the key, as `db` has it. */
 export interface KeyRow {
@@ -34,17 +33,6 @@ export interface MatchableEntry {
 }
 
 /**
- * - `row`: the entry made this version
- * - `older`: it changed the key, but the version is older than all that `db` has
- * - `perhaps`: the same, if it changed the key at all
- * - `nothing`: it did not change the key
- * - `unclear`: there are several possibilities
- */
-export type Match =
-  | { readonly kind: "row"; readonly row: number }
-  | { readonly kind: "older" | "perhaps" | "nothing" | "unclear" };
-
-/**
  * @param rows the versions in `db`, oldest first
  * @param entries those that may have changed the key and that `db` has applied, oldest first
  */
@@ -54,42 +42,7 @@ export function matchVersions(
   entries: readonly MatchableEntry[],
 ): readonly Match[] {
   const steps = new Steps(key, rows);
-  /** `possible[i]` are the numbers of versions that may exist before entry `i`. */
-  const possible: ReadonlySet<number>[] = Array.from({ length: entries.length + 1 });
-  possible[entries.length] = new Set([rows.length]);
-  for (let i = entries.length - 1; i >= 0; i--) {
-    const before = new Set<number>();
-    for (const after of possible[i + 1]!) {
-      for (const count of [after, after - 1]) {
-        if (count >= 0 && steps.from(entries[i]!, count).some((step) => step.after === after)) before.add(count);
-      }
-    }
-    possible[i] = before;
-  }
-  let current = possible[0]!;
-  return entries.map((entry, i) => {
-    const taken = [...current].flatMap((count) =>
-      steps.from(entry, count).filter(({ after }) => possible[i + 1]!.has(after)),
-    );
-    current = new Set(taken.map(({ after }) => after));
-    return matchOf(taken);
-  });
-}
-
-interface Step {
-  readonly before: number;
-  readonly after: number;
-  readonly changes: boolean;
-}
-
-function matchOf(steps: readonly Step[]): Match {
-  const [first] = steps;
-  if (first === undefined) return { kind: "unclear" };
-  if (steps.every(({ changes }) => !changes)) return { kind: "nothing" };
-  if (steps.every(({ after }) => after === 0) && steps.some(({ changes }) => !changes)) return { kind: "perhaps" };
-  if (steps.some(({ after, changes }) => after !== first.after || !changes)) return { kind: "unclear" };
-  if (steps.every(({ before, after }) => after === before + 1)) return { kind: "row", row: first.after - 1 };
-  return steps.every(({ before, after }) => after === before) ? { kind: "older" } : { kind: "unclear" };
+  return matchEntries(entries.length, rows.length, (entry, before) => steps.from(entries[entry]!, before)).matches;
 }
 
 class Steps {

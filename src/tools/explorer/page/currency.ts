@@ -26,7 +26,7 @@ function set(state: string, text: () => string, canReload: boolean): void {
   ticking = window.setInterval(write, TICK_MS);
 }
 
-/** For a view that is being read, or that says itself how current it is. */
+/** For a view that is being read, or has failed. */
 export function clearCurrency(canReload: boolean): void {
   set("", () => "", canReload);
 }

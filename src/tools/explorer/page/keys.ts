@@ -162,8 +162,7 @@ function moreButton(body: HTMLElement, rows: readonly HTMLElement[]): HTMLElemen
 }
 
 /** The whole file: what else is in it, and what to do about its size. */
-export function filePart({ bytes, revision, compactRevision, parts, advice }: FileView): HTMLElement {
-  const compacted = compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`;
+export function filePart({ bytes, revision, compaction, parts, advice }: FileView): HTMLElement {
   const bar = parts.map(({ name, bytes: part }, i) =>
     place(element("span", { class: `part${i}`, title: `${name}: ${sizeText(part)}` }), { "flex-grow": String(part) }),
   );
@@ -174,7 +173,7 @@ export function filePart({ bytes, revision, compactRevision, parts, advice }: Fi
     "section",
     {},
     element("h2", {}, "The file"),
-    element("p", {}, `${sizeText(bytes)}, revision ${revision}, ${compacted}`),
+    element("p", {}, `${sizeText(bytes)}, revision ${revision}, ${compaction}`),
     element("div", { class: "parts", "aria-hidden": "true" }, ...bar),
     element("ul", { class: "plain" }, ...items),
     ...advice.map(commandsOf),

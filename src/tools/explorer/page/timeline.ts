@@ -3,6 +3,7 @@ import type { ActivityView, DamageView, MomentView, RangeView } from "../timelin
 import type { SourceView } from "../views.js";
 import { linkTo } from "./address.js";
 import { fetchView } from "./answers.js";
+import { showAsOf } from "./currency.js";
 import { element } from "./dom.js";
 import { ChangeList } from "./timeline/change-list.js";
 import { Chart } from "./timeline/chart.js";
@@ -125,6 +126,7 @@ class TimelinePage {
   async readActivity(): Promise<ActivityView> {
     const view = await fetchView<ActivityView>("activity", queryOf(this.#shown), this.#signal);
     this.#view = view;
+    showAsOf(view.asOf);
     this.#copy.textContent = view.copy;
     this.#warnings.replaceChildren(...view.warnings.map((text) => element("p", { class: "tl-warning" }, text)));
     this.#showDamage(view.damage);
@@ -132,7 +134,7 @@ class TimelinePage {
     this.#chart.show(view);
     this.#chart.select(this.#choice?.range);
     this.#foot.replaceChildren(
-      ...deletionList(view.deletions, (choice) => this.#choose(choice)),
+      ...deletionList(view, (choice) => this.#choose(choice)),
       element("p", { class: "tl-notes" }, view.notes.join(" ")),
     );
     return view;

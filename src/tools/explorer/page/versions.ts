@@ -111,7 +111,7 @@ function managersOf(managers: readonly string[]): HTMLElement {
 
 /** A highlighted value with its size, ready to copy. */
 export function valueOf(
-  { valueBytes, isCut, isMasked, syntax }: ShownVersion,
+  { valueBytes, isCut, isMasked, syntax, stored }: ShownVersion,
   value: string,
   isOpen: boolean,
 ): HTMLElement {
@@ -121,5 +121,17 @@ export function valueOf(
     ...(isMasked ? ["credentials are masked"] : []),
   ];
   const code = element("pre", { class: syntax, tabindex: "0", "aria-label": "Value" }, ...highlighted(value, syntax));
-  return element("details", { open: isOpen }, element("summary", {}, `Value (${facts.join(", ")})`), copyable(code));
+  return element(
+    "details",
+    { open: isOpen },
+    element("summary", {}, `Value (${facts.join(", ")})`),
+    copyable(code),
+    stored === null ? undefined : storedOf(stored),
+  );
+}
+
+/** Formatting changes spaces and escapes, and can reorder or merge fields. */
+function storedOf(text: string): HTMLElement {
+  const code = element("pre", { tabindex: "0", "aria-label": "Value as stored" }, text);
+  return element("details", { class: "stored" }, element("summary", {}, "As stored"), copyable(code));
 }

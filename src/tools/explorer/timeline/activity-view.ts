@@ -10,7 +10,6 @@ import type { Reading } from "./read/reading.js";
 import { prefixArgument } from "./undo-view.js";
 import type { ActivityView, BarView, DeletionView } from "./views.js";
 
-const DELETIONS_MAX = 6;
 /** Times make an axis if nine of ten have bounds of which so many fit into it. */
 const BOUNDS_PER_AXIS_MIN = 8;
 const GAPS_MAX = 3;
@@ -23,8 +22,13 @@ export interface ActivityOptions {
   readonly usesTime: boolean;
 }
 
-/** @param copy says what was read, and when */
-export function activityView(wording: Wording, reading: Reading, options: ActivityOptions, copy: string): ActivityView {
+/** @param age says what was read, and when */
+export function activityView(
+  wording: Wording,
+  reading: Reading,
+  options: ActivityOptions,
+  age: Pick<ActivityView, "copy" | "asOf">,
+): ActivityView {
   const { table, log, stored } = reading;
   const window = { start: table.countBelow("index", options.first), end: table.countBelow("index", options.last + 1) };
   const chart = window.start < window.end ? new Chart(wording, reading, window, options.usesTime) : undefined;
@@ -34,7 +38,7 @@ export function activityView(wording: Wording, reading: Reading, options: Activi
     unit: log === undefined ? "revision" : "entry",
     first: log?.first ?? stored?.first ?? 0,
     last: log?.last ?? stored?.last ?? 0,
-    copy,
+    ...age,
     axis: chart?.kind ?? "revision",
     hasTimes: chart?.hasTimes ?? false,
     zoneOffset: zoneOffset(reading.readAt, wording.time),
@@ -109,11 +113,11 @@ class Chart {
     });
   }
 
-  /** The largest in the window, in their order. */
+  /** Those in the window, in their order. */
   deletions(): DeletionView[] {
     const { table, deletions } = this.#reading;
     const [first, last] = [table.get(this.#window.start).index, table.get(this.#window.end - 1).index];
-    const inside = deletions.filter(({ from, to }) => to >= first && from <= last).slice(0, DELETIONS_MAX);
+    const inside = deletions.filter(({ from, to }) => to >= first && from <= last);
     return inside.sort((a, b) => a.from - b.from).map((deletion) => this.#deletionView(deletion));
   }
 
@@ -161,18 +165,20 @@ class Chart {
 }
 
 /** Where the counts are estimates, and why. */
-function countNotes({ table, log, stored, exact, databaseProblem, pace, isPreview }: Reading): string[] {
+function countNotes(reading: Reading): string[] {
+  const { table, log, stored, results, databaseProblem, pace, isPreview } = reading;
   if (isPreview) return ["These are only the newest ones; the others follow."];
   if (log === undefined) {
+    if (stored?.isCompactionKnown === false) return ["The file is damaged, so its history cannot be read."];
     return stored === undefined || stored.first <= 2
       ? []
       : [`The history is compacted up to revision ${stored.first - 1}.`];
   }
   const notes = log.gaps.slice(0, GAPS_MAX).map(({ first, last }) => `The log lacks the entries ${first} to ${last}.`);
   if (log.gaps.length > GAPS_MAX) notes.push(`It has ${log.gaps.length - GAPS_MAX} more gaps.`);
-  if (pace.progress !== undefined || (exact.start === 0 && exact.end === table.length)) return notes;
+  if (pace.progress !== undefined || table.length === 0 || reading.isExact(0, table.length)) return notes;
   const why =
-    databaseProblem === undefined ? "db does not have their results" : `db cannot be used: ${databaseProblem}`;
-  const which = exact.start === exact.end ? "The counts" : "The counts of pale bars";
+    databaseProblem === undefined ? "db does not show what each of them did" : `db cannot be used: ${databaseProblem}`;
+  const which = results?.start === results?.end ? "The counts" : "The counts of pale bars";
   return [...notes, `${which} are estimated from the requests, since ${why}.`];
 }

@@ -41,7 +41,8 @@ export async function rangeView(
   const { total, requests } = await scan.count(start, end);
   const isExact = start === end || reading.isExact(start, end);
   const [first, last] = start < end ? [table.get(start), table.get(end - 1)] : [];
-  const revisions = isExact && first !== undefined ? revisionsOf(first, last!) : undefined;
+  const revisions =
+    first !== undefined && first.revision > 0 && last!.revision > 0 ? revisionsOf(first, last!) : undefined;
   const canChange = first !== undefined && (!isExact || totalOf(total) > 0);
   const points = revisions ?? { unit: "entry", from: first?.index ?? from, to: last?.index ?? to };
   return {

@@ -2,14 +2,13 @@
 import { joinPath } from "../../../base/platform/index.js";
 import { contentOf } from "../../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
-import { zonedBounds } from "../zoned-time.js";
 import type { ExplorerDependencies } from "../dependencies.js";
 import { type LogFacts, placeOf } from "./read/log-changes.js";
 import type { DamageView, TimelineView } from "./views.js";
 
 /** @param log of a log that was read to its end */
 export async function readTimeline(
-  { disk, wording }: ExplorerDependencies,
+  { disk }: ExplorerDependencies,
   log: LogFacts,
   facts: DirectoryFacts,
 ): Promise<TimelineView> {
@@ -26,11 +25,6 @@ export async function readTimeline(
     snapshots: facts.snapshots.map(({ index, state }) => ({ index, state })),
     db: contentOf(facts)?.facts.consistentIndex ?? null,
     damage: [...log.damage, ...strictDamage(facts, log)],
-    activity: log.written.runs.map(({ index, bytes, bounds }) => ({
-      index,
-      bytes,
-      time: zonedBounds(bounds, wording.time),
-    })),
   };
 }
 

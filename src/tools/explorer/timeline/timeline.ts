@@ -1,7 +1,8 @@
 /** Answers the requests of the Timeline, and keeps what it has read until `forget`. */
 import type { DataSource } from "../data-source.js";
-import type { ExplorerDependencies, OnProgress } from "../dependencies.js";
+import type { ExplorerDependencies, OnProgress, Wording } from "../dependencies.js";
 import type { Examined } from "../verdict-view.js";
+import type { AsOf } from "../views.js";
 import { zonedTime } from "../zoned-time.js";
 import { type ActivityOptions, activityView } from "./activity-view.js";
 import { readMoment } from "./moment-view.js";
@@ -72,7 +73,7 @@ export class Timeline {
   async #activity(usesLog: boolean, options: ActivityOptions, onProgress: OnProgress): Promise<ActivityView> {
     const reading = await this.#advance(usesLog, onProgress);
     const { state } = this.#backup;
-    const view = activityView(this.#d.wording, reading, options, await this.#describeCopy(reading));
+    const view = activityView(this.#d.wording, reading, options, await this.#ageOf(reading));
     if (!usesLog || state.kind === "none") return view;
     if (state.kind === "fetched") return { ...view, warnings: state.warnings.map(sentenceOf), hasServer: true };
     return { ...view, warnings: [sentenceOf(`times and users need the cluster's backup. ${state.problem}`)] };
@@ -124,19 +125,29 @@ export class Timeline {
     }
   }
 
-  /** Says how current the timeline is. */
-  async #describeCopy({ log, stored, readAt, pace, source }: Reading): Promise<string> {
-    const { place, isInUse } = source;
-    const local = (ms: number): string => zonedTime(ms, this.#d.wording.time);
-    const { how, time } = await source.asOf(); // another view may have made the copy of the database earlier
-    const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
-    const upTo = pace.progress === undefined ? `, up to ${end}` : "";
-    if ("client" in place) return `A copy of the running server's history as of ${local(time)}${upTo}`;
-    if (how === "fetched") return `The backup as fetched at ${local(time)}${upTo}`;
-    if (how === "written") return `A database file as of ${local(time)}${upTo}`;
-    const what = log === undefined ? "history in db" : "log";
-    return `${isInUse ? `A copy of the running member's ${what}` : `The ${what}`} as of ${local(log === undefined ? time : readAt)}${upTo}`;
+  async #ageOf(reading: Reading): Promise<Pick<ActivityView, "copy" | "asOf">> {
+    const { how, time } = await reading.source.asOf(); // another view may have made the copy of the database earlier
+    const isOfLog = reading.log !== undefined && how !== "fetched";
+    const asOf = { how, time: isOfLog ? reading.readAt : time, revision: null };
+    // Unlike a backup that was opened, that of a server is fetched again by Reload.
+    return {
+      copy: describeCopy(reading, asOf, this.#d.wording),
+      asOf: "client" in this.#source.place ? { ...asOf, how: "copy" } : asOf,
+    };
   }
+}
+
+/** Says how current the timeline is. */
+function describeCopy({ log, stored, pace, source }: Reading, { how, time }: AsOf, wording: Wording): string {
+  const { place, isInUse } = source;
+  const local = (ms: number): string => zonedTime(ms, wording.time);
+  const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
+  const upTo = pace.progress === undefined ? `, up to ${end}` : "";
+  if ("client" in place) return `A copy of the running server's history as of ${local(time)}${upTo}`;
+  if (how === "fetched") return `The backup as fetched at ${local(time)}${upTo}`;
+  if (how === "written") return `A database file as of ${local(time)}${upTo}`;
+  const what = log === undefined ? "history in db" : "log";
+  return `${isInUse ? `A copy of the running member's ${what}` : `The ${what}`} as of ${local(time)}${upTo}`;
 }
 
 const sentenceOf = (text: string): string => `${text[0]!.toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;

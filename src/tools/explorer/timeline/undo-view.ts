@@ -1,6 +1,6 @@
 /** The commands that undo a range of a timeline. */
 import { commandLine } from "../../doctor/cluster/index.js";
-import type { ExplorerLocation } from "../dependencies.js";
+import type { ExplorerLocation, FilesLocation } from "../dependencies.js";
 import { undoOfFiles, undoOfServer } from "../undo-commands.js";
 import type { Filter, UndoView } from "./views.js";
 
@@ -24,9 +24,8 @@ export function undoView(
     ...(prefix === "" ? {} : { prefix }),
   };
   const name = `undo-${points.to}`;
-  const listing = (path: string, walDir?: string): string => undoOfFiles(path, walDir).commands(flags, name)[0]!;
-  if (!("client" in source))
-    return { points, listing: listing(source.name ?? source.path, source.walDir), writing: null };
+  const listing = (files: FilesLocation): string => undoOfFiles(files).commands(flags, name)[0]!;
+  if (!("client" in source)) return { points, listing: listing(source), writing: null };
   const { connection = { flags: {}, variables: [] }, endpoint } = source;
   if (backupFlags !== undefined) {
     const command = (endpoints: readonly string[]): string =>
@@ -34,7 +33,7 @@ export function undoView(
     return { points, listing: command([]), writing: command([endpoint]) };
   }
   const [save, write] = undoOfServer(connection, endpoint).commands(flags, name);
-  return { points, listing: `${save} && ${listing(`${name}.db`)}`, writing: `${save} && ${write}` };
+  return { points, listing: `${save} && ${listing({ path: `${name}.db` })}`, writing: `${save} && ${write}` };
 }
 
 /** As much of a prefix as an argument can hold: UTF-8 without a zero byte. */

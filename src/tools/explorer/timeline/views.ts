@@ -1,5 +1,5 @@
 /** The JSON of the Timeline. The page and the server share these types. */
-import type { CommandsView, Name, OutcomeView, RequestView } from "../views.js";
+import type { AsOf, CommandsView, Name, OutcomeView, RequestView } from "../views.js";
 
 /** From one request to another, both included: indexes of entries, or revisions where there is no log. */
 export interface Range {
@@ -72,6 +72,8 @@ export interface ActivityView {
   readonly last: number;
   /** What was read, and when. */
   readonly copy: string;
+  /** For the age of that. */
+  readonly asOf: AsOf;
   readonly axis: "time" | "revision" | "entry";
   /** Whether the axis can show times. */
   readonly hasTimes: boolean;
@@ -141,8 +143,6 @@ export interface TimelineView {
   /** The last entry whose effects `db` has; null if it cannot be read. */
   readonly db: number | null;
   readonly damage: readonly DamageView[];
-  /** The written bytes of consecutive entries, and the time of the first of them. */
-  readonly activity: readonly { readonly index: number; readonly bytes: number; readonly time: string }[];
 }
 
 /** A chosen moment: after the entry `index`. */

@@ -61,27 +61,12 @@ export class ChangeList {
       "li",
       { class: `tl-${kind}` },
       element("span", { class: "tl-verb" }, verbOf(change)),
-      element(
-        "span",
-        { class: "tl-when", title: time },
-        time.replace(/^\d{4}-\d\d-\d\d (?:between (\S+) and (\S+)|(\S+))$/, clockOf),
-        by === "" ? "" : ` · ${by}`,
-      ),
       on(button, "click", () => this.#choose({ from: index, to: index })),
       keyOf(change),
+      time === "" ? undefined : element("span", { class: "tl-when" }, time, element("span", { class: "tl-by" }, by)),
       outcomeOf(change),
     );
   }
-}
-
-/** The time without its date, which the chart has. */
-function clockOf(
-  _all: string,
-  after: string | undefined,
-  before: string | undefined,
-  exact: string | undefined,
-): string {
-  return exact ?? `${after}–${before}`;
 }
 
 function verbOf(change: ChangeView): string {

@@ -116,7 +116,11 @@ export class RangePanel {
       plan,
       element("p", { class: "tl-target" }, label, this.#endpoint),
       this.#writing,
-      element("p", { class: "tl-notes" }, `${effect} For TLS or a user, add the flags of the client.`),
+      element(
+        "p",
+        { class: "tl-notes" },
+        `${effect} For TLS or a user, add the flags of the client that the command lacks.`,
+      ),
     ];
   }
 

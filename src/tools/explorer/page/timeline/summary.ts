@@ -1,5 +1,5 @@
 /** Counts and mass deletions in words. */
-import type { CountsView, DeletionView } from "../../timeline/views.js";
+import type { ActivityView, CountsView, DeletionView } from "../../timeline/views.js";
 import { textOf } from "../answers.js";
 import { element, on } from "../dom.js";
 import { countText } from "../format.js";
@@ -40,8 +40,8 @@ export function keysText({ keys, accuracy }: DeletionView): string {
   return `${accuracy === "exact" ? "" : `${accuracy} `}${countText(keys, "key")}`;
 }
 
-/** A button for each mass deletion, which chooses it. */
-export function deletionList(deletions: readonly DeletionView[], choose: (choice: Choice) => void): HTMLElement[] {
+/** A button for each mass deletion, which chooses it, and what they cover of all deleted keys. */
+export function deletionList({ deletions, total }: ActivityView, choose: (choice: Choice) => void): HTMLElement[] {
   const items = deletions.map((deletion) => {
     const button = element(
       "button",
@@ -56,7 +56,14 @@ export function deletionList(deletions: readonly DeletionView[], choose: (choice
       on(button, "click", () => choose(deletion)),
     );
   });
-  return items.length === 0 ? [] : [element("ul", { class: "tl-deletions", "aria-label": "Mass deletions" }, ...items)];
+  if (items.length === 0) return [];
+  const others = total.deletes - deletions.reduce((sum, { keys }) => sum + keys, 0);
+  const count = `${countText(deletions.length, "mass deletion")}${deletions.length > 1 ? ", each with its own command" : ""}.`;
+  const rest = `Not in this list: ${countText(others, "other deleted key")}. Drag across the chart to choose everything in a time.`;
+  return [
+    element("p", { class: "tl-listed" }, count, others > 0 ? ` ${rest}` : undefined),
+    element("ul", { class: "tl-deletions", "aria-label": "Mass deletions" }, ...items),
+  ];
 }
 
 export function errorOf(error: unknown): HTMLElement {

@@ -7,16 +7,18 @@ import { closeSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { EMPTY_BYTES } from "../../../../base/binary/bytes.js";
 import { invariant } from "../../../../base/errors.js";
-import { Change, type Counts, KINDS, TEXT_BYTES_MAX } from "./change.js";
+import { Change, type Counts, EFFECTS, KINDS, TEXT_BYTES_MAX } from "./change.js";
 
 /** The columns that never decrease. `revision` does so only where all changes have one. */
 export type Column = "index" | "revision" | "at";
 
 const COLUMNS = { index: 0, revision: 1, at: 2 } as const;
 const [AFTER, BEFORE, NUMBERS] = [3, 4, 5];
-const [CREATES, UPDATES, DELETES, FLAGS, MEMBER, LOW, HIGH, KEY, USER, WORDS] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
+const [CREATES, UPDATES, DELETES, FLAGS, MEMBER, LOW, HIGH, KEY, USER, VALUE_HASH, WORDS] = [
+  0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,
+];
 const ROW_BYTES = NUMBERS * 8 + WORDS * 4;
-const [KIND_MASK, BLIND, LOWER_BOUND] = [7, 8, 16];
+const [KIND_MASK, BLIND, LOWER_BOUND, EFFECT_SHIFT] = [7, 8, 16, 5];
 /** A text is a word: its offset among the page's texts, and its length in the lowest bits. */
 const LENGTH_BITS = 10;
 const LENGTH_MASK = (1 << LENGTH_BITS) - 1;
@@ -124,6 +126,8 @@ export class ChangeTable {
     change.before = numbers[number + BEFORE]!;
     change.at = numbers[number + COLUMNS.at]!;
     change.kind = KINDS[flags & KIND_MASK]!;
+    change.effect = EFFECTS[flags >> EFFECT_SHIFT]!;
+    change.valueHash = words[word + VALUE_HASH]!;
     change.creates = words[word + CREATES]!;
     change.updates = words[word + UPDATES]!;
     change.deletes = words[word + DELETES]!;
@@ -159,6 +163,7 @@ export class ChangeTable {
     words[word + LOW] = words[word + KEY] = low;
     words[word + HIGH] = high;
     words[word + USER] = user;
+    words[word + VALUE_HASH] = change.valueHash;
     if (row === 0) Object.assign(this.#headOf(position).first, { index: change.index, at: change.at });
     this.setResult(position, change);
   }
@@ -177,7 +182,10 @@ export class ChangeTable {
     words[word + UPDATES] = change.updates;
     words[word + DELETES] = change.deletes;
     words[word + FLAGS] =
-      KINDS.indexOf(change.kind) | (change.isBlind ? BLIND : 0) | (change.isLowerBound ? LOWER_BOUND : 0);
+      KINDS.indexOf(change.kind) |
+      (change.isBlind ? BLIND : 0) |
+      (change.isLowerBound ? LOWER_BOUND : 0) |
+      (EFFECTS.indexOf(change.effect) << EFFECT_SHIFT);
     words[word + KEY] = key;
     numbers[row * NUMBERS + COLUMNS.revision] = change.revision;
     if (row === 0) head.first.revision = change.revision;

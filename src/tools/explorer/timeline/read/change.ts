@@ -16,6 +16,11 @@ export interface Counts {
 /** `delete` names one key, `range` several. `mixed` is a transaction with several writes, or a revision whose request is not known. */
 export const KINDS = ["put", "delete", "range", "revoke", "mixed"] as const;
 
+/** Whether a request changed keys, as far as the log proves it. `if found` is an applied deletion of keys that may not exist. */
+export const EFFECTS = ["unknown", "none", "some", "if found"] as const;
+/** No value has this hash. */
+export const ANY_VALUE = 0;
+
 /** A new one has changed nothing. It is a class because V8 makes millions of these twice as fast as the same literal. */
 export class Change implements Counts {
   creates = 0;
@@ -31,12 +36,15 @@ export class Change implements Counts {
   /** Its place on an axis of time. It never decreases from one change to the next. */
   at = NaN;
   kind: (typeof KINDS)[number] = "mixed";
+  effect: (typeof EFFECTS)[number] = "unknown";
+  /** Of the value of a `put` whose effect is unknown: it tells apart the attempts of several clients on one key. */
+  valueHash = ANY_VALUE;
   /** The request writes only keys in `[low, high)`. `high` is empty for one key, and for a range without an end. */
   low = EMPTY_BYTES;
   high = EMPTY_BYTES;
   /** The key that it changed, or the prefix of several. */
   key = EMPTY_BYTES;
-  /** It deletes, but no earlier request in the log has written a key that it could delete; or only a guess says that it wrote nothing. */
+  /** It deletes, but no earlier request in the log has written a key that it could delete. */
   isBlind = false;
   /** It may have deleted more keys than the estimate says. */
   isLowerBound = false;

@@ -3,9 +3,11 @@
  * met unless it is ruled out by whether its key exists, where its outcome is not known.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/binary/bytes.js";
+import { hashOf } from "../../../../base/collections/row-table.js";
 import type { Compare, TxnRequest } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import {
   evaluate,
+  isPut,
   MISSING_KEY,
   pathOf,
   requiredBy,
@@ -44,11 +46,33 @@ export function estimate(
       (each === txn ? succeeded : undefined) ?? each.compare.every((compare) => mayHold(keys, compare));
     const { writes } = pathOf(request, decide);
     for (const write of isApplied ? writes : []) effects.write(write);
-    const mayWrite = pathOf(request, (each) => (each === txn ? succeeded : undefined)).writes.length > 0;
-    if (succeeded !== undefined && mayWrite && writes.length === 0) effects.doubt();
   } else if (leaseRevoke !== undefined) effects.revoke(isApplied ? leaseRevoke.ID : 0n);
   else return undefined;
-  return effects.end();
+  const change = effects.end();
+  change.effect = effectOf(keys, request, mark, change);
+  if (change.effect !== "unknown") return change;
+  keys.isGuessed = true;
+  const [write] = change.kind === "put" ? pathOf(request).writes : [];
+  if (write !== undefined && isPut(write) && !write.ignoreValue)
+    change.valueHash = hashOf(write.value, 0, write.value.length);
+  return change;
+}
+
+/** What is certain of a request, which has been applied to `keys` and whose change is estimated. */
+function effectOf(keys: LiveKeys, request: KeyRequest, mark: Mark, change: Change): Change["effect"] {
+  const { outcome, succeeded } = outcomeOf(mark);
+  if (outcome !== "applied") return outcome === "rejected" ? "none" : "unknown";
+  let isGuessed = false;
+  const { writes } = pathOf(request, (txn) => {
+    const truth = txn.compare.length === 0 ? true : txn === request.txn ? succeeded : undefined;
+    isGuessed ||= truth === undefined;
+    return truth;
+  });
+  if (isGuessed) return "unknown";
+  if (writes.some(isPut)) return "some";
+  if (keys.isComplete && !keys.isGuessed) return change.deletes > 0 ? "some" : "none";
+  if (change.kind === "revoke" || (change.kind === "mixed" && writes.length > 0)) return "unknown";
+  return writes.length === 0 ? "none" : "if found";
 }
 
 function mayHold(keys: LiveKeys, compare: Compare): boolean {
@@ -108,11 +132,6 @@ class Effects {
     this.#change.kind = "revoke";
     this.#keys.revoke(lease, (key) => this.#onDeleted(key));
     this.#change.isBlind = this.#change.deletes === 0;
-  }
-
-  /** A nested condition was guessed, so the request may have written after all. */
-  doubt(): void {
-    this.#change.isBlind = true;
   }
 
   end(): Change {

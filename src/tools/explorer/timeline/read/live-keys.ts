@@ -19,6 +19,8 @@ export type OnKey = (key: Uint8Array) => void;
 export class LiveKeys {
   /** Whether a key that is not here does not exist. */
   isComplete = true;
+  /** Whether it rests on a request whose outcome is not known. */
+  isGuessed = false;
   readonly #memoryMax: number;
   readonly #rows = new KeyRows();
   readonly #table = new RowTable((row, bytes, start, end) => this.#rows.hasKey(row, bytes, start, end));

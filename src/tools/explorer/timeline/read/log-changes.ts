@@ -29,7 +29,6 @@ import { estimate } from "./estimate.js";
 import { LiveKeys } from "./live-keys.js";
 import type { Pace } from "./pace.js";
 import { TimeAccuracy } from "./time-accuracy.js";
-import { WrittenBytes } from "./written-bytes.js";
 
 /** A change with wide bounds is placed at most this long after the lower one: the upper one can be the time at which the files were copied. */
 const PLACED_WITHIN_MS = 5_000;
@@ -45,7 +44,6 @@ export class LogFacts {
   /** Entries that are missing between others. */
   readonly gaps: { readonly first: number; readonly last: number }[] = [];
   readonly accuracy = new TimeAccuracy();
-  readonly written = new WrittenBytes();
   readonly names: MemberNames;
   /** Has the outcomes of the requests, once they are read. */
   admission: Admission = new Admission([]);
@@ -122,7 +120,6 @@ class Receiver extends IgnoringReceiver {
     const [parts, facts] = [this.#parts, this.#facts];
     const isRequest = type === EntryType.normal && parts.read(bytes, dataStart, dataEnd);
     if (isRequest) this.#times.onEntry(parts, bytes, index);
-    facts.written.add(index, dataEnd - dataStart, this.#times);
     if (type !== EntryType.normal) facts.names.onConfChange(bytes.subarray(dataStart, dataEnd));
     if (!isRequest) return;
     facts.names.onRequest(parts, bytes, dataStart, dataEnd);

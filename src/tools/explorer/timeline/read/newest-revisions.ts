@@ -5,7 +5,7 @@ import { pause } from "../../../../client/timers.js";
 import { Watch } from "../../../../client/watch.js";
 import { countedStreams, TooManyChanges } from "../../counted-streams.js";
 import { commonPrefix, TEXT_BYTES_MAX } from "./change.js";
-import type { StoredRevision } from "./stored-revisions.js";
+import type { RevisionCounts } from "./stored-revisions.js";
 
 /** A smaller database is copied soon enough. */
 const LARGE_BYTES = mebibytes(16);
@@ -22,7 +22,7 @@ export async function readNewestRevisions(
   client: Client,
   endpoint: string,
   waitMs = WAIT_MS_MAX,
-): Promise<StoredRevision[]> {
+): Promise<RevisionCounts[]> {
   const { dbSize, header } = await client.status(endpoint);
   const last = header?.revision ?? 0;
   if (dbSize < LARGE_BYTES) return [];
@@ -42,7 +42,7 @@ export async function readNewestRevisions(
 }
 
 interface Watched {
-  readonly revisions: StoredRevision[];
+  readonly revisions: RevisionCounts[];
   bytes: number;
 }
 
@@ -65,11 +65,11 @@ async function watchFrom(client: Client, first: number, last: number, signal: Ab
   return watched;
 }
 
-function addEvent(revisions: StoredRevision[], { kv }: Event): void {
+function addEvent(revisions: RevisionCounts[], { kv }: Event): void {
   if (kv === undefined) return;
   const key = Uint8Array.from(kv.key.subarray(0, TEXT_BYTES_MAX));
   if (revisions.at(-1)?.revision !== kv.modRevision)
-    revisions.push({ revision: kv.modRevision, first: key, common: key, creates: 0, updates: 0, deletes: 0 });
+    revisions.push({ revision: kv.modRevision, common: key, creates: 0, updates: 0, deletes: 0 });
   const current = revisions.at(-1)!;
   current.common = commonPrefix(current.common, key);
   current[kv.version === 0 ? "deletes" : kv.version === 1 ? "creates" : "updates"]++;

@@ -15,10 +15,10 @@ import { ChangeTable } from "./change-table.js";
 import { Change, keyOf } from "./change.js";
 import { LogFacts, readLogChanges } from "./log-changes.js";
 import { type MassDeletion, MassDeletions } from "./mass-deletions.js";
-import { Matcher } from "./matcher.js";
 import { readNewestRevisions } from "./newest-revisions.js";
 import { Pace } from "./pace.js";
-import { oldestRevision, readRevisions, type StoredRevision } from "./stored-revisions.js";
+import { MATCHED_MAX, Results } from "./results.js";
+import { oldestRevision, readRevisions, type RevisionCounts } from "./stored-revisions.js";
 
 /** Revisions, or changes, between two looks at the time. */
 const BATCH = 8_000;
@@ -32,6 +32,8 @@ export interface StoredSpan {
   readonly first: number;
   readonly last: number;
   readonly index: number;
+  /** False if it is damage, and not a compaction, that hides the revisions before `first`. */
+  readonly isCompactionKnown: boolean;
 }
 
 export class Reading {
@@ -47,8 +49,8 @@ export class Reading {
   isPreview = false;
   /** Why the database cannot give results. */
   databaseProblem: string | undefined;
-  /** The changes at the positions `[start, end)` have their revisions and results. */
-  exact: { readonly start: number; readonly end: number } = { start: 0, end: 0 };
+  /** What `db` has said of the requests of a log; undefined until it is read, and without a log. */
+  results: Results | undefined;
   /** The largest first; none until all is read. */
   deletions: readonly MassDeletion[] = [];
   readonly #d: ExplorerDependencies;
@@ -64,7 +66,7 @@ export class Reading {
 
   /** Whether the changes at the positions `[start, end)` all have their results. */
   isExact(start: number, end: number): boolean {
-    return start >= this.exact.start && end <= this.exact.end;
+    return this.log === undefined ? end <= this.table.length : (this.results?.has(start, end) ?? false);
   }
 
   async close(): Promise<void> {
@@ -113,7 +115,7 @@ export class Reading {
     }
   }
 
-  async #matchResults({ last, gaps, admission }: LogFacts): Promise<void> {
+  async #matchResults({ last, gaps }: LogFacts): Promise<void> {
     const { table } = this;
     const stored = await this.#readSpan();
     const gap = gaps.findLast(({ first }) => first <= stored.index);
@@ -122,15 +124,13 @@ export class Reading {
       return;
     }
     const end = table.countBelow("index", stored.index + 1);
-    const matcher = new Matcher(table, admission.marks, table.countBelow("index", gap?.last ?? 0), end);
-    let next = stored.last;
+    const results = new Results(table, table.countBelow("index", gap?.last ?? 0), end, stored.last);
+    this.results = results;
     await this.#inSlices("Reading the results in db", async (database) => {
       const oldest = oldestRevision(database); // its server may have run between two slices
-      const revisions = await readRevisions(database, Math.max(oldest, next - BATCH + 1), next);
-      const isMatched = revisions.reverse().every((each) => each.revision === next-- && matcher.match(each));
-      if (isMatched && next === 1) matcher.endAtFirstRevision();
-      this.exact = { start: matcher.start, end };
-      return isMatched && revisions.length > 0 && next >= oldest ? [end - matcher.start, end] : undefined;
+      const { revision } = results;
+      const revisions = await readRevisions(database, Math.max(oldest, revision - MATCHED_MAX + 1), revision);
+      return results.matchOlder(revisions) ? [end - results.start, end] : undefined;
     });
   }
 
@@ -156,7 +156,7 @@ export class Reading {
     if (this.isPreview) await this.pace.showBefore("Copying the database");
   }
 
-  #addRevisions(revisions: readonly StoredRevision[]): void {
+  #addRevisions(revisions: readonly RevisionCounts[]): void {
     for (const stored of revisions) {
       const change = new Change(stored.revision);
       change.revision = stored.revision;
@@ -166,13 +166,17 @@ export class Reading {
       change.key = keyOf(change, stored.common);
       this.table.push(change);
     }
-    this.exact = { start: 0, end: this.table.length };
   }
 
   async #readSpan(): Promise<StoredSpan> {
     this.stored = await this.source.withDatabase(this.pace.report, (database) => {
-      const { revision: last, applied } = database;
-      return Promise.resolve({ first: oldestRevision(database), last, index: applied.consistentIndex });
+      const { revision: last, applied, isCompactionKnown } = database;
+      return Promise.resolve({
+        first: oldestRevision(database),
+        last,
+        index: applied.consistentIndex,
+        isCompactionKnown,
+      });
     });
     return this.stored;
   }

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { utf8FromText } from "../../base/binary/text.js";
+import { hashOf } from "../../base/collections/row-table.js";
+import type { KeyRequest } from "../../recovery/inference/index.js";
+import type { Mark } from "../history/outcomes/marks.js";
+import { conditional, prefixDeletionOf, putOf } from "./testing/timeline-history.js";
+import { ChangeTable } from "./timeline/read/change-table.js";
+import { totalOf } from "./timeline/read/change.js";
+import { estimate } from "./timeline/read/estimate.js";
+import { LiveKeys } from "./timeline/read/live-keys.js";
+import { MATCHED_MAX, Results } from "./timeline/read/results.js";
+import type { StoredRevision } from "./timeline/read/stored-revisions.js";
+
+/** A request, and the key and value that it stored: no value for a deletion, and no key if it changed nothing. */
+type Logged = readonly [request: KeyRequest, key?: string, value?: string];
+
+const FIRST_REVISION = 101;
+
+/** For a log whose beginning is purged, so that no replay gives the branches: each request's revision, `nothing` or `estimate`. */
+function resultsOf(log: readonly Logged[]): (number | string)[] {
+  const [table, keys] = [new ChangeTable(tmpdir()), new LiveKeys()];
+  keys.isComplete = false;
+  const revisions: StoredRevision[] = [];
+  for (const [index, [request, key, value]] of log.entries()) {
+    const mark: Mark = request.txn === undefined ? "applied" : "accepted";
+    table.push(estimate(keys, index, request, mark)!);
+    if (key === undefined) continue;
+    const [first, bytes] = [utf8FromText(key), utf8FromText(value ?? "")];
+    const counts = { creates: 0, updates: value === undefined ? 0 : 1, deletes: value === undefined ? 1 : 0 };
+    const revision = FIRST_REVISION + revisions.length;
+    revisions.push({ revision, first, common: first, valueHash: hashOf(bytes, 0, bytes.length), ...counts });
+  }
+  const results = new Results(table, 0, log.length, revisions.at(-1)!.revision);
+  for (let hasMore = true; hasMore;)
+    hasMore = results.matchOlder(revisions.filter(({ revision }) => revision <= results.revision).slice(-MATCHED_MAX));
+  return log.map((_, at) => {
+    if (!results.has(at, at + 1)) return "estimate";
+    return totalOf(table.get(at)) === 0 ? "nothing" : table.get(at).revision;
+  });
+}
+
+const put = (key: string): Logged => [{ put: putOf(key, "v") }, key, "v"];
+
+test("of two clients that update one key, the one whose value was stored gets the revision", () => {
+  const [won, lost] = ["won", "lost"].map((value) => ({ txn: conditional(putOf("a", value), 7) }));
+  assert.deepEqual(resultsOf([put("x"), [won!, "a", "won"], [lost!]]), [101, 102, "nothing"]);
+});
+
+test("where either of two requests can have made a revision, neither is named", () => {
+  const [first, second] = [1n, 2n].map((ID) => ({ leaseRevoke: { ID } }));
+  assert.deepEqual(resultsOf([put("x"), [first!, "a"], [second!], put("y")]), [101, "estimate", "estimate", 103]);
+});
+
+test("of two deletions of a prefix, the first one has found the keys, however far apart they are", () => {
+  const deletion = { deleteRange: prefixDeletionOf("app/") };
+  const between = Array.from({ length: 100 }, (): Logged => [{ deleteRange: prefixDeletionOf("other/") }]);
+  const results = resultsOf([put("x"), [deletion, "app/a"], ...between, [deletion]]);
+  assert.deepEqual([results[1], results.at(-1)], [102, "nothing"]);
+});
+
+test("a long log of transactions is matched across batches, also where a script ran twice", () => {
+  const txnOf = (i: number): KeyRequest => ({ txn: conditional(putOf(`key/${i}`, `value ${i}`), 0) });
+  const created = Array.from({ length: 2 * MATCHED_MAX + 50 }, (_, i): Logged => [txnOf(i), `key/${i}`, `value ${i}`]);
+  const again = created.slice(-100).map(([request]): Logged => [request]);
+  const truth = [101, ...created.map((_, i) => 102 + i), ...again.map(() => "nothing")];
+  const results = resultsOf([put("x"), ...created, ...again]);
+  // The last few keys can be of either run.
+  const certain = created.length - 10;
+  assert.deepEqual(results.slice(0, certain), truth.slice(0, certain));
+  assert.deepEqual(
+    results.filter((result, at) => result !== "estimate" && result !== truth[at]),
+    [],
+  );
+});

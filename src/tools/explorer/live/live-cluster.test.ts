@@ -118,6 +118,45 @@ test("a key has its versions, their undo commands and its lease; credentials are
   }
 });
 
+test("a page whose keys were deleted shows the next ones", async (t) => {
+  const etcd = await startEtcd();
+  const { when } = await open(t, etcd.url);
+  t.after(() => etcd.stop());
+  await Promise.all(Array.from({ length: 100 }, (_, i) => etcd.client.put(`a${i}`, "")));
+  await etcd.client.put("b", "");
+  await when<BrowseView>("browse", ({ next, following }) => next !== null && following.state === "live");
+  await Promise.all(Array.from({ length: 100 }, (_, i) => etcd.client.delete(`a${i}`)));
+  await when<BrowseView>("browse", (view) => namesOf(view) === "b" && view.total === 1);
+});
+
+test("an application searches all that it may read: prefixes, ranges and single keys, each key once", async (t) => {
+  const etcd = await startEtcd();
+  const keys = ["a/x", "a/xx", "b/x", "c1x", "c2x", "c3x", "dx", "dxx", "zx"];
+  for (const key of keys) await etcd.client.put(key, "");
+  const setUp = new Client({ endpoints: [etcd.url], ...PATIENT });
+  const { userAdd, userGrantRole, roleAdd, roleGrantPermission, authEnable } = AuthDefinition.methods;
+  await setUp.auth(roleAdd, { name: "app" });
+  for (const name of ["root", "app"]) {
+    await setUp.auth(userAdd, { ...ROOT, name, hashedPassword: "", options: undefined });
+    await setUp.auth(userGrantRole, { user: name, role: name });
+  }
+  const granted = [[0, "a/", "a0"], [0, "a/x", ""], [1, "b/", "b0"], [2, "c1", "c3"], [0, "dx", ""], [0, "y", "\0"]] as const; // prettier-ignore
+  for (const [permType, key, end] of granted) {
+    const perm = { permType, key: Buffer.from(key), rangeEnd: Buffer.from(end) };
+    await setUp.auth(roleGrantPermission, { name: "app", perm });
+  }
+  await setUp.auth(authEnable, {});
+  setUp.close();
+  const { fixture } = await open(t, etcd.url, { user: { ...ROOT, name: "app" } });
+  t.after(() => etcd.stop());
+  await fixture.get("viewer");
+  const found = await fixture.get<SearchView>("search?text=x");
+  assert.deepEqual(
+    [found.keys.map(({ key }) => key.text), found.searched, found.next],
+    [["a/x", "a/xx", "c1x", "c2x", "dx", "zx"], 6, null],
+  );
+});
+
 test("a token that is no longer valid is replaced, and plain URLs that the user has not named get none", async (t) => {
   const cluster = await startCluster(3);
   const { url } = cluster.leader;

@@ -2,13 +2,12 @@
  * The live views of a running cluster. Each is answered at once from memory, and kept current in the background while a page asks for it: so
  * the work for the cluster does not grow with the number of pages, and no view waits for a member.
  */
-import { compareBytes } from "../../../base/binary/bytes.js";
 import type { ClientOptions } from "../../../client/index.js";
 import type { Connection } from "../../doctor/cluster/index.js";
 import type { ExplorerLocation, Wording } from "../dependencies.js";
 import type { ViewRequest } from "../explorer.js";
 import { bytesOfId, nameOf, namesAbove } from "../name.js";
-import { type SearchRequest, searchRequestOf } from "../search-view.js";
+import { searchRequestOf } from "../search-view.js";
 import { undoOfServer } from "../undo-commands.js";
 import { versionView } from "../versions-view.js";
 import type { SearchView } from "../views.js";
@@ -24,7 +23,7 @@ import { Leases } from "./keys/leases.js";
 import { Listing } from "./keys/listing.js";
 import { Previews } from "./keys/previews.js";
 import { searchServer } from "./keys/search.js";
-import { isDenied, type IssuedCertificate, maybeUserName, readUsers, readViewer } from "./users.js";
+import { isDenied, type IssuedCertificate, maybeUserName, readableSpans, readUsers, readViewer } from "./users.js";
 import type { BrowseView, ClusterView, LeasesView, LiveKeyView, UsersView, ViewerView } from "./views.js";
 
 /** Prefixes, and keys, that are watched at the same time. */
@@ -220,21 +219,12 @@ export class LiveCluster {
   #search(parameters: URLSearchParams, signal: AbortSignal): Promise<SearchView> | undefined {
     const request = searchRequestOf(parameters);
     if (request === undefined) return undefined;
-    const found = this.#searches.then(() => this.#searchStep(request, signal));
+    const readable = this.#viewer === null ? undefined : readableSpans(this.#viewer);
+    const found = this.#searches.then(() =>
+      searchServer(this.#options.wording, this.#access.client, request, signal, readable),
+    );
     this.#searches = found.catch(() => undefined); // the caller gets the error
     return found;
-  }
-
-  /** A search of all keys covers the prefixes that an application may read, one after the other. */
-  async #searchStep(request: SearchRequest, signal: AbortSignal): Promise<SearchView> {
-    const search = (prefix: Uint8Array): Promise<SearchView> =>
-      searchServer(this.#options.wording, this.#access.client, { ...request, prefix }, signal);
-    const ids = request.prefix.length > 0 ? [] : (this.#viewer?.prefixes ?? []);
-    const first = ids.findLastIndex((id) => compareBytes(bytesOfId(id)!, request.from) <= 0);
-    const [id, next] = ids.slice(Math.max(0, first));
-    if (id === undefined) return search(request.prefix);
-    const view = await search(bytesOfId(id)!);
-    return next === undefined ? view : { ...view, next: view.next ?? next, unsearched: null };
   }
 
   /** A follower that has stopped is replaced, because what it has is old. */

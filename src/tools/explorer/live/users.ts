@@ -9,6 +9,7 @@ import { wallNow } from "../../../base/platform/node/real-time.js";
 import { AuthDefinition, type authpb } from "../../../base/proto/index.js";
 import { certificatesIn } from "../../../client/http-page.js";
 import { type Client, type ClientOptions, EVERYTHING_FROM, prefixEnd, RpcError } from "../../../client/index.js";
+import { type Span, spanOfKey, spanOfPrefix } from "../../history/key-span.js";
 import type { Wording } from "../dependencies.js";
 import { bytesOfId, nameOf } from "../name.js";
 import type { CertificateView, PermissionView, UsersView, ViewerView } from "./views.js";
@@ -106,6 +107,18 @@ function permissionView(wording: KeyWording, { permType, key, rangeEnd }: authpb
     key: nameOf(wording, key),
     end: kind === "range" && !isOpen ? nameOf(wording, rangeEnd) : null,
   };
+}
+
+/** All keys that the user may read, in the order of their beginnings. */
+export function readableSpans({ permissions }: ViewerView): Span[] {
+  const spans = permissions
+    .filter(({ access }) => access !== "write")
+    .map(({ kind, key, end }): Span => {
+      const low = bytesOfId(key.id)!;
+      if (kind === "range") return { low, high: end === null ? undefined : bytesOfId(end.id) };
+      return kind === "key" ? spanOfKey(low) : spanOfPrefix(low);
+    });
+  return spans.sort((a, b) => compareBytes(a.low, b.low));
 }
 
 /** In the order of the keys, without those that lie within another. */

@@ -62,7 +62,7 @@ async function show(): Promise<void> {
   const view = named === "" ? views()[0]![0] : named;
   const tab = view === "versions" || view === "search" ? keysView() : view;
   markView(tab);
-  clearCurrency(view === "timeline");
+  clearCurrency(false);
   window.clearTimeout(waiting);
   const title = views().find(([each]) => each === tab)?.[1] ?? "Keys";
   waiting = window.setTimeout(() => replace([element("h1", { tabindex: "-1", class: "waiting" }, title)]), WAITING_MS);
@@ -81,7 +81,7 @@ async function show(): Promise<void> {
 async function showView(view: string, parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
   const shown = { parameters, signal, replace };
   if (view === "timeline") return showTimeline(parameters, signal, replace);
-  if (view === "search") return showSearch(shown, isLive());
+  if (view === "search") return showSearch(shown, isLive(), viewer !== null);
   if (view === "verdict")
     return replace(verdictPage(await fetchView<VerdictView>("verdict", parameters, signal, showAsOf)));
   if (view === "versions") return showVersions(parameters, signal);

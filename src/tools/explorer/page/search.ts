@@ -8,8 +8,12 @@ import { countText } from "./format.js";
 import type { Shown } from "./live/follow.js";
 import { valueLink, withValuePanel } from "./value-panel.js";
 
-/** Reads the first step, and shows it. */
-export async function showSearch({ parameters, signal, replace }: Shown, isLive: boolean): Promise<void> {
+/** Reads the first step, and shows it. @param isLimited whether the user may read only some keys */
+export async function showSearch(
+  { parameters, signal, replace }: Shown,
+  isLive: boolean,
+  isLimited: boolean,
+): Promise<void> {
   const text = parameters.get("text") ?? "";
   const summary = element("p", { class: "lead", role: "status" });
   const list = element("ul", { class: "found card" });
@@ -29,7 +33,7 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
         : valueLink(key, ...name);
       list.append(element("li", {}, link, isDeleted ? " (deleted)" : undefined));
     }
-    summary.textContent = summaryOf(list.childElementCount, searched, view, isLive);
+    summary.textContent = summaryOf(list.childElementCount, searched, view, isLive, isLimited);
     list.hidden = list.childElementCount === 0;
     more.hidden = view.next === null;
   };
@@ -50,10 +54,16 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
   ]);
 }
 
-function summaryOf(found: number, searched: number, { next, unsearched }: SearchView, isLive: boolean): string {
+function summaryOf(
+  found: number,
+  searched: number,
+  { next, unsearched }: SearchView,
+  isLive: boolean,
+  isLimited: boolean,
+): string {
   // A damaged file may have had more.
   const all = isLive
-    ? `all ${countText(searched, "key")}`
+    ? `all ${countText(searched, "key")}${isLimited ? " that this user may read" : ""}`
     : `the ${countText(searched, "key")} that were read, deleted ones included`;
   if (next === null) return `${countText(found, "match", "matches")} among ${all}.`;
   const rest = unsearched === null ? "More keys" : `${unsearched.toLocaleString("en")} more`;

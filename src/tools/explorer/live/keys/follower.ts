@@ -31,6 +31,8 @@ export interface Followed {
   read(client: Client, signal: AbortSignal): Promise<number>;
   /** Gets each event after that revision once, in order. */
   apply(events: readonly Event[], time: number): void;
+  /** Whether the events have left too little to show, so that the keys must be read again. */
+  readonly needsRead?: boolean;
 }
 
 /** The text for a failed call. @throws any other error */
@@ -109,6 +111,7 @@ export class Follower<Model extends Followed> {
         if (canceled) this.#problem = compactRevision > 0 ? "the history was compacted" : escapeLine(cancelReason);
         this.#revision = events.at(-1)?.kv?.modRevision ?? this.#revision;
         this.model.apply(events, wallNow());
+        if (this.model.needsRead === true) end();
       }
     } finally {
       end();

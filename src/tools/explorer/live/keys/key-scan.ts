@@ -1,5 +1,5 @@
 /**
- * Reads the keys with a prefix in pages, without values, all at one revision. It needs no quorum.
+ * Reads the keys of a range in pages, without values, all at one revision. It needs no quorum.
  *
  * A server counts all keys of a range whatever the limit is, so pages that each reach to the end of a million keys would cost a million
  * steps each. Only the first page does that. The range of each further one has the keys that begin like the last ones that were seen.
@@ -34,12 +34,21 @@ export class KeyScan {
   #total = 0;
   #restMs = 0;
 
-  /** @param from the first key to read; one that lacks the prefix is ignored */
-  constructor(client: Pick<Client, "range">, prefix: Uint8Array, from: Uint8Array, signal: AbortSignal) {
+  /**
+   * @param from the first key to read; one that lacks the prefix is ignored
+   * @param end the first key that is not read, if that is before the end of the prefix
+   */
+  constructor(
+    client: Pick<Client, "range">,
+    prefix: Uint8Array,
+    from: Uint8Array,
+    signal: AbortSignal,
+    end?: Uint8Array,
+  ) {
     const { key, rangeEnd } = prefixRange(prefix);
     this.#client = client;
     this.#prefix = prefix;
-    this.#end = rangeEnd;
+    this.#end = end === undefined ? rangeEnd : earlierEnd(end, rangeEnd);
     this.#signal = signal;
     this.#from = from.length > 0 && sharedBytes(from, prefix) === prefix.length ? from : key;
   }
@@ -64,7 +73,7 @@ export class KeyScan {
     const key = this.#from;
     if (key === undefined) return [];
     const isWhole = this.#depth <= this.#prefix.length;
-    const rangeEnd = isWhole ? this.#end : prefixEnd(key.subarray(0, this.#depth));
+    const rangeEnd = isWhole ? this.#end : earlierEnd(this.#end, prefixEnd(key.subarray(0, this.#depth)));
     const isFirst = this.#revision === 0;
     const { kvs, more, count } = await this.#range({ key, rangeEnd, limit, keysOnly: true });
     if (isFirst) this.#total = count;
@@ -109,6 +118,11 @@ export class KeyScan {
     this.#revision ||= response.header?.revision ?? 0;
     return response;
   }
+}
+
+/** Of the ends of two ranges, either of which may be `EVERYTHING_FROM`. */
+function earlierEnd(a: Uint8Array, b: Uint8Array): Uint8Array {
+  return equalBytes(b, EVERYTHING_FROM) || (!equalBytes(a, EVERYTHING_FROM) && compareBytes(a, b) < 0) ? a : b;
 }
 
 function sharedBytes(a: Uint8Array, b: Uint8Array): number {

@@ -17,8 +17,8 @@ const KEYS_SHOWN = 3;
 const ROUND = { calls: 10, pauseMs: 100 } as const;
 /** A lease is asked for again after a third of its time left, as often as clients renew it, within these limits. */
 const REFRESH_MS = { min: 1_000, max: 10_000 } as const;
-/** A lease may have thousands of keys. */
-const KEYS_REFRESH_MS = 10_000;
+/** Keys are attached after the grant, so a few are asked for again soon. But a lease may have thousands. */
+const REFRESH_MS_PER_KEY = 1_000;
 const UNWANTED_MS = 3_000;
 /** Between two lists of all leases: at least, and as a multiple of the time of the last. */
 const LIST_PAUSE = { ms: 1_000, perList: 20 } as const;
@@ -63,7 +63,7 @@ export class Leases {
     this.#listing.want();
     const leases = [...this.#all.subarray(skip, skip + LEASES_MAX)].map((id) => {
       const known = this.#want(id);
-      if (known.keysDueAt === Infinity) known.keysDueAt = known.dueAt = 0;
+      if (known.keysDueAt === Infinity) known.keysDueAt = 0;
       return { ...known.view, keys: known.keys?.first ?? [], keyCount: known.keys?.count ?? null };
     });
     const problem = this.#following.problem ?? (leases.length > 0 ? this.#problem : null);
@@ -106,7 +106,9 @@ export class Leases {
       await pause(ROUND.pauseMs, signal);
       const now = monotonicNow();
       for (const [id, { wantedAt }] of this.#known) if (now - wantedAt > UNWANTED_MS) this.#known.delete(id);
-      const due = [...this.#known].filter(([, { dueAt }]) => dueAt <= now).sort(([, a], [, b]) => a.dueAt - b.dueAt);
+      const due = [...this.#known]
+        .filter(([, known]) => dueOf(known) <= now)
+        .sort(([, a], [, b]) => dueOf(a) - dueOf(b));
       await Promise.all(due.slice(0, ROUND.calls).map(([id, known]) => this.#ask(id, known)));
     }
   }
@@ -117,16 +119,20 @@ export class Leases {
       const { TTL, grantedTTL, keys } = await this.#access.client.leaseTimeToLive({ ID, keys: wantsKeys });
       const leftMs = TTL * 1000 + 500; // the server rounds down to seconds
       known.view = { ...known.view, endsAt: TTL < 0 ? 0 : wallNow() + leftMs, grantedSeconds: grantedTTL };
-      known.dueAt = monotonicNow() + Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, leftMs / 3));
+      known.dueAt = dueAfter(leftMs / 3);
       this.#problem = null;
       if (!wantsKeys) return;
       const first = keys.toSorted((a, b) => Buffer.compare(a, b)).slice(0, KEYS_SHOWN);
       known.keys = { first: first.map((key) => nameOf(this.#wording, key)), count: keys.length };
-      known.keysDueAt = monotonicNow() + KEYS_REFRESH_MS;
+      known.keysDueAt = dueAfter((keys.length + 1) * REFRESH_MS_PER_KEY);
     } catch (error) {
       this.#problem = problemOf(error);
       known.view = { ...known.view, endsAt: null };
-      known.dueAt = monotonicNow() + REFRESH_MS.min;
+      known.dueAt = dueAfter(0);
+      if (wantsKeys) known.keysDueAt = known.dueAt;
     }
   }
 }
+
+const dueOf = ({ dueAt, keysDueAt }: Known): number => Math.min(dueAt, keysDueAt);
+const dueAfter = (ms: number): number => monotonicNow() + Math.min(REFRESH_MS.max, Math.max(REFRESH_MS.min, ms));

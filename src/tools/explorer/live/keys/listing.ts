@@ -78,6 +78,11 @@ export class Listing implements Followed {
     this.#changes = this.#changes.slice(-CHANGES_MAX);
   }
 
+  /** Events cannot move the rows of the next page up. */
+  get needsRead(): boolean {
+    return this.#until !== undefined && this.#rows.size < ROWS_MAX / 2;
+  }
+
   /** @param leaseOf what is known of a lease @param previewOf what is known of the value of a key, which is in Latin-1 */
   view(
     leaseOf: (id: bigint) => LeaseView,

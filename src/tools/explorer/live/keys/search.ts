@@ -1,6 +1,8 @@
 /** Finds the keys of a running server that contain a text. The API has no search, so each step reads a bounded number of keys. */
+import { compareBytes } from "../../../../base/binary/bytes.js";
 import { monotonicNow, wallNow } from "../../../../base/platform/node/real-time.js";
 import type { Client } from "../../../../client/index.js";
+import { overlaps, type Span, spanOfPrefix } from "../../../history/key-span.js";
 import type { Wording } from "../../dependencies.js";
 import { Matches, type SearchRequest } from "../../search-view.js";
 import type { SearchView } from "../../views.js";
@@ -11,20 +13,46 @@ const KEYS_MAX = 200_000;
 const TIME_MS_MAX = 1_000;
 const PAGE_KEYS = 1_000;
 
-/** @throws RpcError; the signal's reason */
+const ALL_KEYS: Span = { low: new Uint8Array(0), high: undefined };
+
+/**
+ * @param readable the keys that the user may read, in the order of their beginnings; they may overlap
+ * @throws RpcError; the signal's reason
+ */
 export async function searchServer(
   wording: Pick<Wording, "key">,
   client: Pick<Client, "range">,
   { text, prefix, from }: SearchRequest,
   signal: AbortSignal,
+  readable: readonly Span[] = [ALL_KEYS],
 ): Promise<SearchView> {
   const [time, deadline] = [wallNow(), monotonicNow() + TIME_MS_MAX];
-  const scan = new KeyScan(client, prefix, from, signal);
   const matches = new Matches(wording, text);
-  do {
-    for (const { key } of await scan.next(PAGE_KEYS)) {
-      if (!matches.add(key, false)) return matches.view(key, scan.total, time);
+  const spans = partsFrom(from, readable).filter((span) => overlaps(span, spanOfPrefix(prefix)));
+  for (const span of spans) {
+    const scan = new KeyScan(client, prefix, span.low, signal, span.high);
+    const before = matches.searched;
+    const endAt = (next: Uint8Array): SearchView =>
+      matches.view(next, span === spans.at(-1) ? before + scan.total : null, time);
+    while (scan.from !== undefined) {
+      for (const { key } of await scan.next(PAGE_KEYS)) if (!matches.add(key, false)) return endAt(key);
+      const next: Uint8Array | undefined = scan.from ?? (span === spans.at(-1) ? undefined : span.high);
+      if (next !== undefined && (matches.searched >= KEYS_MAX || monotonicNow() >= deadline)) return endAt(next);
     }
-  } while (scan.from !== undefined && matches.searched < KEYS_MAX && monotonicNow() < deadline);
-  return matches.view(scan.from, scan.total, time);
+  }
+  return matches.view(undefined, null, time);
+}
+
+/** The parts of the spans from a key on, each without the keys of those before it. */
+function partsFrom(from: Uint8Array, spans: readonly Span[]): Span[] {
+  const parts: Span[] = [];
+  let reached = from;
+  for (const { low, high } of spans) {
+    const start = compareBytes(low, reached) > 0 ? low : reached;
+    if (high === undefined) return [...parts, { low: start, high }];
+    if (compareBytes(start, high) >= 0) continue;
+    parts.push({ low: start, high });
+    reached = high;
+  }
+  return parts;
 }

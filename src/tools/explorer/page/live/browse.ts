@@ -62,7 +62,7 @@ function head({ prefix, above }: BrowseView, view: string): (HTMLElement | undef
 }
 
 /** @param view that of the prefixes in it */
-function rowsCard({ rows, prefix, next, following }: BrowseView, view: string): HTMLElement {
+function rowsCard({ rows, prefix, next, total, following }: BrowseView, view: string): HTMLElement {
   const most = Math.max(1, ...rows.map((row) => (row.kind === "prefix" ? row.keys : 0)));
   const made = rows.map((row) => ({
     id: row.name.id,
@@ -75,10 +75,16 @@ function rowsCard({ rows, prefix, next, following }: BrowseView, view: string): 
     "section",
     { class: "card", "aria-label": "Keys" },
     rows.length === 0
-      ? nothing("There are no keys here.")
+      ? nothing(...withoutRows(total, next, prefix))
       : rowsTable("listing", rows.some(({ kind }) => kind === "key") ? KEY_COLUMNS : PREFIX_COLUMNS, made),
     following.state === "reading" ? nothing("Reading further.") : further && nothing(further),
   );
+}
+
+function withoutRows(total: number | null, next: string | null, prefix: Name): Child[] {
+  if (total === 0) return ["There are no keys here."];
+  if (next !== null) return ["The keys of this page were deleted. Reading the next ones."];
+  return ["There are no further keys. ", element("a", { href: linkTo("browse", { key: prefix.id }) }, "First page")];
 }
 
 function cellsOf(row: RowView, within: Name, view: string, most: number): (Child | Child[])[] {

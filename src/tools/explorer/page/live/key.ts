@@ -8,14 +8,15 @@ import { trail } from "../trail.js";
 import { versionList } from "../versions.js";
 import { follow, leaseLeft, type Shown } from "./follow.js";
 
-/** Shows it until it is left. @param onMissing called instead if there is no such key at first */
+/** Shows it until it is left. @param onMissing called instead if there is no such key at first, or the user may not read it */
 export function showLiveKey(shown: Shown, onMissing: (() => void) | undefined): Promise<void> {
   const parameters = new URLSearchParams(shown.parameters);
   parameters.delete("stamp");
   let known: VersionsView | undefined;
   return follow<LiveKeyView>("key", { ...shown, parameters }, (view) => {
     const { following, key, stamp } = view;
-    if (known === undefined && key?.total === 0 && onMissing !== undefined) {
+    const isMissing = key?.total === 0 || following.problem?.endsWith("permission denied") === true;
+    if (known === undefined && isMissing && onMissing !== undefined) {
       onMissing();
       return { following, elements: undefined };
     }

@@ -137,7 +137,7 @@ test("a mistake gives one line, and leaves no file", async () => {
     ["first", [], /there is no backup at /],
   ] as const) {
     const { code, stderr } = await restore(backup, "--data-dir=new", ...flags);
-    assert.match(stderr, new RegExp(`^Error: .*${text.source}.*\n$`));
+    assert.match(stderr, new RegExp(`^(walnut: --to is .*\n)?Error: .*${text.source}.*\n$`));
     assert.deepEqual([code, readdirSync(folder)], [1, before]);
   }
   const { stderr } = await runner.start(["snapshot", "restore", "file.db", "--data-dir=new", "--to=5"]).ended;
@@ -182,6 +182,17 @@ test("flags that do not apply, and credentials in the URL, are refused in one li
   assert.match((await runner.start(["log", "first", "--timeline=1"]).ended).stderr, /--timeline needs the URL/);
   const { stderr } = await runner.start(["doctor", "s3://ann:hunter2@bucket/x"]).ended;
   assert.ok(stderr.includes("has credentials") && !stderr.includes("hunter2"), stderr);
+});
+
+test("export and diff read a backup as of a point, and a time is repeated in UTC", async () => {
+  assert.match((await read("export", "backup", KEY, "--to=rev:2")).stdout, /"value":"green"/);
+  const compared = await read("diff", "backup", urlOf("backup"), KEY, "--to=rev:2");
+  assert.match(compared.stdout, /b continues the history of a, with revision 3[^]*\nvalue +color/);
+  const early = await read("export", "backup", KEY, "--to=2001-01-01T10:00:00.123456+0200");
+  assert.match(early.stderr, /--to is .*2001-01-01T08:00:00\.123Z\n.*reaches back to entry/);
+  assert.match((await read("log", "backup", KEY, "--to=2099-01-01 10:00Z")).stderr, /--to is .*T10:00:59\.999Z/);
+  const { code, stderr } = await runner.start(["export", "first", "--to=rev:2"]).ended;
+  assert.deepEqual([code, /--to needs the URL of a backup/.test(stderr)], [1, true]);
 });
 
 test("verify says what it could not open, and a decompression bomb is damage", async () => {

@@ -11,11 +11,12 @@ import {
   openDatabase,
   diffDatabases,
 } from "../../tools/database-view/index.js";
+import { compactionText } from "../../tools/database-view/database-file.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { isOutputLost } from "../output.js";
-import { type BackupFlags, databaseLocation, sourceOrServerAt } from "../sources/source.js";
-import { checkBackupFlags, withDatabase } from "../sources/sources.js";
+import { databaseLocation, sourceOrServerAt } from "../sources/source.js";
+import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.js";
 import { type Clients, clientsOf } from "../connection/client-flags.js";
 import { type MemberDifference, compareAsMembers } from "./members.js";
 import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
@@ -30,7 +31,7 @@ const CHANGES_SHOWN = 3;
 /** Half the usual memory for each side. */
 const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1024 };
 
-interface DiffFlags extends BackupFlags {
+interface DiffFlags extends DatabaseFlags {
   readonly prefix?: string;
   readonly json: boolean;
 }
@@ -42,9 +43,11 @@ export function diff({ platform }: OwnContext, [a, b]: [string, string], flags: 
 async function diffPaths(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
   try {
     const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)] as const;
-    checkBackupFlags(sources, flags);
+    checkDatabaseFlags(sources, flags);
+    // Only the first backup goes back, so that a backup can be compared with its own past.
+    const secondFlags = sources[0].kind === "backup" ? { ...flags, to: undefined } : flags;
     return await withDatabase(platform, sources[0], flags, (first) =>
-      withDatabase(platform, sources[1], flags, (second) => diffSources(platform, [first, second], flags)),
+      withDatabase(platform, sources[1], secondFlags, (second) => diffSources(platform, [first, second], flags)),
     );
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -125,8 +128,7 @@ function summaryLines(
   { kind, revision, changes, sameIndex }: HistoryRelation,
   members: MemberDifference | undefined,
 ): string[] {
-  const describe = ({ name, revision: last, compactRevision }: DatabaseFile): string =>
-    `${name}: revision ${last}, ${compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`}`;
+  const describe = (side: DatabaseFile): string => `${side.name}: revision ${side.revision}, ${compactionText(side)}`;
   const revisionsUpTo = (last: number): string =>
     last === revision + 1 ? `revision ${last}` : `revisions ${revision + 1} to ${last}`;
   const verdicts: Readonly<Record<HistoryRelation["kind"], string>> = {

@@ -3,8 +3,8 @@ import type { Source } from "../../tools/inspect/source.js";
 import { type PairSource, openPairs } from "../../tools/database-view/index.js";
 import { jsonLine, Omissions, yamlDocument } from "../../tools/kubernetes/index.js";
 import { isOutputLost } from "../output.js";
-import { type BackupFlags, databaseLocation, sourceOrEndpoint } from "../sources/source.js";
-import { checkBackupFlags, withDatabase } from "../sources/sources.js";
+import { databaseLocation, sourceOrEndpoint } from "../sources/source.js";
+import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.js";
 import { clientsOf } from "../connection/client-flags.js";
 import { note, writeSlowly, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
@@ -16,7 +16,7 @@ const EXIT_FAILED = 1;
 /** Characters that are written at once. */
 const WRITE_SIZE = 64 * 1024;
 
-interface ExportFlags extends BackupFlags {
+interface ExportFlags extends DatabaseFlags {
   readonly endpoints?: string;
   readonly prefix?: string;
   readonly revision?: number;
@@ -29,7 +29,7 @@ export function exportKeys({ platform, reject }: OwnContext, [path]: [string?], 
   if (flags.json && flags.format === "yaml") reject("give either --json or --format=yaml, not both");
   return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
     const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
-    checkBackupFlags([named], flags);
+    checkDatabaseFlags([named], flags);
     return withDatabase(reading, named, flags, (source) => exportSource(reading, source, flags));
   });
 }

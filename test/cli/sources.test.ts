@@ -22,7 +22,7 @@ const SEGMENT = "0000000000000000-0000000000000000.wal";
 
 /** `db` is a part of a directory, but some commands treat it as a file. `serverUrl` and `backupUrl` stand for URLs. */
 const SOURCES = {
-  directory: ["data", "data/member", "data/member/wal", `data/member/wal/${SEGMENT}`, "data/member/snap"],
+  directory: ["data", "data/member", "data/member/wal", "data/member/snap"],
   db: ["data/member/snap/db"],
   snapshot: ["backup.db"],
   archive: ["archive", "archive/wal", "archive/snapshots"],

@@ -134,7 +134,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["export", damaged],
     ["archive", "verify", dir],
   ];
-  const withoutJson = /^(wal repair|wal verify|db|export|archive|autopilot)/;
+  const withoutJson = /^(wal repair|db|export|archive|autopilot)/;
   const all = [
     ["recover", dir, "--to", "rev:3", "-o", join(folder, "before.db")],
     ...commands,

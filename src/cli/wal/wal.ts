@@ -4,7 +4,6 @@
  * Exit codes: 0 no damage; 1 damage, or the command failed; 2 a torn record at the end of the log, which the next start repairs.
  */
 import { basename, dirname, resolve } from "node:path";
-import { SEGMENTS_KEPT } from "../../base/limits.js";
 import { escapeLine } from "../../base/display/control-characters.js";
 import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../../storage/data-directory/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
@@ -40,8 +39,7 @@ interface VerifyFlags {
   readonly json: boolean;
 }
 
-export async function walVerify({ platform }: OwnContext, [dir]: [string]): Promise<number> {
-  const flags: VerifyFlags = { maxWals: SEGMENTS_KEPT, all: false, json: false };
+export async function walVerify({ platform }: OwnContext, [dir]: [string], flags: VerifyFlags): Promise<number> {
   const { disk } = platform;
   const source = await sourceAt(disk, dir);
   noteWholeLog(source);

@@ -40,7 +40,7 @@ test("the nightly workflow runs every group that its machines can run", () => {
 });
 
 test("the commands list their programs, describe one, and reject an unknown name", () => {
-  assert.match(run("scripts/run.mjs campaign").stdout, /^ +kill +2 min +kills a member/m);
+  assert.match(run("scripts/run.mjs campaign").stdout, /^ +kill +10 min +kills the leader/m);
   assert.match(run("scripts/run.mjs bench --list").stdout, /^ +headline /m);
   assert.match(run("scripts/run.mjs campaign kill --help").stdout, /npm run campaign -- kill \[--kills/);
   for (const line of ["run.mjs campaign", "run.mjs bench", "nightly.mjs", "nightly.mjs --seed"]) {

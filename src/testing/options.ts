@@ -11,6 +11,11 @@ export type StartEtcdOptions = Pick<
 > & {
   /** The version of etcd to act as; 3.6 by default. */
   readonly emulate?: EtcdVersion | undefined;
+  /**
+   * The keys to begin with: an object, or the path of a file or folder that `walnut import` reads. In an object, text and bytes are stored as they
+   * are, and anything else as JSON.
+   */
+  readonly seed?: Readonly<Record<string, unknown>> | string | { readonly href: string } | undefined;
 };
 
 const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
@@ -21,6 +26,7 @@ const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
   member: true,
   log: true,
   emulate: true,
+  seed: true,
 };
 
 /** Only a name: nothing is written to the real disk. */
@@ -31,7 +37,11 @@ const SEGMENT_BYTES = 64 * 1024;
 const BCRYPT_COST = 4;
 
 /** The options with these defaults. */
-export function withTestDefaults({ emulate, ...options }: StartEtcdOptions): Omit<StartEtcdOptions, "emulate"> {
+export function withTestDefaults({
+  emulate,
+  seed: _seed,
+  ...options
+}: StartEtcdOptions): Omit<StartEtcdOptions, "emulate" | "seed"> {
   return {
     ...options,
     auth: { bcryptCost: BCRYPT_COST, ...withoutUndefined(options.auth) },

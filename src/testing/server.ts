@@ -24,6 +24,7 @@ import { MovableClock } from "./time/clock.js";
 import { FaultyCalls } from "./faults/faults.js";
 import { holdNextTick } from "./next-tick.js";
 import { DATA_DIR, withTestDefaults, type StartEtcdOptions } from "./options.js";
+import { readSeed, writeSeed } from "./seed.js";
 import { CurrentMember } from "./current-member.js";
 
 /** Written and deleted by `compactUnderWatches`. */
@@ -78,14 +79,18 @@ export class TestEtcd extends FaultyCalls {
 
   /** Use `startEtcd`. @param image the data to begin with */
   static async start(options: StartEtcdOptions, image?: DiskImage): Promise<TestEtcd> {
+    const seed = image === undefined ? await readSeed(options.seed) : [];
     const releaseNextTick = holdNextTick();
     const platform = platformOf(options.log, false);
     let resources: MemberResources | undefined;
-    let running: Running;
+    let running: Running | undefined;
     try {
       resources = await MemberResources.open({ ...withTestDefaults(options), dataDir: DATA_DIR }, platform);
       running = await startMember(resources, platform, image?.mount() ?? new MemoryDisk());
+      await writeSeed(running.member, seed);
     } catch (error) {
+      await running?.member.stop();
+      running?.clock.close();
       await resources?.close();
       releaseNextTick();
       throw error;
@@ -97,7 +102,7 @@ export class TestEtcd extends FaultyCalls {
   // ---- the state ---------------------------------------------------------------------------------------------------
 
   /**
-   * Returns to the state in which this server began: empty, or for a clone the state that was copied. Revisions, leases, users, alarms and time
+   * Returns to the state in which this server began: its seed, or for a clone the state that was copied. Revisions, leases, users, alarms and time
    * begin again, too, and faults end. Clients stay connected; open watches are canceled with the reason "walnut/testing: the server was reset".
    */
   reset(): Promise<void> {

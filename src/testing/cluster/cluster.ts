@@ -18,6 +18,7 @@ import { type ClusterContext, TestMember } from "./cluster-member.js";
 import { FaultyCalls } from "../faults/faults.js";
 import { holdNextTick } from "../next-tick.js";
 import type { StartEtcdOptions } from "../options.js";
+import { readSeed, type Seed, writeSeed } from "../seed.js";
 import { Partitions } from "./partitions.js";
 
 /** etcd's heartbeat interval, by which time moves during an election. */
@@ -32,11 +33,13 @@ export class TestCluster extends FaultyCalls {
   readonly #changes = new Changes("the cluster was stopped: start another with startCluster()");
   readonly #partitions = new Partitions();
   readonly #holders = new LeaseHolders();
+  readonly #seed: Seed;
   #clock = new MovableClock();
   #client: Etcd | undefined;
 
-  private constructor(size: number, options: StartEtcdOptions) {
+  private constructor(size: number, options: StartEtcdOptions, seed: Seed) {
     super();
+    this.#seed = seed;
     const context: ClusterContext = {
       options,
       wrap: (handlers, member) => this.#holders.wrap(this.faults.wrap(handlers), member),
@@ -49,7 +52,7 @@ export class TestCluster extends FaultyCalls {
 
   /** Use `startCluster`. */
   static async start(size: number, options: StartEtcdOptions): Promise<TestCluster> {
-    const cluster = new TestCluster(size, options);
+    const cluster = new TestCluster(size, options, await readSeed(options.seed));
     try {
       await keepingAlive(() => cluster.#start());
       return cluster;
@@ -65,7 +68,14 @@ export class TestCluster extends FaultyCalls {
     const initialCluster = new Map(members.map(({ name, peerUrl }) => [name, [peerUrl]]));
     const running = members.map((member, i) => member.run(bound[i]!, initialCluster));
     await this.#elect(Promise.all(running));
+    await this.#writeSeed();
     this.#client = new Etcd(this.urls);
+  }
+
+  async #writeSeed(): Promise<void> {
+    if (this.#seed.length === 0) return;
+    await writeSeed(this.leader.running!.member, this.#seed);
+    await untilCaughtUp(this.#running);
   }
 
   /** The URLs of all members, for any etcd client. */
@@ -138,7 +148,7 @@ export class TestCluster extends FaultyCalls {
   }
 
   /**
-   * Deletes everything, as `TestEtcd.reset` does: `await cluster.reset()`. It also ends a partition and starts the members that were stopped. The
+   * Returns to the beginning, as `TestEtcd.reset` does: `await cluster.reset()`. It also ends a partition and starts the members that were stopped. The
    * URLs stay, and clients stay connected; the leader may be another member.
    */
   reset(): Promise<void> {
@@ -152,6 +162,7 @@ export class TestCluster extends FaultyCalls {
       this.#clock = new MovableClock();
       await this.#elect(Promise.all(this.members.map((member) => member.reset())));
       before.close();
+      await this.#writeSeed();
     });
   }
 

@@ -32,6 +32,7 @@ function wholeNumber(min: number, max: number, what: string): (text: string) => 
 
 export const parseIndex = wholeNumber(0, Number.MAX_SAFE_INTEGER, "the index of an entry");
 export const parseRevision = wholeNumber(1, Number.MAX_SAFE_INTEGER, "a revision, from 1 on");
+export const parseRevisionOrZero = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a revision, or 0");
 export const parseTimeline = wholeNumber(0, 999_999, "the number of a timeline");
 export const parseSeconds = wholeNumber(0, 999_999, "a whole number of seconds");
 export const parseFileCount = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a number of files");

@@ -13,6 +13,7 @@ import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.
 import { quoteText, goInteger, clampInteger, parseInteger64 } from "../command-line/go-text.js";
 import type { CommandContext, Run } from "../command-line/command.js";
 import { readAll } from "../command-line/command-io.js";
+import { putIfRevision } from "./conditional-put.js";
 
 /** Converts an argument to bytes. The command line and the lines of a transaction are encoded differently. */
 export type ToBytes = (text: string) => Uint8Array;
@@ -114,6 +115,7 @@ export interface PutOptions {
   readonly prevKv?: boolean;
   readonly ignoreValue?: boolean;
   readonly ignoreLease?: boolean;
+  readonly ifRevision?: number;
 }
 
 /** The request of `put`. @param fromStdin reads the value where it is not an argument */
@@ -211,7 +213,8 @@ function keyRange(
 /** `put` */
 export const put: Run<PutOptions> = async ({ io, client, printer }, args, options) => {
   const request = await putRequest(args, options, io.argumentBytes, () => readAll(io.stdin()));
-  printer.put(await client.put(request));
+  const { ifRevision } = options;
+  printer.put(await (ifRevision === undefined ? client.put(request) : putIfRevision(client, request, ifRevision)));
 };
 
 /** `get` */

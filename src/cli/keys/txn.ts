@@ -162,6 +162,10 @@ export async function parseOperation(
     }
     if (name === "put") {
       const { args, flags } = parseLine<PutOptions>(name, words);
+      if (flags.ifRevision !== undefined)
+        throw invalid(
+          `a transaction cannot have --if-revision; add the comparison mod("KEY") = "${flags.ifRevision}" instead: ${line}`,
+        );
       const noValue = (): Promise<Uint8Array> => Promise.resolve(new Uint8Array(0));
       return { request: { $case: "requestPut", value: await putRequest(args, flags, bytesFromRaw, noValue) } };
     }

@@ -48,8 +48,8 @@ test("the printed command undoes a range, shows its plan first, and two snapshot
     const command = /^ {2}walnut (undo .*) URL$/m.exec(listed.stdout)![1]!;
     const pasted = await run("sh", ["-c", `"$@" ${command} ${server.clientUrls[0]}`, "sh", ...walnut().command]);
     assert.deepEqual(pasted.stdout.replace(/entry \d+ \((revision \d)\)/g, "$1").split("\n"), [
-      'overwritten  "my app/a"  old value: 5 bytes, revision 2',
-      'overwritten  "my app/b"  old value: 5 bytes, revision 3  changed again at revision 8',
+      'overwritten  "my app/a"  old value: right, revision 2',
+      'overwritten  "my app/b"  old value: right, revision 3  changed again at revision 8',
       "",
       "revision 5 to revision 7: 0 keys deleted, 2 overwritten, 0 created, 1 of them changed again later",
       "2 keys restored, 0 skipped because they were changed later",

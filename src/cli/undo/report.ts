@@ -12,6 +12,7 @@ import type {
   PutBackOutcome,
   Warning,
 } from "../../tools/undo/index.js";
+import { TransactionSizes } from "../../tools/undo/index.js";
 import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 
 /** Lines that are written together. */
@@ -33,6 +34,7 @@ export interface UndoRequest {
   readonly clusterDir?: string | undefined;
   readonly ownBackup?: "implied" | "named";
   readonly force: boolean;
+  readonly deleteCreated: boolean;
   readonly notSkipExpired: boolean;
   readonly includeUncertain: boolean;
 }
@@ -72,6 +74,7 @@ export class UndoReport {
   readonly #doubts: Record<Doubt, number> = { backup: 0, request: 0 };
   readonly #outcomes: Record<PutBackOutcome, number> = {
     restored: 0,
+    removed: 0,
     present: 0,
     newer: 0,
     created: 0,
@@ -82,6 +85,10 @@ export class UndoReport {
   #changedLater = 0;
   #unknown = 0;
   #leased = 0;
+  /** The keys that the plan would write or delete, and the transactions that this takes. */
+  #writes = 0;
+  #transactions = 0;
+  readonly #sizes = new TransactionSizes();
   #isListed = false;
   #lines: string[] = [];
 
@@ -106,7 +113,10 @@ export class UndoReport {
 
   /** False if the old value of a key is unknown or was left out as uncertain, or it is not even known which keys were changed. */
   get isComplete(): boolean {
-    return this.#unknown + this.#outcomes.uncertain === 0 && !(this.#plan.isIncomplete && this.planned === 0);
+    return (
+      this.#unknown + this.#outcomes.unknown + this.#outcomes.uncertain === 0 &&
+      !(this.#plan.isIncomplete && this.planned === 0)
+    );
   }
 
   async listPlan(): Promise<void> {
@@ -149,19 +159,29 @@ export class UndoReport {
     );
   }
 
-  async end(): Promise<void> {
+  /** @param written the number of transactions that changed keys, if the command has written */
+  async end(written: number | undefined): Promise<void> {
     await this.flush();
-    const { json, isWriting, force, endpoint = "URL" } = this.#options;
-    if (json) print(JSON.stringify(this.#summaryJson()));
+    const { json, isWriting, force, deleteCreated, endpoint = "URL" } = this.#options;
+    const transactions = written ?? this.#transactions;
+    if (json) print(JSON.stringify({ ...this.#summaryJson(), transactions }));
     else if (isWriting) {
       if (!this.#isListed) print(this.#summary(false));
       if (!this.#changedNothing) print(this.#result());
-    } else if (this.#kinds.deleted + this.#kinds.overwritten > this.#unknown) {
+    } else if (this.#writes > 0) {
       print(
-        `Nothing was written. Put the old values back, ${force ? "also" : "except"} for keys that were changed later:`,
+        `Nothing was written. ${deleteCreated ? "Take the changes back" : "Put the old values back"}, ${force ? "also" : "except"} for keys that were changed later:`,
         `  ${commandOf(this.#options)} --endpoints ${shellWord(endpoint)}`,
       );
     }
+    if (transactions > 1) {
+      const how = isWriting
+        ? `took ${transactions} transactions, so clients may have seen`
+        : `takes about ${transactions} transactions, so clients may see`;
+      note(`the undo ${how} some of the old values beside some of the new ones`);
+    }
+    if (this.#kinds.created > 0 && !deleteCreated)
+      note("keys that the requests created stay, unless you add --delete-created");
     const mayLeaveOut = (isWriting ? this.#outcomes.expired : this.#leased) > 0;
     if (mayLeaveOut && !this.#options.notSkipExpired) note(ON_ENDED_LEASES);
     for (const text of [...this.#notesOnGap(), ...this.#plan.warnings.map((each) => this.#warningText(each))])
@@ -172,6 +192,11 @@ export class UndoReport {
     const { before, isChangedLater } = change;
     this.#kinds[kindOf(change)]++;
     if (isChangedLater) this.#changedLater++;
+    if (before === "missing" ? this.#options.deleteCreated : before !== "unknown") {
+      this.#writes++;
+      if (this.#sizes.beginsNext(change.key.length, typeof before === "string" ? 0 : before.valueBytes))
+        this.#transactions++;
+    }
     if (typeof before !== "string" && before.lease !== 0n) this.#leased++;
     if (before === "unknown") this.#unknown++;
     else if (before !== "missing" && before.doubt !== undefined) this.#doubts[before.doubt]++;
@@ -196,7 +221,7 @@ export class UndoReport {
   }
 
   #result(): string {
-    const { restored, newer, created, present, expired, uncertain, unknown } = this.#outcomes;
+    const { restored, removed, newer, created, present, expired, uncertain, unknown } = this.#outcomes;
     const parts = [
       `${counted(restored, "key")} restored, ${newer} skipped because ${newer === 1 ? "it was" : "they were"} changed later`,
     ];
@@ -204,23 +229,26 @@ export class UndoReport {
       if (count > 0) parts.push(`${count} ${count === 1 ? one : several}`);
     };
     const maker = this.#options.isSingle ? "it" : "the requests";
-    add(present, "already had its old value", "already had their old values");
+    add(removed, `that ${maker} created was deleted`, `that ${maker} created were deleted`);
+    if (this.#options.deleteCreated) add(present, "was already as before", "were already as before");
+    else add(present, "already had its old value", "already had their old values");
     add(expired, "left out because its lease is gone", "left out because their leases are gone");
     add(uncertain, "left out because its old value is uncertain", "left out because their old values are uncertain");
     add(unknown, "without a known old value", "without known old values");
-    add(created, `that ${maker} created stays`, `that ${maker} created stay`);
+    if (this.#options.deleteCreated) add(created, "stays because it has a lease", "stay because they have leases");
+    else add(created, `that ${maker} created stays`, `that ${maker} created stay`);
     return parts.join("; ");
   }
 
   #summaryJson(): object {
     const { from, to, refusal, isIncomplete } = this.#plan;
     const { isSingle, isWriting } = this.#options;
-    const { restored, present, expired, uncertain, newer } = this.#outcomes;
+    const { restored, removed, present, expired, uncertain, newer } = this.#outcomes;
     return {
       ...(isSingle ? { ...from, refusal: refusal?.detail } : { from, to }),
       ...this.#kinds,
       newer: isWriting ? newer : this.#changedLater,
-      ...(isWriting ? { restored, present, expired, uncertain } : {}),
+      ...(isWriting ? { restored, removed, present, expired, uncertain } : {}),
       unknown: this.#unknown,
       incomplete: isIncomplete,
     };
@@ -306,6 +334,7 @@ function commandOf({
   clusterDir,
   ownBackup,
   force,
+  deleteCreated,
   notSkipExpired,
   includeUncertain,
 }: UndoRequest): string {
@@ -329,6 +358,7 @@ function commandOf({
   })) {
     if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
   }
+  if (deleteCreated) words.push("--delete-created");
   if (force) words.push("--force");
   if (notSkipExpired) words.push("--skip-expired=false");
   if (includeUncertain) words.push("--include-uncertain");
@@ -351,7 +381,8 @@ function lineOf(change: ChangeOutline): string {
   else if (before !== "missing") {
     const revision = before.revision === undefined ? "" : `, revision ${before.revision}`;
     const lease = before.lease === 0n ? "" : ` with lease ${leaseText(before.lease)}`;
-    parts.push(`old value: ${counted(before.valueBytes, "byte")}${revision}${lease}`);
+    const value = counted(before.valueBytes, "byte");
+    parts.push(`old value: ${value}${revision}${lease}`);
     if (before.doubt !== undefined) parts.push(DOUBT_TEXTS[before.doubt]);
   }
   if (isChangedLater)

@@ -53,6 +53,7 @@ interface UndoFlags extends ReplayFlags {
   readonly namespace?: string;
   readonly endpoints?: string;
   readonly force: boolean;
+  readonly deleteCreated: boolean;
   readonly notSkipExpired: boolean;
   readonly includeUncertain: boolean;
   readonly showValues: boolean;
@@ -114,11 +115,12 @@ async function undoIn(
         isWriting: server !== undefined,
       });
       if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
+      let transactions: number | undefined;
       if (server !== undefined) {
         const deleted = timeline === undefined || flags.force ? undefined : await maybeDeletedSince(server, plan);
-        await write(server, plan, report, { ...flags, isSingle, deleted });
+        transactions = await write(server, plan, report, { ...flags, isSingle, deleted });
       }
-      await report.end();
+      await report.end(transactions);
       isComplete = report.isComplete;
     });
     return isComplete ? 0 : EXIT_FAILED;
@@ -168,6 +170,7 @@ async function maybeDeletedSince(server: Server, { newestRevision }: Plan): Prom
   return undefined;
 }
 
+/** Returns the number of transactions that have changed keys. */
 async function write(
   server: PutBackServer,
   plan: Plan,
@@ -177,10 +180,11 @@ async function write(
     deleted,
     ...flags
   }: UndoFlags & { readonly isSingle: boolean; readonly deleted: Set<string> | undefined },
-): Promise<void> {
+): Promise<number> {
   const bar = report.planned === 0 ? undefined : openBar("Writing");
   const putBack = new PutBack(server, {
     force: flags.force,
+    isCreation: flags.deleteCreated ? (current) => plan.isCreation(current) : undefined,
     includeUncertain: flags.includeUncertain,
     isDeletedSince: (key) => deleted?.has(latin1FromBytes(key)) === true,
     outlivesLease: (key) => flags.notSkipExpired && (isSingle || !isMeantToExpire(key)),
@@ -199,6 +203,7 @@ async function write(
       if (nth > 0 && report.restored > 0) await pause(STAGE_PAUSE_MS);
       await putBack.write(stage);
     }
+    return putBack.transactions;
   } catch (error) {
     await report.interrupted();
     throw error;

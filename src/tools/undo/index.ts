@@ -3,3 +3,4 @@ export { clusterIdOf, visitPlan, type PlanOptions } from "./find-plan.js";
 export { isMeantToExpire, type Gap, type Plan, type Warning } from "./plan.js";
 export { PutBack, type PutBackOptions, type PutBackOutcome, type PutBackServer } from "./put-back.js";
 export type { Doubt, ChangeOutline, KeyChange, KeyState, HistoryPosition, Points, Version } from "./timeline.js";
+export { TransactionSizes } from "./transaction-sizes.js";

@@ -1,6 +1,7 @@
 /** The keys to put back, with their old values, in the order in which they are written. */
 import type { CodedError } from "../../base/errors.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.js";
 import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.js";
 import { inStages, itemOf } from "./kubernetes/write-order.js";
@@ -77,6 +78,12 @@ export class Plan {
       : unreadableVolumes(timeline, filter.namespace, located.steps)) {
       this.#warnings.push({ kind: "unreadable-volume", key });
     }
+  }
+
+  /** Whether the cluster confirms that a key is no older than the requests. Where the log was not replayed, the plan may be wrong about that. */
+  isCreation({ createRevision, version }: KeyValue): boolean {
+    const { revision } = this.#timeline.placeOf(this.#located.steps.first);
+    return revision === undefined ? version === 1 : createRevision >= revision;
   }
 
   get warnings(): readonly Warning[] {

@@ -1,5 +1,5 @@
 /**
- * Puts the old values of changed keys back. The keys are read first. Each is then written by a transaction of its own inside a larger one: only
+ * Puts the old values of changed keys back, and on request deletes the keys that had none. The keys are read first. Each is then written by a transaction of its own inside a larger one: only
  * if nothing has changed it since it was read, whatever happens to the other keys.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
@@ -12,15 +12,9 @@ import {
   type TxnResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { kibibytes } from "../../base/units.js";
 import type { KeyChange, Version } from "./timeline.js";
+import { TransactionSizes } from "./transaction-sizes.js";
 
-/** Below etcd's default limit of 128 operations in a transaction, which counts nested ones. */
-const KEYS_MAX = 100;
-/** Below etcd's default limit of 1.5 MiB for a request. A larger value is sent alone. */
-const BYTES_MAX = kibibytes(1024);
-/** A key is sent twice, with the fields around it. */
-const OVERHEAD_BYTES = 64;
 /** The errors of a server with lower limits; the last is that of gRPC. */
 const OVER_LIMIT = /too many operations in txn request|request is too large|larger than max/;
 const LEASE_GONE = /requested lease not found/;
@@ -34,11 +28,13 @@ export interface PutBackServer {
 /** What happened to a key. */
 export type PutBackOutcome =
   | "restored"
-  /** It has its old value already, for example from an earlier run. */
+  /** The requests created the key, and it was deleted. */
+  | "removed"
+  /** It has its old value already, or is gone already, for example from an earlier run. */
   | "present"
   /** The key was changed, deleted or created after the requests. */
   | "newer"
-  /** The requests created the key, so there is no old value: the key stays. */
+  /** The requests created the key, and it stays: deletions were not asked for, or it has a lease. */
   | "created"
   /** Its lease is gone, and it is not wanted without one. */
   | "expired"
@@ -52,6 +48,8 @@ export interface PutBackOptions {
   readonly force: boolean;
   /** Writes old values from requests that may have failed, too. */
   readonly includeUncertain: boolean;
+  /** Given if the keys that the requests created are to be deleted: tells whether a key of the cluster is one of them, and no older. */
+  readonly isCreation?: ((current: KeyValue) => boolean) | undefined;
   /** Whether the cluster has deleted a key after the end of the source. */
   readonly isDeletedSince?: (key: Uint8Array) => boolean;
   /** Whether a key whose lease does not exist any more is restored, without a lease. */
@@ -66,7 +64,7 @@ export interface PutBackOptions {
 
 interface Restorable {
   readonly change: KeyChange;
-  readonly old: Version;
+  readonly old: Version | "missing";
 }
 
 /** Writes the keys in the order in which they are given. */
@@ -76,7 +74,9 @@ export class PutBack {
   /** Each lease is asked for once. */
   readonly #leases = new Map<bigint, boolean>();
   readonly #reported = new Set<bigint>();
-  #keysMax = KEYS_MAX;
+  readonly #sizes = new TransactionSizes();
+  /** The number of transactions that have changed a key. */
+  transactions = 0;
 
   constructor(server: PutBackServer, options: PutBackOptions) {
     this.#server = server;
@@ -86,20 +86,18 @@ export class PutBack {
   /** @throws the errors of the server. The keys that were reported until then stay written */
   async write(changes: Iterable<KeyChange>): Promise<void> {
     let batch: Restorable[] = [];
-    let bytes = 0;
+    this.#sizes.end();
     for (const change of changes) {
       const { key, before: old } = change;
-      if (typeof old === "string") {
+      if (old === "unknown" || (old === "missing" && this.#options.isCreation === undefined)) {
         this.#options.onKey(change, old === "missing" ? "created" : "unknown");
         continue;
       }
-      const size = 2 * key.length + old.value.length + OVERHEAD_BYTES;
-      if (batch.length >= this.#keysMax || bytes + size > BYTES_MAX) {
+      if (this.#sizes.beginsNext(key.length, old === "missing" ? 0 : old.value.length)) {
         await this.#send(batch);
-        [batch, bytes] = [[], 0];
+        batch = [];
       }
       batch.push({ change, old });
-      bytes += size;
     }
     await this.#send(batch);
   }
@@ -113,7 +111,7 @@ export class PutBack {
       const text = error instanceof Error ? error.message : "";
       if (OVER_LIMIT.test(text) && batch.length > 1) {
         const half = Math.ceil(batch.length / 2);
-        this.#keysMax = Math.min(this.#keysMax, half);
+        this.#sizes.limitKeys(half);
         await this.#send(batch.slice(0, half));
         await this.#send(batch.slice(half));
       } else if (LEASE_GONE.test(text) && (await this.#findExpired(batch))) await this.#send(batch);
@@ -133,24 +131,44 @@ export class PutBack {
     for (const [at, each] of batch.entries()) {
       const response = responses[at]?.response;
       const current = response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
-      const lease = await this.#existing(each.old.lease);
-      const outcome = this.#decide(each, current, lease);
-      outcomes.push(outcome);
-      if (outcome !== "restored") continue;
-      if (lease !== each.old.lease) this.#report(each.old.lease);
-      writes.set(at, restoring(each, lease, this.#options.force ? undefined : (current?.modRevision ?? 0)));
+      const { change, old } = each;
+      if (old === "missing") {
+        outcomes.push(this.#decideCreated(change, current));
+        // Even with `force`, only the key that was read is deleted: a newer one may have a lease.
+        if (outcomes[at] === "removed") writes.set(at, guarded(change.key, deletion(change.key), current!.modRevision));
+        continue;
+      }
+      const lease = await this.#existing(old.lease);
+      outcomes.push(this.#decide(change, old, current, lease));
+      if (outcomes[at] !== "restored") continue;
+      if (lease !== old.lease) this.#report(old.lease);
+      const modRevision = this.#options.force ? undefined : (current?.modRevision ?? 0);
+      writes.set(at, guarded(change.key, put(change.key, old.value, lease), modRevision));
     }
     const succeeded = await this.#commit([...writes.values()]);
+    if (succeeded.includes(true)) this.transactions++;
     for (const [nth, at] of [...writes.keys()].entries()) if (succeeded[nth] !== true) outcomes[at] = "newer";
     return outcomes;
   }
 
-  #decide({ change, old }: Restorable, current: KeyValue | undefined, lease: bigint): PutBackOutcome {
+  #decide(change: KeyChange, old: Version, current: KeyValue | undefined, lease: bigint): PutBackOutcome {
     if (current !== undefined && current.lease === lease && equalBytes(current.value, old.value)) return "present";
     if (old.doubt === "request" && !this.#options.includeUncertain) return "uncertain";
-    const isChangedLater = change.isChangedLater || this.#options.isDeletedSince?.(change.key) === true;
-    if (!this.#options.force && (isChangedLater || !isAsLeft(change, current))) return "newer";
+    if (this.#keepsNewer(change, current)) return "newer";
     return lease === old.lease || this.#options.outlivesLease(change.key) ? "restored" : "expired";
+  }
+
+  #decideCreated(change: KeyChange, current: KeyValue | undefined): PutBackOutcome {
+    if (current === undefined) return "present";
+    // Such a key is a lock or a registration of a program that still runs.
+    if (current.lease !== 0n) return "created";
+    if (this.#keepsNewer(change, current)) return "newer";
+    return this.#options.isCreation?.(current) === true ? "removed" : "unknown";
+  }
+
+  #keepsNewer(change: KeyChange, current: KeyValue | undefined): boolean {
+    const isChangedLater = change.isChangedLater || this.#options.isDeletedSince?.(change.key) === true;
+    return !this.#options.force && (isChangedLater || !isAsLeft(change, current));
   }
 
   /** A single key is sent without a transaction around its own, to be as small as possible. */
@@ -172,7 +190,7 @@ export class PutBack {
   /** Whether a lease of these keys has expired since it was asked for. */
   async #findExpired(batch: readonly Restorable[]): Promise<boolean> {
     let isFound = false;
-    for (const lease of new Set(batch.map(({ old }) => old.lease))) {
+    for (const lease of new Set(batch.map(({ old }) => (old === "missing" ? 0n : old.lease)))) {
       if (this.#leases.get(lease) !== true) continue;
       this.#leases.delete(lease);
       if ((await this.#existing(lease)) === 0n) isFound = true;
@@ -192,18 +210,26 @@ function isAsLeft({ after }: KeyChange, current: KeyValue | undefined): boolean 
   return equalBytes(after.value, current.value) && (after.revision ?? current.modRevision) === current.modRevision;
 }
 
+function put(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
+  return {
+    request: {
+      $case: "requestPut",
+      value: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
+    },
+  };
+}
+
+function deletion(key: Uint8Array): RequestOp {
+  return { request: { $case: "requestDeleteRange", value: { key, rangeEnd: EMPTY_BYTES, prevKv: false } } };
+}
+
 /** A transaction for one key. @param modRevision which the key must still have, 0 if it must be missing; undefined for any */
-function restoring(
-  { change: { key }, old: { value } }: Restorable,
-  lease: bigint,
-  modRevision: number | undefined,
-): TxnRequest {
-  const put = { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false };
+function guarded(key: Uint8Array, write: RequestOp, modRevision: number | undefined): TxnRequest {
   const compare = { result: CompareResult.EQUAL, target: CompareTarget.MOD, key, rangeEnd: EMPTY_BYTES };
   return {
     compare:
       modRevision === undefined ? [] : [{ ...compare, targetUnion: { $case: "modRevision", value: modRevision } }],
-    success: [{ request: { $case: "requestPut", value: put } }],
+    success: [write],
     failure: [],
   };
 }

@@ -1,7 +1,7 @@
 /** Undoes single requests and ranges of them, on young and on aged directories. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Compare_CompareResult, Compare_CompareTarget } from "../../base/proto/index.js";
+import { Compare_CompareResult, Compare_CompareTarget, KeyValue } from "../../base/proto/index.js";
 import { bytesOf, rangeRequest, textOf } from "../../server/member/testing/fixture.js";
 import { Store } from "../../storage/mvcc/store.js";
 import { op, txnRequest } from "../../storage/mvcc/testing/requests.js";
@@ -318,3 +318,32 @@ test("a plan reads each old object once and in the order of the file, and its li
     keys.toSorted(),
   );
 });
+
+for (const age of ["young", "purged and compacted"]) {
+  test(`created keys are deleted on request, unless they were changed later or are older: ${age}`, async () => {
+    const f = await UndoFixture.start();
+    if (age !== "young") await f.purge();
+    await f.swap("old", "before");
+    await f.swap("old", "wrong");
+    const from = { index: f.index };
+    for (const key of ["made", "changed", "gone"]) await f.swap(key, "1");
+    const selection = { points: { from, to: { index: f.index } } };
+    await f.put("changed", "newer");
+    await f.delete("gone");
+    if (age !== "young") await f.compact();
+    const undo = (options = {}) => f.undo(selection, { deleteCreated: true, ...options });
+    const older = KeyValue.create({ createRevision: 2, version: 2 });
+    assert.equal(await f.withPlan(selection, (plan) => plan.isCreation(older)), false);
+
+    const outcomes = { old: "restored", made: "removed", changed: "newer", gone: "present" };
+    assert.deepEqual(await undo(), outcomes);
+    assert.deepEqual(await f.values(), { old: "before", changed: "newer" });
+    assert.deepEqual(await undo({ force: true }), {
+      old: "present",
+      made: "present",
+      changed: "removed",
+      gone: "present",
+    });
+    assert.deepEqual(await f.values(), { old: "before" });
+  });
+}

@@ -205,13 +205,14 @@ export class UndoFixture {
   /** @returns the outcome of each key */
   undo(
     selection: Selection,
-    options: Partial<PutBackOptions> = {},
+    options: Partial<PutBackOptions> & { readonly deleteCreated?: boolean } = {},
     server = this.server,
   ): Promise<Record<string, string>> {
     return this.withPlan(selection, async (plan) => {
       const outcomes: Record<string, string> = {};
       const putBack = new PutBack(server, {
         force: false,
+        isCreation: options.deleteCreated === true ? (current) => plan.isCreation(current) : undefined,
         includeUncertain: true,
         outlivesLease: () => true,
         onKey: ({ key }, outcome) => void (outcomes[textOf(key)] = outcome),

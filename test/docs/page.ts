@@ -17,7 +17,8 @@ import { etcd, PROJECT } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
 import { run } from "../support/tools.js";
 
-interface Step {
+/** A block of commands. */
+export interface Step {
   readonly commands: string;
   /** The page and line where the commands begin, starting at 1. */
   readonly place: string;
@@ -67,6 +68,12 @@ export const END_OF_STEP = "---- end of step ----";
 export async function runPages(paths: readonly string[], before = ""): Promise<number> {
   const steps = paths.flatMap((path) => stepsOf(readFileSync(join(PROJECT, path), "utf8"), path));
   assert.ok(steps.length > 0, `${paths.join()}: no sh block`);
+  await runSteps(steps, before);
+  return steps.length;
+}
+
+/** Like `runPages`, for steps that may come from another release's pages. */
+export async function runSteps(steps: readonly Step[], before: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "walnut-docs-"));
   try {
     const [clientPort, peerPort] = [String(await freePort()), String(await freePort())];
@@ -105,7 +112,6 @@ export async function runPages(paths: readonly string[], before = ""): Promise<n
         );
       }
     }
-    return steps.length;
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

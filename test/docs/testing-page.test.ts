@@ -5,16 +5,13 @@ import { join } from "node:path";
 import test from "node:test";
 import { PROJECT } from "../support/binaries.js";
 import { run } from "../support/tools.js";
+import { runScript, scriptsOf } from "./scripts.js";
 
-test("the program of docs/develop/testing-with-etcd.md prints what the page says", async () => {
-  const page = readFileSync(join(PROJECT, "docs/develop/testing-with-etcd.md"), "utf8");
-  const blocks = (language: string): string =>
-    [...page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "gm"))].map(([, code]) => code).join("");
-  // A program in the project's folder finds `walnut` by its own name.
-  const { code, stdout, stderr } = await run(process.execPath, ["--input-type=module", "--eval", blocks("js")], {
-    cwd: PROJECT,
-  });
-  assert.deepEqual([stdout, stderr, code], [blocks("text"), "", 0]);
+const PAGE = "docs/develop/testing-with-etcd.md";
+
+test("the program of docs/develop/testing-with-etcd.md prints what the page says", async (t) => {
+  const [program] = scriptsOf(readFileSync(join(PROJECT, PAGE), "utf8"), PAGE);
+  await runScript(t, program!);
 });
 
 test("the README's test passes", async () => {

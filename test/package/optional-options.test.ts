@@ -3,9 +3,16 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import test from "node:test";
-import { API, type Checker, SignatureKind, SymbolFlags, type Type, TypeFlags } from "typescript/unstable/sync";
+import {
+  API,
+  type Checker,
+  SignatureKind,
+  type Symbol as TypeSymbol,
+  SymbolFlags,
+  type Type,
+  TypeFlags,
+} from "typescript/unstable/sync";
 import { startEtcd } from "../../src/testing/index.js";
-import { isPublic } from "../released/list-exports.js";
 import { PROJECT } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 
@@ -13,6 +20,13 @@ import { TestServers } from "../support/servers.js";
 const OPTIONS = /(Options|Config|Tls|Dependencies|Limits|Context|Cancelable|^__type)$/;
 /** The messages of etcd's protocol, of npm `etcd3` and of HTTP are not options. */
 const MESSAGES = /\/(proto|etcd3\/rpc)\/|\/http\/messages\./;
+
+/** Whether a property is not private, and comes neither from JavaScript nor from another package. */
+function isPublic({ name, declarations }: TypeSymbol): boolean {
+  const isForeign =
+    declarations.length > 0 && declarations.every(({ path }) => /\/node_modules\/|^bundled:/.test(path));
+  return !isForeign && !name.includes("#") && name !== "prototype";
+}
 
 /** Collects the optional properties of the options that a program passes to the package. */
 class Options {
@@ -43,7 +57,7 @@ class Options {
       }
     }
     for (const property of checker.getPropertiesOfType(type)) {
-      if (!isPublic(checker, property)) continue;
+      if (!isPublic(property)) continue;
       const inner = checker.getTypeOfSymbol(property)!;
       const place = relative(PROJECT, property.declarations[0]?.path ?? "");
       const isOptional = (property.flags & SymbolFlags.Optional) !== 0 && (property.flags & SymbolFlags.Method) === 0;

@@ -1,9 +1,7 @@
 /**
- * Lets a build store a sample in each form that it has. The folder then contains `data` (the directory of a member that was killed), `archive`,
- * `backup` with the key `identity` that was made for it, and `state.json` with what the member served.
+ * Lets a build store a sample. The folder then contains `data` (the directory of a member that was killed), `backup` with the key `identity` that was
+ * made for it, and `state.json` with what the member served. Samples up to 0.7.0 may also have an `archive` in the older format.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -11,12 +9,9 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { until } from "../../src/base/testing/until.js";
 import { figuresOf } from "../compat/stored-directories.js";
 import { metricsOf } from "../support/metrics-page.js";
-import { freePort } from "../support/ports.js";
 import type { Server, TestServers } from "../support/servers.js";
 import { versionsOf } from "../support/versions.js";
 import type { Build } from "./build.js";
-import type { Interface } from "./interface.js";
-import { candidatePaths, listMetrics, listRoutes } from "./list-served.js";
 
 /** What a member serves. A restore of a backup keeps `content`, but raises the revision. */
 export interface State {
@@ -43,52 +38,18 @@ export async function stateOf(server: Server): Promise<State> {
   };
 }
 
-/** @param found says which forms the build has, and gets the routes and metrics that exist only with them */
-export async function storeSample(
-  build: Build,
-  testServers: TestServers,
-  folder: string,
-  found: Interface,
-): Promise<void> {
+/** Makes `folder`, and stores the sample in it. */
+export async function storeSample(build: Build, testServers: TestServers, folder: string): Promise<void> {
   mkdirSync(folder);
-  const hasBackup = found.has("flag --backup-url");
-  const dataDir = join(folder, "data");
-  const flags = hasBackup ? await prepareBackup(folder) : [];
   const server = await testServers.start(
     build.binary,
-    { ...(await testServers.memberConfig("sample")), dataDir },
-    { snapshotCount: 50, flags },
+    { ...(await testServers.memberConfig("sample")), dataDir: join(folder, "data") },
+    { snapshotCount: 50, flags: await prepareBackup(folder) },
   );
-  const archiverAddress = `127.0.0.1:${await freePort()}`;
-  // Releases before 0.8.0 reject the flag for a folder, and later ones need it.
-  const knowsPlain =
-    found.has("command archive") && (await build.walnut("help", "archive", "run")).includes("--backup-recipient=none");
-  const [node, ...args] = [
-    ...build.binary.command,
-    "archive",
-    dataDir,
-    `--to=${join(folder, "archive")}`,
-    ...(knowsPlain ? ["--backup-recipient=none"] : []),
-    `--endpoints=${server.address}`,
-    `--listen-metrics-url=http://${archiverAddress}`,
-  ];
-  const archiver = found.has("command archive") ? spawn(node, args, { stdio: "ignore" }) : undefined;
-  const archiverEnd = archiver && once(archiver, "close");
-  try {
-    // The writes follow the first snapshots, so that a restore needs the log.
-    if (archiver) await untilMetric(archiverAddress, "walnut_archive_snapshot_index", 1);
-    if (hasBackup) await untilMetric(server.address, "walnut_backup_timeline", 1);
-    await write(build, server);
-    const { index: raftIndex } = await server.client.status();
-    if (archiver) await untilMetric(archiverAddress, "walnut_archive_last_index", raftIndex);
-    if (hasBackup) await untilMetric(server.address, "walnut_backup_last_index", raftIndex);
-    if (archiver) await listMetrics(archiverAddress, found);
-  } finally {
-    archiver?.kill();
-    await archiverEnd;
-  }
-  await listMetrics(server.address, found);
-  await listRoutes(server, await candidatePaths(build), found);
+  // The writes follow the first snapshot, so that a restore needs the log.
+  await untilMetric(server.address, "walnut_backup_timeline", 1);
+  await write(build, server);
+  await untilMetric(server.address, "walnut_backup_last_index", (await server.client.status()).index);
   writeFileSync(join(folder, "state.json"), JSON.stringify(await stateOf(server)));
   await server.kill();
 }
@@ -114,9 +75,7 @@ async function write(build: Build, { client, address }: Server): Promise<void> {
   await client.put("last", "yes");
 }
 
-/** The process may not listen yet. */
 async function untilMetric(address: string, name: string, least: number): Promise<void> {
-  const isReached = async (): Promise<boolean> =>
-    ((await metricsOf(address).catch(() => undefined))?.series.get(name) ?? 0) >= least;
+  const isReached = async (): Promise<boolean> => ((await metricsOf(address)).series.get(name) ?? 0) >= least;
   await until(isReached, `${name} is at least ${least}`, { everyMs: 100 });
 }

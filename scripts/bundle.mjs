@@ -49,7 +49,10 @@ const GROUPS = [
   {
     name: "common",
     modules: ["src/base/*", ...BASE_FOLDERS.map((name) => `src/base/${name}/*`), "src/base/platform/**"],
-    except: ["src/base/platform/node/log.js", "src/base/platform/node/index.js"],
+    except: [
+      "src/base/platform/node/log.js",
+      ...["index", "exports", "node-platform"].map((name) => `src/base/platform/node/${name}.js`),
+    ],
   },
   // Loaded by the server and by tokens, which are loaded later.
   {

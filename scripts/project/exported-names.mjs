@@ -24,6 +24,7 @@ export function exportedNames(root) {
   return new Map(
     entryPoints(root).map(({ name, module }) => {
       const source = join(root, "src", module.replace(/\.js$/, ".ts"));
+      if (readFileSync(source, "utf8").includes("export *")) throw new Error(`${source} must list each name`);
       return [name, new Map([...namesIn(source)].sort(([a], [b]) => (a < b ? -1 : 1)))];
     }),
   );

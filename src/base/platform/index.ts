@@ -1,23 +1,2 @@
-/** The five interfaces for all I/O. Modules get them through their constructors; only `platform/node` and `sim/` create them. */
-import type { Clock } from "./clock.js";
-import type { Disk } from "./disk.js";
-import type { Log } from "./log.js";
-import type { Network } from "./network.js";
-import type { Random } from "./random.js";
-
-export * from "./clock.js";
-export * from "./disk.js";
-export * from "./log.js";
-export * from "./network.js";
-export { publishFile } from "./publish.js";
-export * from "./random.js";
-export * from "./pausing-clock.js";
-
-/** The five interfaces together. */
-export interface Platform {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly network: Network;
-  readonly log: Log;
-}
+/** What other modules import. The package publishes only what `exports.ts` lists. */
+export * from "./exports.js";

@@ -1,0 +1,21 @@
+/** The exports of `walnut/platform/node`: the interfaces for all I/O, implemented with Node. */
+export { NodeClock } from "./clock.js";
+export { NodeDisk } from "./disk.js";
+export type { LineSink } from "./line-sink.js";
+export { LineWriter, nodeLog, NodeLog, type LogOptions } from "./log.js";
+export type { LogRotation } from "./rotating-file.js";
+export { NodeNetwork } from "./network.js";
+export { openFilesMax } from "./open-files.js";
+export { NodeRandom } from "./random.js";
+export { nodePlatform, type NodePlatformOptions } from "./node-platform.js";
+// oxlint-disable-next-line typescript/no-deprecated -- a released export
+export { lowerRuntimeThreads } from "./runtime-threads.js";
+
+/**
+ * Has no effect: the fast checksum is part of Walnut and needs no installation.
+ *
+ * @deprecated for programs that called it before version 0.2
+ */
+export function installFastChecksum(): boolean {
+  return true;
+}

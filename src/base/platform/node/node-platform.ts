@@ -1,0 +1,26 @@
+/** Puts the implementations for Node together. */
+import type { Platform } from "../index.js";
+import { NodeClock } from "./clock.js";
+import { NodeDisk, UnsyncedDisk } from "./disk.js";
+import { nodeLog, type LogOptions, type NodeLog } from "./log.js";
+import { NodeNetwork } from "./network.js";
+import { NodeRandom } from "./random.js";
+
+/** Options of `nodePlatform`. */
+export interface NodePlatformOptions {
+  /** Never syncs: written data survives the end of the process, but not a power failure. */
+  readonly unsafeNoFsync?: boolean | undefined;
+  /** Output of the log. To use your own log, pass it as `Platform["log"]` instead. */
+  readonly log?: LogOptions | undefined;
+}
+
+/** The real environment. */
+export function nodePlatform(options: NodePlatformOptions = {}): Platform & { readonly log: NodeLog } {
+  return {
+    disk: options.unsafeNoFsync === true ? new UnsyncedDisk() : new NodeDisk(),
+    clock: new NodeClock(),
+    random: new NodeRandom(),
+    network: new NodeNetwork(),
+    log: nodeLog(options.log),
+  };
+}

@@ -1,0 +1,51 @@
+/** gRPC and HTTP/1.1 on one port, for any handlers. Independent of etcd. The public exports of `walnut/grpc`. */
+export {
+  type Call,
+  type CallMeter,
+  type CallObserver,
+  type ClientSecurity,
+  type ConnectionMeters,
+  type ErrorMapper,
+  type Handler,
+  type HandlerKind,
+  type HandlerTable,
+  type MessageCounters,
+  type MessageInParts,
+  type MessagePieces,
+  type MessageStream,
+  type MeterFactory,
+  type Meters,
+  type RepeatMessages,
+  type Traffic,
+  UNSENT_BYTES_MAX,
+  type UnaryCall,
+  joinParts,
+} from "./handler.js";
+export {
+  BodyFault,
+  type GateVerdict,
+  type HttpAnswer,
+  type HttpGate,
+  type HttpHandler,
+  type HttpHead,
+  type HttpRequest,
+  HttpServer,
+  type HttpTable,
+  type HttpUpgrade,
+  movedTo,
+  withoutChunks,
+  type BodyPart,
+  type LongChunk,
+  plainAnswer,
+  type UpgradeHandler,
+} from "../http/index.js";
+export {
+  BoundPort,
+  PortError,
+  type PortLimits,
+  type PortTls,
+  SharedPort,
+  type SharedPortDependencies,
+} from "./port.js";
+export { GRPC_SERVER_DEFAULTS, GrpcServer, type GrpcServerDependencies, type GrpcServerOptions } from "./server.js";
+export { GRPC_STATUS_NAMES, GrpcError, GrpcStatus } from "./status.js";

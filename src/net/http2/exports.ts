@@ -1,0 +1,29 @@
+/**
+ * HTTP/2 for servers: frames, HPACK and the state of a connection, without I/O. Independent of gRPC. The public
+ * exports of `walnut/http2`.
+ */
+export { type Http2Fault, Http2Connection, type Http2Listener } from "./connection.js";
+export { FieldBlock, type OutgoingField, OutgoingFields } from "./fields.js";
+export {
+  DEFAULT_FRAME_BYTES_MAX,
+  DEFAULT_HEADER_TABLE_BYTES,
+  DEFAULT_WINDOW_BYTES,
+  ErrorCode,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  Flag,
+  FrameType,
+  PREFACE,
+  STREAM_ID_MAX,
+  SettingId,
+  WINDOW_BYTES_MAX,
+  frameLengthAt,
+  uint31At,
+  writeFrameHeader,
+} from "./frames.js";
+export { HpackDecoder, type HpackDecoderLimits, HpackError } from "./hpack-decoder.js";
+export { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.js";
+// oxlint-disable-next-line typescript/no-deprecated -- existing programs import it
+export { fieldsRoom } from "./hpack-encoder.js";
+export { HTTP2_LIMITS, type Http2Limits } from "./limits.js";
+export { type BodyInParts, type BodyOnDemand, Http2Stream } from "./stream.js";

@@ -1,0 +1,21 @@
+/** Snapshot files: `.snap`, `.snap.db`, and the v2 store inside. */
+export { SnapshotError, type SnapshotErrorCode } from "./errors.js";
+export {
+  databaseName,
+  decodeSnapshotFile,
+  encodeSnapshotFile,
+  parseDatabaseName,
+  parseSnapshotName,
+  snapshotName,
+  type SnapshotName,
+} from "./format.js";
+export { type SnapshotMark, SnapshotStore, type SnapshotStoreOptions, type SnapshotTimings } from "./snapshot-store.js";
+export {
+  type V2Member,
+  type V2Membership,
+  V2Store,
+  attributesText,
+  decodeV2Store,
+  encodeV2Store,
+  raftAttributesText,
+} from "./v2-store.js";

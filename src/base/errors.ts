@@ -44,10 +44,10 @@ export abstract class CodedError<Code extends string> extends Error {
   /** The message without the code. */
   readonly detail: string;
   // The parts of `detail`, where it has several.
-  /** @internal */ declare readonly finding?: string;
-  /** @internal */ declare readonly evidence?: readonly string[];
-  /** @internal */ declare readonly advice?: string;
-  /** @internal */ declare readonly flag?: string;
+  declare readonly finding?: string;
+  declare readonly evidence?: readonly string[];
+  declare readonly advice?: string;
+  declare readonly flag?: string;
 
   constructor(code: Code, detail: string | DetailParts, options?: ErrorOptions) {
     const text = typeof detail === "string" ? detail : joinParts(detail);

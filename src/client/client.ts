@@ -65,7 +65,6 @@ export type { CallOptions, ClientOptions, RequestOptions } from "./client-option
 const BYTES = { decode: (bytes: Uint8Array): Uint8Array => bytes } as const;
 
 export class Client {
-  /** @internal */
   readonly renewals: SharedRenewals;
   readonly #watches: SharedWatches;
   readonly #selection: Selection;

@@ -22,7 +22,6 @@ export class Election {
   readonly session: Session;
   /** The key of this session's candidacy; the oldest key is the leader's. */
   readonly key: Uint8Array;
-  /** @internal */
   readonly place: Place;
 
   constructor(session: Session, name: string | Uint8Array) {

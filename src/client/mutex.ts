@@ -14,7 +14,6 @@ export class Mutex {
   readonly session: Session;
   /** This session's key in the queue; the oldest key holds the lock. */
   readonly key: Uint8Array;
-  /** @internal */
   readonly place: Place;
 
   constructor(session: Session, name: string | Uint8Array) {

@@ -22,7 +22,7 @@ export interface SessionOptions {
   readonly ttlSeconds?: number | undefined;
   /** Uses an existing lease, for example that of a previous process. */
   readonly leaseId?: bigint | string | undefined;
-  /** For a new lease: see `LeaseHolder`. @internal */
+  /** For a new lease: see `LeaseHolder`. */
   readonly renewalsPerTtl?: number | undefined;
   /** Cancels the opening. */
   readonly signal?: AbortSignal | undefined;
@@ -75,7 +75,7 @@ export class Session {
     return repeat(grant, signal, throwIfUnreachable);
   }
 
-  /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. @internal */
+  /** Unless the grant was sent just now, only a renewal shows how long the lease lasts. */
   static async of(
     client: Client,
     { ID, TTL }: Lease,
@@ -95,17 +95,17 @@ export class Session {
     }
   }
 
-  /** Aborted with `SESSION_OVER` when `ended` resolves. @internal */
+  /** Aborted with `SESSION_OVER` when `ended` resolves. */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
 
-  /** The time until the session ends, unless a renewal succeeds before. @internal */
+  /** The time until the session ends, unless a renewal succeeds before. */
   get msLeft(): number {
     return this.#renewal.msLeft;
   }
 
-  /** The TTL that the server has granted. @internal */
+  /** The TTL that the server has granted. */
   get ttlMs(): number {
     return this.#ttlSeconds * 1000;
   }

@@ -50,7 +50,7 @@ const WAYS_OUT: Readonly<Record<HandshakeFault, readonly [text: string, flags?: 
 
 /** No endpoint was reached in time, or each has no address or has rejected the client's TLS settings. The call was not sent. The message is that of etcd's client. */
 export class UnreachableError extends UnsentError {
-  /** Whether TLS or the endpoints are certainly set up wrongly, so that waiting does not help. @internal */
+  /** Whether TLS or the endpoints are certainly set up wrongly, so that waiting does not help. */
   isRejected = false;
   override readonly name = "UnreachableError";
   /**
@@ -60,11 +60,11 @@ export class UnreachableError extends UnsentError {
   readonly reason: string;
   /** Whether a proxy was used for any endpoint. */
   readonly isProxied: boolean;
-  /** @internal `reason` with the flags of the commands; undefined without a fault of TLS. */
+  /** `reason` with the flags of the commands; undefined without a fault of TLS. */
   readonly tlsAdvice: string | undefined;
-  /** @internal Whether the port of an endpoint was closed. A proxy that refuses says nothing about that. */
+  /** Whether the port of an endpoint was closed. A proxy that refuses says nothing about that. */
   readonly isRefused: boolean;
-  /** @internal Whether a port has answered, but neither with TLS nor with HTTP/2 where the URL needs that. */
+  /** Whether a port has answered, but neither with TLS nor with HTTP/2 where the URL needs that. */
   readonly hasOtherProtocol: boolean;
 
   constructor(attempts: readonly Attempt[]) {

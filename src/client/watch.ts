@@ -61,12 +61,12 @@ export class Watch {
     };
   }
 
-  /** The revision at which the server is to continue. @internal */
+  /** The revision at which the server is to continue. */
   get next(): number {
     return this.#subscription.next;
   }
 
-  /** What `next` was at the last confirmation that was passed to the reader. @internal */
+  /** What `next` was at the last confirmation that was passed to the reader. */
   get resumedAt(): number {
     return this.#resumedAt;
   }
@@ -94,7 +94,7 @@ export class Watch {
     }
   }
 
-  /** The next answer, confirmation or loss of the connection; undefined at the end. Calls must not overlap. @internal */
+  /** The next answer, confirmation or loss of the connection; undefined at the end. Calls must not overlap. */
   async read(): Promise<WatchAnswer | Error | undefined> {
     while (this.#unread.length === 0) {
       if (this.#state.kind === "failed") throw this.#state.error;
@@ -121,7 +121,7 @@ export class Watch {
     this.finish();
   }
 
-  /** Ends the watch after what it has received. @internal */
+  /** Ends the watch after what it has received. */
   finish(): void {
     this.#end({ kind: "ended" });
   }

@@ -28,9 +28,9 @@ export interface PilotControl extends StartControl {
   readonly onAutopilotWait?: (reason: string) => void;
   /** Whether a learner counts as waiting until it is promoted, also without the part `members`. For a program that has no other member to turn to. */
   readonly awaitsPromotion?: boolean;
-  /** @internal Where the backup logs; in the member's log by default. */
+  /** Where the backup logs; in the member's log by default. */
   readonly backupLog?: Log | undefined;
-  /** @internal Whether the process runs nothing but this member, which may then handle its signals. */
+  /** Whether the process runs nothing but this member, which may then handle its signals. */
   readonly ownsProcess?: boolean;
 }
 

@@ -51,7 +51,7 @@ export interface RaftConfig {
   readonly disableProposalForwarding?: boolean | undefined;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
   readonly disableConfChangeValidation?: boolean | undefined;
-  /** Whether a configuration change was written to the log without a leader, so that it proves no commit. @internal */
+  /** Whether a configuration change was written to the log without a leader, so that it proves no commit. */
   readonly isForcedChange?: ((entry: Entry) => boolean) | undefined;
   /** A leader that is removed or demoted to learner becomes a follower at once. */
   readonly stepDownOnRemoval?: boolean | undefined;

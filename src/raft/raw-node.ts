@@ -196,7 +196,7 @@ export class RawNode {
     this.#core.step(makeMessage({ type: MessageType.transferLeader, from: exactId(to) }));
   }
 
-  /** Whether the next election would skip terms to reach `campaignTermMin`. @internal */
+  /** Whether the next election would skip terms to reach `campaignTermMin`. */
   get wouldSkipTerms(): boolean {
     return this.#core.term + 1 < this.#core.config.campaignTermMin;
   }
@@ -366,7 +366,7 @@ export class RawNode {
 
   // ---- status ------------------------------------------------------------------------------------------------------
 
-  /** The committed entries after an index, also those that are not on this member's disk yet; undefined if they are compacted. @internal */
+  /** The committed entries after an index, also those that are not on this member's disk yet; undefined if they are compacted. */
   committedAfter(index: number): Entry[] | undefined {
     const { log } = this.#core;
     return index >= log.committed ? [] : log.slice(index + 1, log.committed + 1, Infinity);

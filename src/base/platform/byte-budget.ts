@@ -216,7 +216,7 @@ export class Room {
     this.#onRevoked = undefined;
   }
 
-  /** Frees what else the call keeps when the room is released, or at once if it has been. It replaces an earlier listener. @internal */
+  /** Frees what else the call keeps when the room is released, or at once if it has been. It replaces an earlier listener. */
   whenReleased(listener: () => void): void {
     if (this.#state === "released") listener();
     else this.#onReleased = listener;

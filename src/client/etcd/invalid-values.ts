@@ -10,7 +10,6 @@ export class InvalidValueError extends TypeError {
   /** What the schema has found; empty for other reasons. */
   readonly issues: readonly SchemaIssue[];
 
-  /** @internal */
   constructor(storedKey: Uint8Array, prefixLength: number, { problem, issues = [], cause }: Problem) {
     super(`the value of ${JSON.stringify(textOf(storedKey))} ${problem}`, cause === undefined ? {} : { cause });
     this.key = textOf(storedKey.subarray(prefixLength));

@@ -73,12 +73,9 @@ export interface DeleteResult<Value = string> {
  * schema with defaults or conversions.
  */
 export class Keyspace<Value, Input = Value> {
-  /** @internal */
   protected readonly connection: Connection;
-  /** @internal */
   protected readonly view: View<Value, Input>;
 
-  /** @internal */
   constructor(connection: Connection, view: View<Value, Input>) {
     this.connection = connection;
     this.view = view;

@@ -29,7 +29,6 @@ const KEYS = new View(new Uint8Array(0), BYTES);
 export class Users {
   readonly #connection: Connection;
 
-  /** @internal */
   constructor(connection: Connection) {
     this.#connection = connection;
   }

@@ -62,7 +62,7 @@ export interface MemberDependencies {
   readonly peers?: PeerTransport;
   /** Password hashing and auth tokens. Default: etcd's simple tokens, without support for passwords. */
   readonly credentials?: Credentials;
-  /** @internal Without it, the member records no events. */
+  /** Without it, the member records no events. */
   readonly recording?: Recording | undefined;
 }
 

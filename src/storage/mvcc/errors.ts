@@ -20,7 +20,7 @@ export type MvccErrorCode =
 
 export class MvccError extends CodedError<MvccErrorCode> {
   override readonly name = "MvccError";
-  /** @internal The database that is corrupt. */
+  /** The database that is corrupt. */
   declare readonly path?: string;
 }
 

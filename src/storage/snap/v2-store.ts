@@ -192,7 +192,7 @@ export class V2Store {
     this.#set(`${memberPath(id)}/attributes`, attributesText(member));
   }
 
-  /** @internal Stores the name of a founder that has not published itself yet. etcd forgets that name, so this takes no index. */
+  /** Stores the name of a founder that has not published itself yet. etcd forgets that name, so this takes no index. */
   setFounderName(id: bigint, name: string): void {
     this.#tree.putAside(`${memberPath(id)}/attributes`, attributesText({ name, clientUrls: [] }));
   }
@@ -221,12 +221,12 @@ export class V2Store {
     return this.customPaths().length > 0;
   }
 
-  /** @internal The index of the last change. */
+  /** The index of the last change. */
   get index(): number {
     return this.#tree.index;
   }
 
-  /** @internal The paths of those keys, users and roles, and of the empty folders among the keys, in order. */
+  /** The paths of those keys, users and roles, and of the empty folders among the keys, in order. */
   customPaths(): string[] {
     const below = (node: Node): Node[] => [...(node.children?.values() ?? [])];
     const folders = below(this.#tree.root).flatMap((node) => (node.path === "/2" ? below(node) : [node]));
@@ -235,7 +235,7 @@ export class V2Store {
   }
 
   /**
-   * @internal Applies a request of a client of the v2 API, or the expiry of its keys.
+   * Applies a request of a client of the v2 API, or the expiry of its keys.
    * @returns false if the request is ignored, because its path belongs to the membership or is too deep
    */
   applyRequest(request: V2Request): boolean {

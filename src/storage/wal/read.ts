@@ -41,7 +41,7 @@ export interface ContentsOptions extends Pick<WalOptions, "segmentBytes"> {
   readonly zerosFrom?: SegmentOffset | undefined;
   /** If the segments between the first and the last have more bytes, the data of entries is read on each access, until its segment is released. */
   readonly keptBytesMax?: number | undefined;
-  /** Returns entries whose `data` is a getter of their class, which saves time and memory, but which no copy has. @internal */
+  /** Returns entries whose `data` is a getter of their class, which saves time and memory, but which no copy has. */
   readonly lazyEntries?: boolean | undefined;
 }
 

@@ -44,7 +44,6 @@ export class TestMember {
   /** A call of `start` that has not ended; it may wait for a majority. */
   #starting: { readonly abort: AbortController; readonly ended: Promise<unknown> } | undefined;
 
-  /** @internal */
   constructor(name: string, context: ClusterContext) {
     this.name = name;
     this.#context = context;
@@ -66,17 +65,15 @@ export class TestMember {
     return member !== undefined && member.leadership.leader === member.memberId;
   }
 
-  /** @internal */
   get running(): { readonly member: Member } | undefined {
     return this.#running;
   }
 
-  /** @internal */
   get peerUrl(): string {
     return this.#urls.peer;
   }
 
-  /** @internal Binds the ports, whose URL the other members need. */
+  /** Binds the ports, whose URL the other members need. */
   async bind(): Promise<MemberResources> {
     const options = withTestDefaults(this.#context.options);
     const member = { ...options.member, name: this.name };
@@ -86,7 +83,7 @@ export class TestMember {
     return resources;
   }
 
-  /** @internal Resolves when the member serves, which needs a majority of the cluster. */
+  /** Resolves when the member serves, which needs a majority of the cluster. */
   async run(resources: MemberResources, initialCluster: ReadonlyMap<string, readonly string[]>): Promise<void> {
     this.#initialCluster = initialCluster;
     try {
@@ -110,13 +107,13 @@ export class TestMember {
     );
   }
 
-  /** @internal Closes the connections to the other members, so that none of its messages reaches the cluster after a reset. */
+  /** Closes the connections to the other members, so that none of its messages reaches the cluster after a reset. */
   async disconnect(): Promise<void> {
     await this.#cancelStart();
     await this.#running?.resources.disconnect();
   }
 
-  /** @internal After `disconnect`: a member without data takes over the clients. Resolves when it serves. */
+  /** After `disconnect`: a member without data takes over the clients. Resolves when it serves. */
   async reset(): Promise<void> {
     const before = this.#running;
     this.#disk = new MemoryDisk();
@@ -158,7 +155,7 @@ export class TestMember {
     await this.#context.elect(this.halt());
   }
 
-  /** @internal Stops it without waiting for the others. */
+  /** Stops it without waiting for the others. */
   async halt(): Promise<void> {
     if (this.#starting !== undefined) await this.#cancelStart();
     const running = this.#running;

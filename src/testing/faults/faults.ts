@@ -50,7 +50,6 @@ class CallFaults extends ActiveFaults {
 
 /** The faults that a test can order, for one server and for all members of a cluster. */
 export abstract class FaultyCalls {
-  /** @internal */
   protected readonly faults: CallFaults = new CallFaults();
 
   /**

@@ -95,7 +95,7 @@ export class Lease {
     return this.release();
   }
 
-  /** Reports the lease as lost, also when only what it was granted for is gone. @internal */
+  /** Reports the lease as lost, also when only what it was granted for is gone. */
   lose(detail: string): void {
     if (this.#ended.signal.aborted || this.#released !== undefined) return;
     const error = new EtcdError("LEASE_LOST", detail);

@@ -55,7 +55,7 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     this.#value = value;
   }
 
-  /** Use `etcd.register`. @internal */
+  /** Use `etcd.register`. */
   static async open<Input>(
     connection: Connection,
     view: View<unknown, Input>,

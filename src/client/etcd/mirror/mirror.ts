@@ -65,7 +65,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     );
   }
 
-  /** Use `etcd.mirror`. @internal */
+  /** Use `etcd.mirror`. */
   static async open<Value>(source: Source<Value>, options: MirrorOptions): Promise<Mirror<Value>> {
     options.signal?.throwIfAborted();
     const mirror = new Mirror(source, options);

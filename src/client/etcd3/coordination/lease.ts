@@ -85,12 +85,12 @@ export class Lease extends EventEmitter {
     return this.#state;
   }
 
-  /** The lease as a candidate in a queue, as soon as it is granted. @internal */
+  /** The lease as a candidate in a queue, as soon as it is granted. */
   async candidate(): Promise<Candidate> {
     return { client: this.#pool.queueClient, leaseId: BigInt(await this.grant()), signal: this.#ended.signal };
   }
 
-  /** Makes this the lease of a lock: it is lost with the key, and revoked when it is lost. @internal */
+  /** Makes this the lease of a lock: it is lost with the key, and revoked when it is lost. */
   async holdKey(key: Uint8Array, revision: number): Promise<void> {
     this.once("lost", () => void this.revokeQuietly());
     if (await untilDeleted(this.#pool.queueClient, key, revision, this.#ended.signal))
@@ -119,7 +119,7 @@ export class Lease extends EventEmitter {
     }
   }
 
-  /** Like `revoke`, for a caller that has no use for its error. @internal */
+  /** Like `revoke`, for a caller that has no use for its error. */
   async revokeQuietly(options?: ICallOptions): Promise<void> {
     try {
       await this.revoke(options);

@@ -408,12 +408,12 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     name: "read-on-a-lease",
-    what: "the option leaseReads lets a leader answer reads without asking a majority",
+    what: "a leader answers reads without asking a majority",
     changes: [
       change(
         "src/server/member/start/steps/raft-node.js",
         "checkQuorum: true,",
-        'checkQuorum: true, readOnlyOption: options.leaseReads ? "lease-based" : "safe",',
+        'checkQuorum: true, readOnlyOption: "lease-based",',
       ),
     ],
   },

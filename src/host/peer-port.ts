@@ -19,10 +19,8 @@ import {
 
 /** Timeouts of connections between members, in milliseconds. */
 export interface PeerTimeouts {
-  /** Idle time after which a connection is closed, and time to wait for the response to a request. */
+  /** Idle time after which a connection is closed, and time to wait for the response to a request. It limits writes, too. */
   readonly readMs: number;
-  /** Accepted for compatibility; `readMs` limits writes, too. */
-  readonly writeMs: number;
 }
 
 /** Where a member listens for others. */

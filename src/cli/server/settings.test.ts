@@ -39,7 +39,7 @@ test("the defaults are etcd's, and the log may block the event loop", () => {
     keepAliveIntervalMs: 7_200_000,
     keepAliveTimeoutMs: 20_000,
   });
-  assert.deepEqual(peerTimeouts, { readMs: 5000, writeMs: 5000 });
+  assert.deepEqual(peerTimeouts, { readMs: 5000 });
   assert.deepEqual(log, { level: "info", format: "json", outputs: ["default"], rotation: undefined });
 });
 
@@ -375,7 +375,7 @@ test("the flags of the peer port set its URLs, TLS and timeouts of at least 5 se
     auto: false,
     ...COMMON_TLS,
   });
-  assert.deepEqual(peerTimeouts, { readMs: 5000, writeMs: 6000 });
+  assert.deepEqual(peerTimeouts, { readMs: 5000 });
   assert.equal(settings("--peer-auto-tls").peerTls?.auto, true);
 });
 

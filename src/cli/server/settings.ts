@@ -120,10 +120,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     clientLimits: { maxConcurrentStreams: streamsOf(text("max-concurrent-streams")) },
     listenPeerUrls: urls("listen-peer-urls", "listen"),
     peerTls: tlsOf(given, "peer-"),
-    peerTimeouts: {
-      readMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-read-timeout")),
-      writeMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-write-timeout")),
-    },
+    peerTimeouts: { readMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-read-timeout")) },
     dialFromAdvertisedAddress: gates.SetMemberLocalAddr,
     discovery: srvDiscoveryOf(given),
     discoveryService,

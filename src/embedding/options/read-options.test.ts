@@ -80,6 +80,7 @@ test("an unknown name is an error that names the nearest option", () => {
     [{ quotaBytes: 1 }, "quotaBytes", "member.quotaBytes"],
     [{ certFile: "x" }, "certFile", "clientTls.certFile"],
     [{ member: { listenPeerUrls: [A] } }, "member.listenPeerUrls", "listenPeerUrls"],
+    [{ member: { dataDir: "other" } }, "member.dataDir", "dataDir"],
     [{ peerTls: { cert: "x" } }, "peerTls.cert", "peerTls.certFile"],
     [{ log: { rotation: { byteMax: 1 } } }, "log.rotation.byteMax", "log.rotation.bytesMax"],
     [{ backup: { url: A, identityfile: undefined } }, "backup.identityfile", "backup.identityFile"],

@@ -52,8 +52,6 @@ export interface SimDiskOptions {
   readonly isCached?: (path: string, offset: number) => boolean | undefined;
   /** Called before each synchronous read that would wait for the disk if the bytes were not cached. */
   readonly onBlockingRead?: (path: string) => void;
-  /** Called before each synchronous write: whether it may block the event loop now; by default when `pace` needs no wait. */
-  readonly mayHoldLoop?: (bytes: number, path: string) => boolean;
   /** Called after each operation that changed something or made it durable. */
   readonly onOperation?: (operation: DiskOperation, disk: SimDisk) => void;
   /** Whether to keep `journal`; true when omitted. Without it a long run uses no memory, but can only crash in its current state. */
@@ -377,13 +375,6 @@ export class SimDisk implements Disk {
     nextFault: (kind, path) => this.#nextFault(kind, path),
     record: (operation) => this.#record(operation),
     settled: (position) => this.#settled(position),
-    settledNow: (position) => void this.#underWay.delete(position),
-    canWriteNow: (inode, path, bytes) => {
-      const { pace, mayHoldLoop } = this.#options;
-      if (this.#state.isPending(inode)) return false;
-      if (mayHoldLoop !== undefined) return mayHoldLoop(bytes, path);
-      return pace?.("write", bytes, path) === undefined && pace?.("datasync", 0, path) === undefined;
-    },
     content: (inode) => this.#live.files.get(inode)!,
     allocates: () => this.#options.allocates ?? true,
     reserve: (path, bytes) => this.#reserve(path, bytes),

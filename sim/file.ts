@@ -19,10 +19,6 @@ export interface FileBackend {
   record(operation: DiskOperation): number;
   /** Resolves one microtask later; from then on syncs cover the operation. */
   settled(position: number): Promise<void>;
-  /** Like `settled`, but synchronous, for an operation that is not awaited. */
-  settledNow(position: number): void;
-  /** Whether the file has no unsynced writes, and the disk needs no wait. */
-  canWriteNow(inode: Inode, path: string, bytes: number): boolean;
   content(inode: Inode): Content;
   /** Whether space can be allocated. */
   allocates(): boolean;
@@ -99,17 +95,6 @@ export class SimFile implements DiskFile {
     const through = bytes.subarray(0, bytesThrough(fault, offset));
     if (through.length === 0) return { failure };
     return { position: this.#backend.record({ kind: "write", path, inode, offset, bytes: through }), failure };
-  }
-
-  writeDurablyNow(chunks: readonly Uint8Array[], offset: number): boolean {
-    this.#check("write", true);
-    const bytes = joinedCopy(chunks);
-    if (!this.#backend.canWriteNow(this.inode, this.path, bytes.length)) return false;
-    const { position, failure } = this.#put(bytes, offset);
-    if (position !== undefined) this.#backend.settledNow(position);
-    if (failure !== undefined) throw failure;
-    this.#backend.settledNow(this.#cover("datasync", this.#backend.coverage()));
-    return true;
   }
 
   async writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void> {

@@ -24,7 +24,7 @@ type Call =
     }
   | { readonly call: "rename"; readonly path: string; readonly to: string }
   | {
-      readonly call: "write" | "writeDurably" | "writeDurablyNow";
+      readonly call: "write" | "writeDurably";
       readonly handle: number;
       readonly offset: number;
       readonly sizes: number[];
@@ -43,7 +43,7 @@ const call: fc.Arbitrary<Call> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
-      call: fc.constantFrom("write" as const, "writeDurably" as const, "writeDurablyNow" as const),
+      call: fc.constantFrom("write" as const, "writeDurably" as const),
       handle,
       offset,
       sizes: fc.array(fc.nat(5000), { maxLength: 3 }).map((sizes) => [...sizes, 1]),
@@ -73,12 +73,9 @@ async function applyAll(disk: Disk, root: string, calls: readonly Call[]): Promi
       if (file === undefined) return "no handle";
       switch (it.call) {
         case "write":
-        case "writeDurably":
-        case "writeDurablyNow": {
+        case "writeDurably": {
           const chunks = it.sizes.map((size) => new Uint8Array(size).fill(++written));
-          if (it.call !== "writeDurablyNow") return file[it.call](chunks, it.offset);
-          // Whether it is possible now may differ; the final result must not.
-          return file.writeDurablyNow(chunks, it.offset) ? undefined : file.writeDurably(chunks, it.offset);
+          return file[it.call](chunks, it.offset);
         }
         case "read":
         case "readNow": {

@@ -45,10 +45,6 @@ export class BorrowedFile implements DiskFile {
     return this.#reject();
   }
 
-  writeDurablyNow(): never {
-    throw diskErrorOf("EROFS", "write", this.path);
-  }
-
   datasync(): Promise<never> {
     return this.#reject();
   }

@@ -175,14 +175,6 @@ export interface DiskFile {
    * @param zerosEnd allows a faster write; give it only if the file has only zeros from `offset` to here, and no other write is in progress
    */
   writeDurably(chunks: readonly Uint8Array[], offset: number, zerosEnd?: number): Promise<void>;
-  /**
-   * Synchronous `writeDurably`, for a caller that has nothing else to do until it has finished: it saves two thread switches, and blocks
-   * this thread until the data is on the disk. Returns false when that is not possible now (other writes to the file may need a sync,
-   * or the system does not support it): then nothing was written, and `writeDurably` must be used.
-   *
-   * @throws DiskError like `writeDurably`; a part may have been written
-   */
-  writeDurablyNow(chunks: readonly Uint8Array[], offset: number): boolean;
   /** fdatasync: syncs the contents, and the size when it changed. */
   datasync(): Promise<void>;
   /** fsync. */

@@ -101,10 +101,6 @@ class QueuedFile implements DiskFile {
     return this.#queue.run(() => this.#file.writeDurably(chunks, offset));
   }
 
-  writeDurablyNow(): boolean {
-    return false;
-  }
-
   datasync(): Promise<void> {
     return this.#queue.run(() => this.#file.datasync());
   }

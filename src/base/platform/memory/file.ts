@@ -55,11 +55,6 @@ export class MemoryFile implements DiskFile {
     this.#write(chunks, offset);
   }
 
-  writeDurablyNow(chunks: readonly Uint8Array[], offset: number): boolean {
-    this.#write(chunks, offset);
-    return true;
-  }
-
   async datasync(): Promise<void> {
     this.#contentFor("fdatasync");
   }

@@ -1,5 +1,5 @@
 /**
- * The real disk, based on `node:fs`. Everything runs in libuv's thread pool, except `readNow`, `readCached`, `writeDurablyNow` and locking.
+ * The real disk, based on `node:fs`. Everything runs in libuv's thread pool, except `readNow`, `readCached` and locking.
  *
  * The log's hot path is `writeDurably`. A write and an fdatasync need two thread pool tasks; a write to a second descriptor of the same
  * file, opened with O_DSYNC, needs one and has the same effect (docs/decisions/durable-writes.md). The second
@@ -303,38 +303,6 @@ class NodeFile implements DiskFile {
     if (this.#direct !== "none") this.#blocks = new AppendBlocks();
   }
 
-  writeDurablyNow(chunks: readonly Uint8Array[], offset: number): boolean {
-    this.#mustBeOpen("write");
-    this.#blocks?.restartAt(0);
-    const durable = this.#dirty ? "none" : this.#durableDescriptor();
-    if (durable === "none") return false;
-    let rest = prepareChunks(chunks);
-    let at = offset;
-    while (rest.length > 0) {
-      const written = this.#writeNow(durable, rest, at);
-      at += written;
-      rest = dropFront(rest, written);
-    }
-    return true;
-  }
-
-  /** Makes one system call; returns the number of bytes written, 0 when a signal interrupted it. */
-  #writeNow(fd: number, parts: readonly Uint8Array[], at: number): number {
-    let written: number;
-    try {
-      const [first] = parts;
-      written =
-        parts.length === 1
-          ? fs.writeSync(fd, first!, 0, first!.length, at)
-          : fs.writevSync(fd, parts.slice(0, VECTOR_PARTS_MAX), at);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "EINTR") return 0;
-      throw wrap(error, "write", this.path);
-    }
-    if (written === 0) throw nothingWritten(this.path);
-    return written;
-  }
-
   async datasync(): Promise<void> {
     await this.#clean(() => this.#call<void>("fdatasync", (done) => fs.fdatasync(this.#fd, done)));
   }
@@ -484,10 +452,6 @@ export class UnsyncedDisk extends NodeDisk {
 class UnsyncedFile extends NodeFile {
   override writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void> {
     return this.write(chunks, offset);
-  }
-
-  override writeDurablyNow(): boolean {
-    return false;
   }
 
   override datasync(): Promise<void> {

@@ -116,47 +116,6 @@ test(
   },
 );
 
-// The main thread writes rounds 0, 1, 2, 4 and 5; the pool's thread makes three writes: the initial contents, and two for round 3.
-const onMain = (t: TestContext, inject: string): Outcome => write(t, inject, undefined, "now");
-
-for (const [error, code] of [
-  ["EIO", "DISK_IO"],
-  ["ENOSPC", "DISK_FULL"],
-] as const) {
-  test(
-    `when a synchronous write fails with ${error}, it is reported as ${code}, and nothing more is done`,
-    { skip },
-    (t) => {
-      for (const [nth, round] of [
-        [2, 1],
-        [3, 2],
-        [4, 4],
-        [5, 5],
-      ] as const) {
-        const outcome = onMain(t, `pwrite64:error=${error}:when=${nth}`);
-        assert.equal(outcome.injected, 1);
-        assert.match(outcome.output.at(-1)!, new RegExp(`^failed ${code} /.*`));
-        assert.equal(outcome.output.at(-2), `round ${round - 1}`);
-        checkAcknowledged(outcome);
-      }
-    },
-  );
-}
-
-test("a partial synchronous write is followed by a write of the rest", { skip }, (t) => {
-  const outcome = onMain(t, "pwrite64:retval=100:when=4");
-  assert.deepEqual([outcome.injected, outcome.output.at(-1)], [1, "done"]);
-  const span = outcome.bytes.subarray(4 * ROUND_BYTES, 5 * ROUND_BYTES);
-  assert.ok(span.every((byte, i) => byte === (i < 100 ? 0 : 5)));
-});
-
-test("a synchronous write of 0 bytes is an error; an interrupted one is repeated", { skip }, (t) => {
-  assert.match(onMain(t, "pwrite64:retval=0:when=4").output.at(-1)!, /^failed DISK_IO/);
-  const outcome = onMain(t, "pwrite64:error=EINTR:when=4");
-  assert.deepEqual([outcome.injected, outcome.output.at(-1)], [1, "done"]);
-  checkAcknowledged(outcome);
-});
-
 test("interrupted reads are repeated", { skip }, (t) => {
   const outcome = write(t, "pread64:error=EINTR:when=1..3", undefined, "read");
   assert.deepEqual([outcome.injected, outcome.output.slice(-2)], [3, [`read ${ROUNDS * ROUND_BYTES} bytes`, "done"]]);

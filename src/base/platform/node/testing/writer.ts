@@ -1,7 +1,7 @@
 /**
  * Writes a file as the log does, and prints its progress: run under strace, which makes system calls fail.
  *
- *     node writer.js PATH [now|read]       now: synchronously on the main thread when possible; read: reads the file after writing it
+ *     node writer.js PATH [read]       read: reads the file after writing it
  */
 import { describeError } from "../../../errors.js";
 import { DiskError } from "../../disk.js";
@@ -21,8 +21,7 @@ async function main(path: string, how: string | undefined): Promise<void> {
     const part = new Uint8Array(ROUND_BYTES / 4).fill(round + 1);
     if (round === 3) await file.write([new Uint8Array(1)], ROUNDS * ROUND_BYTES - 1); // the next round needs both steps
     const parts = [part, part, part, part];
-    const atOnce = how === "now" && file.writeDurablyNow(parts, round * ROUND_BYTES);
-    if (!atOnce) await file.writeDurably(parts, round * ROUND_BYTES);
+    await file.writeDurably(parts, round * ROUND_BYTES);
     console.log(`round ${round}`);
   }
   if (how === "read") console.log(`read ${await file.read(new Uint8Array(ROUNDS * ROUND_BYTES), 0)} bytes`);

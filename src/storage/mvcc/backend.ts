@@ -355,10 +355,6 @@ export class Backend implements BucketWriter {
     this.#noteWrite();
   }
 
-  hasBucket(bucket: string): boolean {
-    return this.#bucket(bucket) !== undefined;
-  }
-
   keys(bucket: string): Uint8Array[] {
     const keys: Uint8Array[] = [];
     this.forEach(bucket, undefined, undefined, (key) => void keys.push(key));

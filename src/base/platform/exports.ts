@@ -19,5 +19,5 @@ export { type Log, type LogFields, type LogLevel, silentLog } from "./log.js";
 export { type Address, type Connection, type Listener, type Network, NetworkError } from "./network.js";
 export { publishFile } from "./publish.js";
 export type { Random } from "./random.js";
-export { PausingClock, RestingClock } from "./pausing-clock.js";
+export { PausingClock } from "./pausing-clock.js";
 export type { Platform } from "./platform.js";

@@ -23,7 +23,5 @@ export {
 } from "./frames.js";
 export { HpackDecoder, type HpackDecoderLimits, HpackError } from "./hpack-decoder.js";
 export { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.js";
-// oxlint-disable-next-line typescript/no-deprecated -- existing programs import it
-export { fieldsRoom } from "./hpack-encoder.js";
 export { HTTP2_LIMITS, type Http2Limits } from "./limits.js";
 export { type BodyInParts, type BodyOnDemand, Http2Stream } from "./stream.js";

@@ -8,8 +8,6 @@
  */
 export { openBolt, type BoltOptions } from "./open.js";
 export { CACHE_BYTES_DEFAULT, type BoltDatabase, type BoltDependencies, type BoltStats } from "./database.js";
-// oxlint-disable-next-line typescript/no-deprecated -- existing programs import it
-export type { BoltDoors } from "./database.js";
 export { ReadTransaction, WriteTransaction, type CommitOptions } from "./transaction.js";
 export { Bucket, FILL_PERCENT_DEFAULT, type Visit } from "./bucket.js";
 export { Cursor } from "./cursor.js";

@@ -8,14 +8,3 @@ export { NodeNetwork } from "./network.js";
 export { openFilesMax } from "./open-files.js";
 export { NodeRandom } from "./random.js";
 export { nodePlatform, type NodePlatformOptions } from "./node-platform.js";
-// oxlint-disable-next-line typescript/no-deprecated -- a released export
-export { lowerRuntimeThreads } from "./runtime-threads.js";
-
-/**
- * Has no effect: the fast checksum is part of Walnut and needs no installation.
- *
- * @deprecated for programs that called it before version 0.2
- */
-export function installFastChecksum(): boolean {
-  return true;
-}

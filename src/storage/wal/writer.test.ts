@@ -359,13 +359,11 @@ async function quickLog(fixture: WalFixture, options: WalOptions = {}): Promise<
   return wal;
 }
 
-const ALONE = { alone: true };
-
-test("`alone` is accepted, and the save does not block its caller", async () => {
+test("a save does not block its caller", async () => {
   const fixture = new WalFixture();
   const wal = await quickLog(fixture);
   const syncs = fixture.disk.count("datasync");
-  const saving = wal.save(state(1, 1), [entry(2)], ALONE);
+  const saving = wal.save(state(1, 1), [entry(2)]);
   assert.equal(fixture.disk.count("datasync"), syncs);
   await saving;
   const crashed = new WalFixture(fixture.disk.crash({ mode: "lost", random: new SeededRandom(1) }));
@@ -373,43 +371,42 @@ test("`alone` is accepted, and the save does not block its caller", async () => 
   await wal.close();
 });
 
-test("a save with `alone` does not overtake one in progress", async () => {
+test("a save does not overtake one in progress", async () => {
   const fixture = new WalFixture();
   const wal = await quickLog(fixture);
   const order: number[] = [];
   await Promise.all([
     wal.save(undefined, [entry(2)]).then(() => order.push(2)),
-    wal.save(undefined, [entry(3)], ALONE).then(() => order.push(3)),
+    wal.save(undefined, [entry(3)]).then(() => order.push(3)),
     wal.sync().then(() => order.push(4)),
-    wal.save(undefined, [entry(4)], ALONE).then(() => order.push(5)),
+    wal.save(undefined, [entry(4)]).then(() => order.push(5)),
   ]);
   assert.deepEqual(order, [2, 3, 4, 5]);
   await wal.close();
   assert.deepEqual(texts(await fixture.read()), ["1/1 entry 1", "2/1 entry 2", "3/1 entry 3", "4/1 entry 4"]);
 });
 
-test("with `alone`, too, a change of only the commit index is written with the next save", async () => {
+test("a change of only the commit index is written with the next save", async () => {
   const fixture = new WalFixture();
   const wal = await quickLog(fixture);
   const { length } = fixture.disk.journal;
-  await wal.save(state(1, 1), [], ALONE);
+  await wal.save(state(1, 1), []);
   assert.equal(fixture.disk.journal.length, length);
-  await wal.save(undefined, [entry(2)], ALONE);
+  await wal.save(undefined, [entry(2)]);
   assert.equal(fixture.disk.journal.length, length + 2);
   await wal.close();
   assert.equal((await fixture.read()).hardState.commit, 1);
 });
 
 for (const kind of ["write", "datasync"] as const) {
-  test(`a failed ${kind} of a save with \`alone\` poisons the log permanently`, async () => {
+  test(`a failed ${kind} of a save poisons the log permanently`, async () => {
     const fixture = new WalFixture();
     const wal = await quickLog(fixture);
     const { length } = fixture.disk.journal;
     fixture.disk.fail({ kinds: [kind], nth: 1, code: "DISK_IO", bytesWritten: 3 });
-    await assert.rejects(wal.save(undefined, [entry(2)], ALONE), code("FSYNC_FAILED"));
+    await assert.rejects(wal.save(undefined, [entry(2)]), code("FSYNC_FAILED"));
     const tried = fixture.disk.journal.length - length;
-    for (const options of [ALONE, {}])
-      await assert.rejects(wal.save(undefined, [entry(2)], options), code("WAL_POISONED"));
+    await assert.rejects(wal.save(undefined, [entry(2)]), code("WAL_POISONED"));
     assert.ok(wal.failed !== undefined);
     await wal.close();
     assert.equal(fixture.disk.journal.length - length, tried, "something was written after the failure");
@@ -417,11 +414,11 @@ for (const kind of ["write", "datasync"] as const) {
   });
 }
 
-test("an entry after a gap is a bug of the caller with `alone`, too", async () => {
+test("an entry after a gap is a bug of the caller", async () => {
   const fixture = new WalFixture();
   const wal = await quickLog(fixture);
-  await assert.rejects(wal.save(undefined, [entry(2), entry(4)], ALONE), InvariantError);
-  await assert.rejects(wal.save(undefined, [entry(2)], ALONE), code("WAL_POISONED"));
+  await assert.rejects(wal.save(undefined, [entry(2), entry(4)]), InvariantError);
+  await assert.rejects(wal.save(undefined, [entry(2)]), code("WAL_POISONED"));
   await wal.close();
   assert.deepEqual(texts(await fixture.read()), ["1/1 entry 1"]);
 });

@@ -77,12 +77,6 @@ export interface WrittenLog {
   readonly metadata: Uint8Array;
 }
 
-/** Options of one `WalWriter.save`. */
-export interface SaveOptions {
-  /** Accepted and ignored: no save blocks the caller's thread. */
-  readonly alone?: boolean | undefined;
-}
-
 type Operation =
   | { readonly kind: "save"; readonly hardState: HardState | undefined; readonly entries: readonly Entry[] }
   | { readonly kind: "snapshot"; readonly snapshot: WalSnapshot }
@@ -194,7 +188,7 @@ export class WalWriter {
    *
    * @throws TypeError or InvariantError for what `openWal` would not return; WalError `FSYNC_FAILED`, `WAL_WRITE_FAILED`, and `WAL_POISONED` from then on; `WAL_CLOSED`
    */
-  save(hardState: HardState | undefined, entries: readonly Entry[], _options: SaveOptions = {}): Promise<void> {
+  save(hardState: HardState | undefined, entries: readonly Entry[]): Promise<void> {
     const rejection = this.#rejection();
     if (rejection !== undefined) return rejection;
     const given = hardState === undefined || isEmpty(hardState) ? undefined : copyOf(hardState);

@@ -169,7 +169,7 @@ test("an interrupted snapshot fails at its reader, a finished one cannot be inte
   const broken = new SnapshotPipe("a", "b");
   broken.put(Uint8Array.of(1));
   broken.break("cut");
-  await assert.rejects(bytesOf(broken), { code: "NETWORK_RESET" });
+  await assert.rejects(bytesOf(broken), /the stream of a snapshot was interrupted/);
   const whole = new SnapshotPipe("a", "b");
   whole.put(Uint8Array.of(1, 2));
   whole.end();

@@ -16,7 +16,7 @@ export {
   parentPath,
 } from "./disk.js";
 export { type Log, type LogFields, type LogLevel, silentLog } from "./log.js";
-export { type Address, type Connection, type Listener, type Network, NetworkError } from "./network.js";
+export type { Address } from "./address.js";
 export { publishFile } from "./publish.js";
 export type { Random } from "./random.js";
 export { PausingClock } from "./pausing-clock.js";

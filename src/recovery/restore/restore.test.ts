@@ -279,10 +279,10 @@ test("the status is that of the bolt file in the snapshot; a damaged file is rej
 });
 
 test("the advertised URL may be another name or spelling of the address in --initial-cluster", async (t) => {
-  const network = { resolve: (host: string) => Promise.resolve(host === "m1" ? "127.0.0.1" : "127.0.0.2") };
+  const resolveHost = (host: string): Promise<string> => Promise.resolve(host === "m1" ? "127.0.0.1" : "127.0.0.2");
   const restore = async (listed: string, advertised: string): ReturnType<typeof restoreSnapshot> =>
     restoreSnapshot(
-      { ...dependenciesOf(await diskWithSnapshot(t)), network, sha256: () => createHash("sha256") },
+      { ...dependenciesOf(await diskWithSnapshot(t)), resolveHost, sha256: () => createHash("sha256") },
       { ...usual, name: "m1", initialCluster: `m1=${listed}`, initialAdvertisePeerUrls: [advertised] },
     );
   for (const [listed, advertised] of [

@@ -18,7 +18,7 @@ import { Gateway, GatewaySockets } from "../gateway/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Log } from "../../base/platform/log.js";
 import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
-import type { Address } from "../../base/platform/network.js";
+import type { Address } from "../../base/platform/address.js";
 import type { MemberServices } from "../member/services.js";
 import type { Metrics } from "../member/metrics.js";
 import type { AnswerBehaviour } from "../../base/versions/index.js";

@@ -58,7 +58,7 @@ type Outcome = { readonly address: string } | { readonly failure: string };
 
 /** Resolves the hosts of these URLs, in at most 30 seconds altogether. */
 export async function resolvePeerUrls(
-  { clock, log, network }: Pick<Platform, "clock" | "log"> & { readonly network: Pick<Platform["network"], "resolve"> },
+  { clock, log, resolveHost }: Pick<Platform, "clock" | "log" | "resolveHost">,
   urls: readonly string[],
 ): Promise<Resolved> {
   const found = new Map<string, string>();
@@ -77,7 +77,7 @@ export async function resolvePeerUrls(
 
   const outcomeOf = async (url: string, host: string): Promise<Outcome> => {
     for (;;) {
-      const attempt = network.resolve!(host).then(
+      const attempt = resolveHost!(host).then(
         (address) => ({ address }),
         (error: unknown) => ({ failure: describeError(error) }),
       );
@@ -94,7 +94,7 @@ export async function resolvePeerUrls(
   };
   const resolveUrl = async (url: string): Promise<void> => {
     const parts = partsOf(url);
-    if (parts === undefined || canonicalAddress(parts.host) !== undefined || network.resolve === undefined) return;
+    if (parts === undefined || canonicalAddress(parts.host) !== undefined || resolveHost === undefined) return;
     const outcome = await outcomeOf(url, parts.host);
     if ("failure" in outcome) failures.push(`failed to resolve "${url}" (${outcome.failure})`);
     else found.set(canonicalUrl(url), urlAt(parts, outcome.address));

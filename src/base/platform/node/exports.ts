@@ -4,7 +4,6 @@ export { NodeDisk } from "./disk.js";
 export type { LineSink } from "./line-sink.js";
 export { LineWriter, nodeLog, NodeLog, type LogOptions } from "./log.js";
 export type { LogRotation } from "./rotating-file.js";
-export { NodeNetwork } from "./network.js";
 export { openFilesMax } from "./open-files.js";
 export { NodeRandom } from "./random.js";
 export { nodePlatform, type NodePlatformOptions } from "./node-platform.js";

@@ -3,7 +3,7 @@ import type { Platform } from "../index.js";
 import { NodeClock } from "./clock.js";
 import { NodeDisk, UnsyncedDisk } from "./disk.js";
 import { nodeLog, type LogOptions, type NodeLog } from "./log.js";
-import { NodeNetwork } from "./network.js";
+import { resolveHost } from "./names.js";
 import { NodeRandom } from "./random.js";
 
 /** Options of `nodePlatform`. */
@@ -20,7 +20,7 @@ export function nodePlatform(options: NodePlatformOptions = {}): Platform & { re
     disk: options.unsafeNoFsync === true ? new UnsyncedDisk() : new NodeDisk(),
     clock: new NodeClock(),
     random: new NodeRandom(),
-    network: new NodeNetwork(),
+    resolveHost: async (host) => (await resolveHost(host))[0]!,
     log: nodeLog(options.log),
   };
 }

@@ -17,6 +17,5 @@ export type {
 export type { MemberOptions } from "../server/member/index.js";
 export type { EtcdVersion } from "../base/versions/index.js";
 // From their own files, so that the server is loaded only where it runs.
-export { SERVED_VERSION } from "../server/member/contract.js";
 export { MemberError, RequestError } from "../server/member/errors.js";
 export { VERSION } from "../host/version.js";

@@ -19,13 +19,10 @@ import { asConfChangeV2, confChangeOf, describeConfChanges } from "./configurati
 import type { RaftRole, SoftState } from "./state.js";
 import { idText, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from "./ids.js";
 import { messageTypeName } from "./message-kinds.js";
-import { progressStateName } from "./progress.js";
-import { sortedIds } from "./quorum.js";
 import { quoteBytes } from "../base/go/go-quote.js";
 import type { Ready } from "./ready.js";
 import type { ReadState } from "./read-index.js";
 import { isEmptySnapshot } from "./snapshots.js";
-import type { Status } from "./status.js";
 
 /** Formats the data of a normal entry; with an empty result, nothing is shown. */
 export type EntryFormatter = (data: Uint8Array) => string;
@@ -55,11 +52,6 @@ const ROLES: Readonly<Record<RaftRole, string>> = {
   leader: "StateLeader",
   "pre-candidate": "StatePreCandidate",
 };
-
-/** For example `EntryNormal`. */
-export function entryTypeName(type: EntryType): string {
-  return ENTRY_TYPES[type];
-}
 
 /** For example `StateFollower`. */
 export function roleName(role: RaftRole): string {
@@ -169,17 +161,4 @@ export function describeReady(ready: Ready, format?: EntryFormatter): string {
     text += `Messages:\n${ready.messages.map((message) => `${describeMessage(message, format)}\n`).join("")}`;
   }
   return text === "" ? "<empty Ready>" : `Ready MustSync=${ready.mustSync}:\n${text}`;
-}
-
-/** A status as a single line of JSON. */
-export function describeStatus(status: Status): string {
-  const progress = sortedIds(status.progress.keys()).map((id) => {
-    const { match, next, state } = status.progress.get(id)!;
-    return `"${idText(id)}":{"match":${match},"next":${next},"state":"${progressStateName(state)}"}`;
-  });
-  return (
-    `{"id":"${idText(status.id)}","term":${status.term},"vote":"${idText(status.vote)}","commit":${status.commit},` +
-    `"lead":"${idText(status.leader)}","raftState":"${ROLES[status.role]}","applied":${status.applied},` +
-    `"progress":{${progress.join(",")}},"leadtransferee":"${idText(status.leadTransferee)}"}`
-  );
 }

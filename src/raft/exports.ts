@@ -30,8 +30,6 @@ export {
   describeReady,
   describeSnapshot,
   describeSoftState,
-  describeStatus,
-  entryTypeName,
   roleName,
   type EntryFormatter,
 } from "./describe.js";

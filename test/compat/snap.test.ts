@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { silentLog } from "../../src/base/platform/index.js";
 import { NodeDisk } from "../../src/base/platform/node/index.js";
-import { decodeV2Store, encodeV2Store, SnapshotStore } from "../../src/storage/snap/index.js";
+import { decodeV2Store, SnapshotStore, V2Store } from "../../src/storage/snap/index.js";
 import { etcd, skipReason, type EtcdName } from "../support/binaries.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";
@@ -43,7 +43,7 @@ for (const name of ["3.5.16", "newest"] satisfies EtcdName[]) {
     const byEtcd = (await snapshots.loadNewestAny())!;
     const membership = decodeV2Store(byEtcd.data);
     assert.equal(membership.members.length, 2);
-    await snapshots.save({ ...byEtcd, data: encodeV2Store(membership) });
+    await snapshots.save({ ...byEtcd, data: V2Store.of(membership).encode() });
 
     const second = await testServers.start(etcd(name), memberConfig, options);
     assert.match(second.log.join("\n"), /recovered v2 store from snapshot/);

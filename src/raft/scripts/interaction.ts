@@ -45,7 +45,8 @@ import {
 } from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { confChangeOf, isConfChange, parseConfChanges } from "../configuration.js";
-import { describeEntries, describeMessage, describeReady, describeStatus, roleName } from "../describe.js";
+import { describeEntries, describeMessage, describeReady, roleName } from "../describe.js";
+import { describeStatus } from "./describe-status.js";
 import { RaftError, type RaftErrorCode } from "../errors.js";
 import { isLocalTarget } from "../ids.js";
 import { messageTypeNamed } from "../message-kinds.js";

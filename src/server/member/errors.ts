@@ -42,9 +42,6 @@ export type MemberErrorCode =
   | "DATA_DIR_LOCKED"
   | "DATA_DIR_NEWER"
   | "DATA_DIR_EMPTY"
-  // These two are never thrown. Programs that compare a code with them must still compile.
-  | "DATA_DIR_UNSUPPORTED"
-  | "DISK_FAILED"
   | "DB_MISSING"
   | "DB_BEHIND_SNAPSHOT"
   | "LOG_BEHIND_DB"

@@ -16,6 +16,5 @@ export {
   V2Store,
   attributesText,
   decodeV2Store,
-  encodeV2Store,
   raftAttributesText,
 } from "./v2-store.js";

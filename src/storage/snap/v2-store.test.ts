@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { decodeSnapshotFile } from "./format.js";
 import { goldenSnapshot, REPOSITORY } from "./testing/golden.js";
-import { decodeV2Store, encodeV2Store, V2Store, type V2Membership } from "./v2-store.js";
+import { decodeV2Store, V2Store, type V2Membership } from "./v2-store.js";
 
 const SELF = 0x2e1259d415f2a040n;
 const GONE = 0x1c37ad3c28523526n;
@@ -84,7 +84,7 @@ const membership: fc.Arbitrary<V2Membership> = fc
 test("any membership is encoded, decoded and encoded again without a change", () => {
   fc.assert(
     fc.property(membership, (value) => {
-      const bytes = encodeV2Store(value);
+      const bytes = V2Store.of(value).encode();
       assert.deepEqual(decodeV2Store(bytes), value);
       assert.ok(equalBytes(V2Store.decode(bytes).encode(), bytes));
       JSON.parse(text(bytes));

@@ -216,17 +216,12 @@ export class V2Store {
     return this.#tree.find(memberPath(id)) !== undefined;
   }
 
-  /** Whether there are keys, users or roles of the v2 API. Their folders stay when they are empty. */
-  hasCustomContent(): boolean {
-    return this.customPaths().length > 0;
-  }
-
   /** The index of the last change. */
   get index(): number {
     return this.#tree.index;
   }
 
-  /** The paths of those keys, users and roles, and of the empty folders among the keys, in order. */
+  /** The paths of the keys, users and roles of the v2 API, and of the empty folders among the keys, in order. */
   customPaths(): string[] {
     const below = (node: Node): Node[] => [...(node.children?.values() ?? [])];
     const folders = below(this.#tree.root).flatMap((node) => (node.path === "/2" ? below(node) : [node]));
@@ -288,11 +283,6 @@ export class V2Store {
   #childrenOf(path: string): Map<string, Node> {
     return this.#tree.find(path)?.children ?? new Map();
   }
-}
-
-/** Encodes a v2 store with this membership and without history. */
-export function encodeV2Store(membership: V2Membership): Uint8Array {
-  return V2Store.of(membership).encode();
 }
 
 /** Decodes the membership in a v2 store. Throws `SNAP_STORE_MALFORMED`. */

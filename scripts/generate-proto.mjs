@@ -21,6 +21,7 @@ const OPTIONS = [
   "unrecognizedEnum=false",
   "snakeToCamel=keys", // JSON keeps the definition's names, as etcd's gateway does
   "protoJsonFormat=false",
+  "outputJsonMethods=to-only",
   "outputServices=generic-definitions",
   "exportCommonSymbols=false",
   "useExactTypes=false",
@@ -56,7 +57,7 @@ const CHANGES = [
     /(ToJSON\(object: \w+\): string \{\s*switch \(object\) \{[^{}]*default:\s*)throw new [^;]*;/g,
     "$1return String(object);",
   ],
-  [/\nfunction (?:longToNumber|bytesFromBase64|base64FromBytes)\([\s\S]*?\n\}\n/g, ""],
+  [/\nfunction (?:longToNumber|base64FromBytes)\([\s\S]*?\n\}\n/g, ""],
 ];
 const FORBIDDEN = [
   "longToNumber",
@@ -73,7 +74,6 @@ const IMPORTS = [
   ["EMPTY_BYTES", "base/binary/bytes.js"],
   ["exactBigint", "base/input/exact-integers.js"],
   ["base64FromBytes", "base/proto/base64.js"],
-  ["bytesFromBase64", "base/proto/base64.js"],
   ["BinaryReader", "base/proto/binary.js"],
   ["BinaryWriter", "base/proto/binary.js"],
 ];

@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 
 export interface UserAddOptions {
@@ -34,22 +34,6 @@ export namespace Permission_Type {
   export type READ = typeof Permission_Type.READ;
   export type WRITE = typeof Permission_Type.WRITE;
   export type READWRITE = typeof Permission_Type.READWRITE;
-}
-
-export function permission_TypeFromJSON(object: any): Permission_Type {
-  switch (object) {
-    case 0:
-    case "READ":
-      return Permission_Type.READ;
-    case 1:
-    case "WRITE":
-      return Permission_Type.WRITE;
-    case 2:
-    case "READWRITE":
-      return Permission_Type.READWRITE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Permission_Type");
-  }
 }
 
 export function permission_TypeToJSON(object: Permission_Type): string {
@@ -99,10 +83,6 @@ export const UserAddOptions: MessageFns<UserAddOptions> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): UserAddOptions {
-    return { noPassword: isSet(object.no_password) ? globalThis.Boolean(object.no_password) : false };
   },
 
   toJSON(message: UserAddOptions): unknown {
@@ -176,15 +156,6 @@ export const User: MessageFns<User> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): User {
-    return {
-      name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES,
-      password: isSet(object.password) ? bytesFromBase64(object.password) : EMPTY_BYTES,
-      roles: globalThis.Array.isArray(object?.roles) ? object.roles.map((e: any) => globalThis.String(e)) : [],
-      options: isSet(object.options) ? UserAddOptions.fromJSON(object.options) : undefined,
-    };
   },
 
   toJSON(message: User): unknown {
@@ -266,14 +237,6 @@ export const Permission: MessageFns<Permission> = {
     return message;
   },
 
-  fromJSON(object: any): Permission {
-    return {
-      permType: isSet(object.permType) ? permission_TypeFromJSON(object.permType) : 0,
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-    };
-  },
-
   toJSON(message: Permission): unknown {
     const obj: any = {};
     if (message.permType !== 0) {
@@ -339,15 +302,6 @@ export const Role: MessageFns<Role> = {
     return message;
   },
 
-  fromJSON(object: any): Role {
-    return {
-      name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES,
-      keyPermission: globalThis.Array.isArray(object?.keyPermission)
-        ? object.keyPermission.map((e: any) => Permission.fromJSON(e))
-        : [],
-    };
-  },
-
   toJSON(message: Role): unknown {
     const obj: any = {};
     if (message.name.length !== 0) {
@@ -379,14 +333,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { Permission, UserAddOptions } from "../authpb/auth.js";
 import { ResponseHeader } from "./header.js";
@@ -188,10 +188,6 @@ export const AuthEnableRequest: MessageFns<AuthEnableRequest> = {
     return message;
   },
 
-  fromJSON(_: any): AuthEnableRequest {
-    return {};
-  },
-
   toJSON(_: AuthEnableRequest): unknown {
     const obj: any = {};
     return obj;
@@ -237,10 +233,6 @@ export const AuthEnableResponse: MessageFns<AuthEnableResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AuthEnableResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: AuthEnableResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -282,10 +274,6 @@ export const AuthDisableRequest: MessageFns<AuthDisableRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): AuthDisableRequest {
-    return {};
   },
 
   toJSON(_: AuthDisableRequest): unknown {
@@ -333,10 +321,6 @@ export const AuthDisableResponse: MessageFns<AuthDisableResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AuthDisableResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: AuthDisableResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -378,10 +362,6 @@ export const AuthStatusRequest: MessageFns<AuthStatusRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): AuthStatusRequest {
-    return {};
   },
 
   toJSON(_: AuthStatusRequest): unknown {
@@ -443,14 +423,6 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthStatusResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      enabled: isSet(object.enabled) ? globalThis.Boolean(object.enabled) : false,
-      authRevision: isSet(object.authRevision) ? globalThis.Number(object.authRevision) : 0,
-    };
   },
 
   toJSON(message: AuthStatusResponse): unknown {
@@ -520,13 +492,6 @@ export const AuthenticateRequest: MessageFns<AuthenticateRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthenticateRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      password: isSet(object.password) ? globalThis.String(object.password) : "",
-    };
-  },
-
   toJSON(message: AuthenticateRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -586,13 +551,6 @@ export const AuthenticateResponse: MessageFns<AuthenticateResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthenticateResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      token: isSet(object.token) ? globalThis.String(object.token) : "",
-    };
   },
 
   toJSON(message: AuthenticateResponse): unknown {
@@ -674,15 +632,6 @@ export const AuthUserAddRequest: MessageFns<AuthUserAddRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthUserAddRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      password: isSet(object.password) ? globalThis.String(object.password) : "",
-      options: isSet(object.options) ? UserAddOptions.fromJSON(object.options) : undefined,
-      hashedPassword: isSet(object.hashedPassword) ? globalThis.String(object.hashedPassword) : "",
-    };
-  },
-
   toJSON(message: AuthUserAddRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -746,10 +695,6 @@ export const AuthUserAddResponse: MessageFns<AuthUserAddResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AuthUserAddResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: AuthUserAddResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -799,10 +744,6 @@ export const AuthUserGetRequest: MessageFns<AuthUserGetRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthUserGetRequest {
-    return { name: isSet(object.name) ? globalThis.String(object.name) : "" };
   },
 
   toJSON(message: AuthUserGetRequest): unknown {
@@ -862,13 +803,6 @@ export const AuthUserGetResponse: MessageFns<AuthUserGetResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AuthUserGetResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      roles: globalThis.Array.isArray(object?.roles) ? object.roles.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
   toJSON(message: AuthUserGetResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -914,10 +848,6 @@ export const AuthUserListRequest: MessageFns<AuthUserListRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): AuthUserListRequest {
-    return {};
   },
 
   toJSON(_: AuthUserListRequest): unknown {
@@ -971,13 +901,6 @@ export const AuthUserListResponse: MessageFns<AuthUserListResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthUserListResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      users: globalThis.Array.isArray(object?.users) ? object.users.map((e: any) => globalThis.String(e)) : [],
-    };
   },
 
   toJSON(message: AuthUserListResponse): unknown {
@@ -1035,10 +958,6 @@ export const AuthUserDeleteRequest: MessageFns<AuthUserDeleteRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthUserDeleteRequest {
-    return { name: isSet(object.name) ? globalThis.String(object.name) : "" };
-  },
-
   toJSON(message: AuthUserDeleteRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -1086,10 +1005,6 @@ export const AuthUserDeleteResponse: MessageFns<AuthUserDeleteResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthUserDeleteResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthUserDeleteResponse): unknown {
@@ -1159,14 +1074,6 @@ export const AuthUserChangePasswordRequest: MessageFns<AuthUserChangePasswordReq
     return message;
   },
 
-  fromJSON(object: any): AuthUserChangePasswordRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      password: isSet(object.password) ? globalThis.String(object.password) : "",
-      hashedPassword: isSet(object.hashedPassword) ? globalThis.String(object.hashedPassword) : "",
-    };
-  },
-
   toJSON(message: AuthUserChangePasswordRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -1222,10 +1129,6 @@ export const AuthUserChangePasswordResponse: MessageFns<AuthUserChangePasswordRe
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthUserChangePasswordResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthUserChangePasswordResponse): unknown {
@@ -1287,13 +1190,6 @@ export const AuthUserGrantRoleRequest: MessageFns<AuthUserGrantRoleRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthUserGrantRoleRequest {
-    return {
-      user: isSet(object.user) ? globalThis.String(object.user) : "",
-      role: isSet(object.role) ? globalThis.String(object.role) : "",
-    };
-  },
-
   toJSON(message: AuthUserGrantRoleRequest): unknown {
     const obj: any = {};
     if (message.user !== "") {
@@ -1345,10 +1241,6 @@ export const AuthUserGrantRoleResponse: MessageFns<AuthUserGrantRoleResponse> = 
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthUserGrantRoleResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthUserGrantRoleResponse): unknown {
@@ -1410,13 +1302,6 @@ export const AuthUserRevokeRoleRequest: MessageFns<AuthUserRevokeRoleRequest> = 
     return message;
   },
 
-  fromJSON(object: any): AuthUserRevokeRoleRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      role: isSet(object.role) ? globalThis.String(object.role) : "",
-    };
-  },
-
   toJSON(message: AuthUserRevokeRoleRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -1470,10 +1355,6 @@ export const AuthUserRevokeRoleResponse: MessageFns<AuthUserRevokeRoleResponse> 
     return message;
   },
 
-  fromJSON(object: any): AuthUserRevokeRoleResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: AuthUserRevokeRoleResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1525,10 +1406,6 @@ export const AuthRoleAddRequest: MessageFns<AuthRoleAddRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthRoleAddRequest {
-    return { name: isSet(object.name) ? globalThis.String(object.name) : "" };
-  },
-
   toJSON(message: AuthRoleAddRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -1576,10 +1453,6 @@ export const AuthRoleAddResponse: MessageFns<AuthRoleAddResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleAddResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthRoleAddResponse): unknown {
@@ -1631,10 +1504,6 @@ export const AuthRoleGetRequest: MessageFns<AuthRoleGetRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleGetRequest {
-    return { role: isSet(object.role) ? globalThis.String(object.role) : "" };
   },
 
   toJSON(message: AuthRoleGetRequest): unknown {
@@ -1694,13 +1563,6 @@ export const AuthRoleGetResponse: MessageFns<AuthRoleGetResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AuthRoleGetResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      perm: globalThis.Array.isArray(object?.perm) ? object.perm.map((e: any) => Permission.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: AuthRoleGetResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1746,10 +1608,6 @@ export const AuthRoleListRequest: MessageFns<AuthRoleListRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): AuthRoleListRequest {
-    return {};
   },
 
   toJSON(_: AuthRoleListRequest): unknown {
@@ -1803,13 +1661,6 @@ export const AuthRoleListResponse: MessageFns<AuthRoleListResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleListResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      roles: globalThis.Array.isArray(object?.roles) ? object.roles.map((e: any) => globalThis.String(e)) : [],
-    };
   },
 
   toJSON(message: AuthRoleListResponse): unknown {
@@ -1867,10 +1718,6 @@ export const AuthRoleDeleteRequest: MessageFns<AuthRoleDeleteRequest> = {
     return message;
   },
 
-  fromJSON(object: any): AuthRoleDeleteRequest {
-    return { role: isSet(object.role) ? globalThis.String(object.role) : "" };
-  },
-
   toJSON(message: AuthRoleDeleteRequest): unknown {
     const obj: any = {};
     if (message.role !== "") {
@@ -1918,10 +1765,6 @@ export const AuthRoleDeleteResponse: MessageFns<AuthRoleDeleteResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleDeleteResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthRoleDeleteResponse): unknown {
@@ -1983,13 +1826,6 @@ export const AuthRoleGrantPermissionRequest: MessageFns<AuthRoleGrantPermissionR
     return message;
   },
 
-  fromJSON(object: any): AuthRoleGrantPermissionRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      perm: isSet(object.perm) ? Permission.fromJSON(object.perm) : undefined,
-    };
-  },
-
   toJSON(message: AuthRoleGrantPermissionRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -2043,10 +1879,6 @@ export const AuthRoleGrantPermissionResponse: MessageFns<AuthRoleGrantPermission
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleGrantPermissionResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthRoleGrantPermissionResponse): unknown {
@@ -2116,14 +1948,6 @@ export const AuthRoleRevokePermissionRequest: MessageFns<AuthRoleRevokePermissio
     return message;
   },
 
-  fromJSON(object: any): AuthRoleRevokePermissionRequest {
-    return {
-      role: isSet(object.role) ? globalThis.String(object.role) : "",
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-    };
-  },
-
   toJSON(message: AuthRoleRevokePermissionRequest): unknown {
     const obj: any = {};
     if (message.role !== "") {
@@ -2179,10 +2003,6 @@ export const AuthRoleRevokePermissionResponse: MessageFns<AuthRoleRevokePermissi
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AuthRoleRevokePermissionResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: AuthRoleRevokePermissionResponse): unknown {
@@ -2358,14 +2178,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

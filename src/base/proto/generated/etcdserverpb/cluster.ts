@@ -126,18 +126,6 @@ export const Member: MessageFns<Member> = {
     return message;
   },
 
-  fromJSON(object: any): Member {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      peerURLs: globalThis.Array.isArray(object?.peerURLs) ? object.peerURLs.map((e: any) => globalThis.String(e)) : [],
-      clientURLs: globalThis.Array.isArray(object?.clientURLs)
-        ? object.clientURLs.map((e: any) => globalThis.String(e))
-        : [],
-      isLearner: isSet(object.isLearner) ? globalThis.Boolean(object.isLearner) : false,
-    };
-  },
-
   toJSON(message: Member): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -211,13 +199,6 @@ export const MemberAddRequest: MessageFns<MemberAddRequest> = {
     return message;
   },
 
-  fromJSON(object: any): MemberAddRequest {
-    return {
-      peerURLs: globalThis.Array.isArray(object?.peerURLs) ? object.peerURLs.map((e: any) => globalThis.String(e)) : [],
-      isLearner: isSet(object.isLearner) ? globalThis.Boolean(object.isLearner) : false,
-    };
-  },
-
   toJSON(message: MemberAddRequest): unknown {
     const obj: any = {};
     if (message.peerURLs?.length) {
@@ -287,14 +268,6 @@ export const MemberAddResponse: MessageFns<MemberAddResponse> = {
     return message;
   },
 
-  fromJSON(object: any): MemberAddResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      member: isSet(object.member) ? Member.fromJSON(object.member) : undefined,
-      members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => Member.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: MemberAddResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -356,10 +329,6 @@ export const MemberRemoveRequest: MessageFns<MemberRemoveRequest> = {
     return message;
   },
 
-  fromJSON(object: any): MemberRemoveRequest {
-    return { ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n };
-  },
-
   toJSON(message: MemberRemoveRequest): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -415,13 +384,6 @@ export const MemberRemoveResponse: MessageFns<MemberRemoveResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): MemberRemoveResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => Member.fromJSON(e)) : [],
-    };
   },
 
   toJSON(message: MemberRemoveResponse): unknown {
@@ -487,13 +449,6 @@ export const MemberUpdateRequest: MessageFns<MemberUpdateRequest> = {
     return message;
   },
 
-  fromJSON(object: any): MemberUpdateRequest {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      peerURLs: globalThis.Array.isArray(object?.peerURLs) ? object.peerURLs.map((e: any) => globalThis.String(e)) : [],
-    };
-  },
-
   toJSON(message: MemberUpdateRequest): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -555,13 +510,6 @@ export const MemberUpdateResponse: MessageFns<MemberUpdateResponse> = {
     return message;
   },
 
-  fromJSON(object: any): MemberUpdateResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => Member.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: MemberUpdateResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -615,10 +563,6 @@ export const MemberListRequest: MessageFns<MemberListRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): MemberListRequest {
-    return { linearizable: isSet(object.linearizable) ? globalThis.Boolean(object.linearizable) : false };
   },
 
   toJSON(message: MemberListRequest): unknown {
@@ -678,13 +622,6 @@ export const MemberListResponse: MessageFns<MemberListResponse> = {
     return message;
   },
 
-  fromJSON(object: any): MemberListResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => Member.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: MemberListResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -738,10 +675,6 @@ export const MemberPromoteRequest: MessageFns<MemberPromoteRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): MemberPromoteRequest {
-    return { ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n };
   },
 
   toJSON(message: MemberPromoteRequest): unknown {
@@ -799,13 +732,6 @@ export const MemberPromoteResponse: MessageFns<MemberPromoteResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): MemberPromoteResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      members: globalThis.Array.isArray(object?.members) ? object.members.map((e: any) => Member.fromJSON(e)) : [],
-    };
   },
 
   toJSON(message: MemberPromoteResponse): unknown {
@@ -890,14 +816,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

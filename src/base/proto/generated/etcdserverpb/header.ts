@@ -69,15 +69,6 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
     return message;
   },
 
-  fromJSON(object: any): ResponseHeader {
-    return {
-      clusterId: isSet(object.cluster_id) ? exactBigint(object.cluster_id, "an ID") : 0n,
-      memberId: isSet(object.member_id) ? exactBigint(object.member_id, "an ID") : 0n,
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      raftTerm: isSet(object.raft_term) ? globalThis.Number(object.raft_term) : 0,
-    };
-  },
-
   toJSON(message: ResponseHeader): unknown {
     const obj: any = {};
     if (message.clusterId !== 0n) {
@@ -117,14 +108,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

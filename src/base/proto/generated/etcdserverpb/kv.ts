@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { KeyValue } from "../mvccpb/kv.js";
 import { ResponseHeader } from "./header.js";
@@ -43,22 +43,6 @@ export namespace RangeRequest_SortOrder {
   export type DESCEND = typeof RangeRequest_SortOrder.DESCEND;
 }
 
-export function rangeRequest_SortOrderFromJSON(object: any): RangeRequest_SortOrder {
-  switch (object) {
-    case 0:
-    case "NONE":
-      return RangeRequest_SortOrder.NONE;
-    case 1:
-    case "ASCEND":
-      return RangeRequest_SortOrder.ASCEND;
-    case 2:
-    case "DESCEND":
-      return RangeRequest_SortOrder.DESCEND;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RangeRequest_SortOrder");
-  }
-}
-
 export function rangeRequest_SortOrderToJSON(object: RangeRequest_SortOrder): string {
   switch (object) {
     case RangeRequest_SortOrder.NONE:
@@ -82,28 +66,6 @@ export namespace RangeRequest_SortTarget {
   export type CREATE = typeof RangeRequest_SortTarget.CREATE;
   export type MOD = typeof RangeRequest_SortTarget.MOD;
   export type VALUE = typeof RangeRequest_SortTarget.VALUE;
-}
-
-export function rangeRequest_SortTargetFromJSON(object: any): RangeRequest_SortTarget {
-  switch (object) {
-    case 0:
-    case "KEY":
-      return RangeRequest_SortTarget.KEY;
-    case 1:
-    case "VERSION":
-      return RangeRequest_SortTarget.VERSION;
-    case 2:
-    case "CREATE":
-      return RangeRequest_SortTarget.CREATE;
-    case 3:
-    case "MOD":
-      return RangeRequest_SortTarget.MOD;
-    case 4:
-    case "VALUE":
-      return RangeRequest_SortTarget.VALUE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum RangeRequest_SortTarget");
-  }
 }
 
 export function rangeRequest_SortTargetToJSON(object: RangeRequest_SortTarget): string {
@@ -196,25 +158,6 @@ export namespace Compare_CompareResult {
   export type NOT_EQUAL = typeof Compare_CompareResult.NOT_EQUAL;
 }
 
-export function compare_CompareResultFromJSON(object: any): Compare_CompareResult {
-  switch (object) {
-    case 0:
-    case "EQUAL":
-      return Compare_CompareResult.EQUAL;
-    case 1:
-    case "GREATER":
-      return Compare_CompareResult.GREATER;
-    case 2:
-    case "LESS":
-      return Compare_CompareResult.LESS;
-    case 3:
-    case "NOT_EQUAL":
-      return Compare_CompareResult.NOT_EQUAL;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Compare_CompareResult");
-  }
-}
-
 export function compare_CompareResultToJSON(object: Compare_CompareResult): string {
   switch (object) {
     case Compare_CompareResult.EQUAL:
@@ -240,28 +183,6 @@ export namespace Compare_CompareTarget {
   export type MOD = typeof Compare_CompareTarget.MOD;
   export type VALUE = typeof Compare_CompareTarget.VALUE;
   export type LEASE = typeof Compare_CompareTarget.LEASE;
-}
-
-export function compare_CompareTargetFromJSON(object: any): Compare_CompareTarget {
-  switch (object) {
-    case 0:
-    case "VERSION":
-      return Compare_CompareTarget.VERSION;
-    case 1:
-    case "CREATE":
-      return Compare_CompareTarget.CREATE;
-    case 2:
-    case "MOD":
-      return Compare_CompareTarget.MOD;
-    case 3:
-    case "VALUE":
-      return Compare_CompareTarget.VALUE;
-    case 4:
-    case "LEASE":
-      return Compare_CompareTarget.LEASE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Compare_CompareTarget");
-  }
 }
 
 export function compare_CompareTargetToJSON(object: Compare_CompareTarget): string {
@@ -464,24 +385,6 @@ export const RangeRequest: MessageFns<RangeRequest> = {
     return message;
   },
 
-  fromJSON(object: any): RangeRequest {
-    return {
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-      limit: isSet(object.limit) ? globalThis.Number(object.limit) : 0,
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      sortOrder: isSet(object.sort_order) ? rangeRequest_SortOrderFromJSON(object.sort_order) : 0,
-      sortTarget: isSet(object.sort_target) ? rangeRequest_SortTargetFromJSON(object.sort_target) : 0,
-      serializable: isSet(object.serializable) ? globalThis.Boolean(object.serializable) : false,
-      keysOnly: isSet(object.keys_only) ? globalThis.Boolean(object.keys_only) : false,
-      countOnly: isSet(object.count_only) ? globalThis.Boolean(object.count_only) : false,
-      minModRevision: isSet(object.min_mod_revision) ? globalThis.Number(object.min_mod_revision) : 0,
-      maxModRevision: isSet(object.max_mod_revision) ? globalThis.Number(object.max_mod_revision) : 0,
-      minCreateRevision: isSet(object.min_create_revision) ? globalThis.Number(object.min_create_revision) : 0,
-      maxCreateRevision: isSet(object.max_create_revision) ? globalThis.Number(object.max_create_revision) : 0,
-    };
-  },
-
   toJSON(message: RangeRequest): unknown {
     const obj: any = {};
     if (message.key.length !== 0) {
@@ -603,15 +506,6 @@ export const RangeResponse: MessageFns<RangeResponse> = {
     return message;
   },
 
-  fromJSON(object: any): RangeResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      kvs: globalThis.Array.isArray(object?.kvs) ? object.kvs.map((e: any) => KeyValue.fromJSON(e)) : [],
-      more: isSet(object.more) ? globalThis.Boolean(object.more) : false,
-      count: isSet(object.count) ? globalThis.Number(object.count) : 0,
-    };
-  },
-
   toJSON(message: RangeResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -673,10 +567,6 @@ export const RangeStreamResponse: MessageFns<RangeStreamResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): RangeStreamResponse {
-    return { rangeResponse: isSet(object.range_response) ? RangeResponse.fromJSON(object.range_response) : undefined };
   },
 
   toJSON(message: RangeStreamResponse): unknown {
@@ -777,17 +667,6 @@ export const PutRequest: MessageFns<PutRequest> = {
     return message;
   },
 
-  fromJSON(object: any): PutRequest {
-    return {
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      value: isSet(object.value) ? bytesFromBase64(object.value) : EMPTY_BYTES,
-      lease: isSet(object.lease) ? exactBigint(object.lease, "an ID") : 0n,
-      prevKv: isSet(object.prev_kv) ? globalThis.Boolean(object.prev_kv) : false,
-      ignoreValue: isSet(object.ignore_value) ? globalThis.Boolean(object.ignore_value) : false,
-      ignoreLease: isSet(object.ignore_lease) ? globalThis.Boolean(object.ignore_lease) : false,
-    };
-  },
-
   toJSON(message: PutRequest): unknown {
     const obj: any = {};
     if (message.key.length !== 0) {
@@ -865,13 +744,6 @@ export const PutResponse: MessageFns<PutResponse> = {
     return message;
   },
 
-  fromJSON(object: any): PutResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      prevKv: isSet(object.prev_kv) ? KeyValue.fromJSON(object.prev_kv) : undefined,
-    };
-  },
-
   toJSON(message: PutResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -945,14 +817,6 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
     return message;
   },
 
-  fromJSON(object: any): DeleteRangeRequest {
-    return {
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-      prevKv: isSet(object.prev_kv) ? globalThis.Boolean(object.prev_kv) : false,
-    };
-  },
-
   toJSON(message: DeleteRangeRequest): unknown {
     const obj: any = {};
     if (message.key.length !== 0) {
@@ -1024,14 +888,6 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): DeleteRangeResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      deleted: isSet(object.deleted) ? globalThis.Number(object.deleted) : 0,
-      prevKvs: globalThis.Array.isArray(object?.prev_kvs) ? object.prev_kvs.map((e: any) => KeyValue.fromJSON(e)) : [],
-    };
   },
 
   toJSON(message: DeleteRangeResponse): unknown {
@@ -1157,26 +1013,6 @@ export const Compare: MessageFns<Compare> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): Compare {
-    return {
-      result: isSet(object.result) ? compare_CompareResultFromJSON(object.result) : 0,
-      target: isSet(object.target) ? compare_CompareTargetFromJSON(object.target) : 0,
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      targetUnion: isSet(object.version)
-        ? { $case: "version", value: globalThis.Number(object.version) }
-        : isSet(object.create_revision)
-        ? { $case: "createRevision", value: globalThis.Number(object.create_revision) }
-        : isSet(object.mod_revision)
-        ? { $case: "modRevision", value: globalThis.Number(object.mod_revision) }
-        : isSet(object.value)
-        ? { $case: "value", value: bytesFromBase64(object.value) }
-        : isSet(object.lease)
-        ? { $case: "lease", value: exactBigint(object.lease, "an ID") }
-        : undefined,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-    };
   },
 
   toJSON(message: Compare): unknown {
@@ -1312,20 +1148,6 @@ export const RequestOp: MessageFns<RequestOp> = {
     return message;
   },
 
-  fromJSON(object: any): RequestOp {
-    return {
-      request: isSet(object.request_range)
-        ? { $case: "requestRange", value: RangeRequest.fromJSON(object.request_range) }
-        : isSet(object.request_put)
-        ? { $case: "requestPut", value: PutRequest.fromJSON(object.request_put) }
-        : isSet(object.request_delete_range)
-        ? { $case: "requestDeleteRange", value: DeleteRangeRequest.fromJSON(object.request_delete_range) }
-        : isSet(object.request_txn)
-        ? { $case: "requestTxn", value: TxnRequest.fromJSON(object.request_txn) }
-        : undefined,
-    };
-  },
-
   toJSON(message: RequestOp): unknown {
     const obj: any = {};
     if (message.request?.$case === "requestRange") {
@@ -1438,20 +1260,6 @@ export const ResponseOp: MessageFns<ResponseOp> = {
     return message;
   },
 
-  fromJSON(object: any): ResponseOp {
-    return {
-      response: isSet(object.response_range)
-        ? { $case: "responseRange", value: RangeResponse.fromJSON(object.response_range) }
-        : isSet(object.response_put)
-        ? { $case: "responsePut", value: PutResponse.fromJSON(object.response_put) }
-        : isSet(object.response_delete_range)
-        ? { $case: "responseDeleteRange", value: DeleteRangeResponse.fromJSON(object.response_delete_range) }
-        : isSet(object.response_txn)
-        ? { $case: "responseTxn", value: TxnResponse.fromJSON(object.response_txn) }
-        : undefined,
-    };
-  },
-
   toJSON(message: ResponseOp): unknown {
     const obj: any = {};
     if (message.response?.$case === "responseRange") {
@@ -1551,14 +1359,6 @@ export const TxnRequest: MessageFns<TxnRequest> = {
     return message;
   },
 
-  fromJSON(object: any): TxnRequest {
-    return {
-      compare: globalThis.Array.isArray(object?.compare) ? object.compare.map((e: any) => Compare.fromJSON(e)) : [],
-      success: globalThis.Array.isArray(object?.success) ? object.success.map((e: any) => RequestOp.fromJSON(e)) : [],
-      failure: globalThis.Array.isArray(object?.failure) ? object.failure.map((e: any) => RequestOp.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: TxnRequest): unknown {
     const obj: any = {};
     if (message.compare?.length) {
@@ -1632,16 +1432,6 @@ export const TxnResponse: MessageFns<TxnResponse> = {
     return message;
   },
 
-  fromJSON(object: any): TxnResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      succeeded: isSet(object.succeeded) ? globalThis.Boolean(object.succeeded) : false,
-      responses: globalThis.Array.isArray(object?.responses)
-        ? object.responses.map((e: any) => ResponseOp.fromJSON(e))
-        : [],
-    };
-  },
-
   toJSON(message: TxnResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1709,13 +1499,6 @@ export const CompactionRequest: MessageFns<CompactionRequest> = {
     return message;
   },
 
-  fromJSON(object: any): CompactionRequest {
-    return {
-      revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0,
-      physical: isSet(object.physical) ? globalThis.Boolean(object.physical) : false,
-    };
-  },
-
   toJSON(message: CompactionRequest): unknown {
     const obj: any = {};
     if (message.revision !== 0) {
@@ -1767,10 +1550,6 @@ export const CompactionResponse: MessageFns<CompactionResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): CompactionResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: CompactionResponse): unknown {
@@ -1864,14 +1643,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

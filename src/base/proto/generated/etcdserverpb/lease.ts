@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "./header.js";
 
@@ -119,13 +119,6 @@ export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseGrantRequest {
-    return {
-      TTL: isSet(object.TTL) ? globalThis.Number(object.TTL) : 0,
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-    };
-  },
-
   toJSON(message: LeaseGrantRequest): unknown {
     const obj: any = {};
     if (message.TTL !== 0) {
@@ -203,15 +196,6 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseGrantResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      TTL: isSet(object.TTL) ? globalThis.Number(object.TTL) : 0,
-      error: isSet(object.error) ? globalThis.String(object.error) : "",
-    };
-  },
-
   toJSON(message: LeaseGrantResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -275,10 +259,6 @@ export const LeaseRevokeRequest: MessageFns<LeaseRevokeRequest> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseRevokeRequest {
-    return { ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n };
-  },
-
   toJSON(message: LeaseRevokeRequest): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -326,10 +306,6 @@ export const LeaseRevokeResponse: MessageFns<LeaseRevokeResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseRevokeResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: LeaseRevokeResponse): unknown {
@@ -381,10 +357,6 @@ export const LeaseKeepAliveRequest: MessageFns<LeaseKeepAliveRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseKeepAliveRequest {
-    return { ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n };
   },
 
   toJSON(message: LeaseKeepAliveRequest): unknown {
@@ -452,14 +424,6 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseKeepAliveResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      TTL: isSet(object.TTL) ? globalThis.Number(object.TTL) : 0,
-    };
-  },
-
   toJSON(message: LeaseKeepAliveResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -525,13 +489,6 @@ export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseTimeToLiveRequest {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      keys: isSet(object.keys) ? globalThis.Boolean(object.keys) : false,
-    };
   },
 
   toJSON(message: LeaseTimeToLiveRequest): unknown {
@@ -619,16 +576,6 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseTimeToLiveResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      TTL: isSet(object.TTL) ? globalThis.Number(object.TTL) : 0,
-      grantedTTL: isSet(object.grantedTTL) ? globalThis.Number(object.grantedTTL) : 0,
-      keys: globalThis.Array.isArray(object?.keys) ? object.keys.map((e: any) => bytesFromBase64(e)) : [],
-    };
-  },
-
   toJSON(message: LeaseTimeToLiveResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -688,10 +635,6 @@ export const LeaseLeasesRequest: MessageFns<LeaseLeasesRequest> = {
     return message;
   },
 
-  fromJSON(_: any): LeaseLeasesRequest {
-    return {};
-  },
-
   toJSON(_: LeaseLeasesRequest): unknown {
     const obj: any = {};
     return obj;
@@ -735,10 +678,6 @@ export const LeaseStatus: MessageFns<LeaseStatus> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseStatus {
-    return { ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n };
   },
 
   toJSON(message: LeaseStatus): unknown {
@@ -796,13 +735,6 @@ export const LeaseLeasesResponse: MessageFns<LeaseLeasesResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseLeasesResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      leases: globalThis.Array.isArray(object?.leases) ? object.leases.map((e: any) => LeaseStatus.fromJSON(e)) : [],
-    };
   },
 
   toJSON(message: LeaseLeasesResponse): unknown {
@@ -868,13 +800,6 @@ export const LeaseCheckpoint: MessageFns<LeaseCheckpoint> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseCheckpoint {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      remainingTTL: isSet(object.remaining_TTL) ? globalThis.Number(object.remaining_TTL) : 0,
-    };
-  },
-
   toJSON(message: LeaseCheckpoint): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -928,14 +853,6 @@ export const LeaseCheckpointRequest: MessageFns<LeaseCheckpointRequest> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseCheckpointRequest {
-    return {
-      checkpoints: globalThis.Array.isArray(object?.checkpoints)
-        ? object.checkpoints.map((e: any) => LeaseCheckpoint.fromJSON(e))
-        : [],
-    };
-  },
-
   toJSON(message: LeaseCheckpointRequest): unknown {
     const obj: any = {};
     if (message.checkpoints?.length) {
@@ -983,10 +900,6 @@ export const LeaseCheckpointResponse: MessageFns<LeaseCheckpointResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaseCheckpointResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: LeaseCheckpointResponse): unknown {
@@ -1067,14 +980,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

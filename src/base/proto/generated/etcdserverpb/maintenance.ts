@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "./header.js";
 
@@ -22,22 +22,6 @@ export namespace AlarmType {
   export type NONE = typeof AlarmType.NONE;
   export type NOSPACE = typeof AlarmType.NOSPACE;
   export type CORRUPT = typeof AlarmType.CORRUPT;
-}
-
-export function alarmTypeFromJSON(object: any): AlarmType {
-  switch (object) {
-    case 0:
-    case "NONE":
-      return AlarmType.NONE;
-    case 1:
-    case "NOSPACE":
-      return AlarmType.NOSPACE;
-    case 2:
-    case "CORRUPT":
-      return AlarmType.CORRUPT;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum AlarmType");
-  }
 }
 
 export function alarmTypeToJSON(object: AlarmType): string {
@@ -68,22 +52,6 @@ export namespace AlarmRequest_AlarmAction {
   export type GET = typeof AlarmRequest_AlarmAction.GET;
   export type ACTIVATE = typeof AlarmRequest_AlarmAction.ACTIVATE;
   export type DEACTIVATE = typeof AlarmRequest_AlarmAction.DEACTIVATE;
-}
-
-export function alarmRequest_AlarmActionFromJSON(object: any): AlarmRequest_AlarmAction {
-  switch (object) {
-    case 0:
-    case "GET":
-      return AlarmRequest_AlarmAction.GET;
-    case 1:
-    case "ACTIVATE":
-      return AlarmRequest_AlarmAction.ACTIVATE;
-    case 2:
-    case "DEACTIVATE":
-      return AlarmRequest_AlarmAction.DEACTIVATE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum AlarmRequest_AlarmAction");
-  }
 }
 
 export function alarmRequest_AlarmActionToJSON(object: AlarmRequest_AlarmAction): string {
@@ -204,22 +172,6 @@ export namespace DowngradeRequest_DowngradeAction {
   export type CANCEL = typeof DowngradeRequest_DowngradeAction.CANCEL;
 }
 
-export function downgradeRequest_DowngradeActionFromJSON(object: any): DowngradeRequest_DowngradeAction {
-  switch (object) {
-    case 0:
-    case "VALIDATE":
-      return DowngradeRequest_DowngradeAction.VALIDATE;
-    case 1:
-    case "ENABLE":
-      return DowngradeRequest_DowngradeAction.ENABLE;
-    case 2:
-    case "CANCEL":
-      return DowngradeRequest_DowngradeAction.CANCEL;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum DowngradeRequest_DowngradeAction");
-  }
-}
-
 export function downgradeRequest_DowngradeActionToJSON(object: DowngradeRequest_DowngradeAction): string {
   switch (object) {
     case DowngradeRequest_DowngradeAction.VALIDATE:
@@ -283,14 +235,6 @@ export const AlarmRequest: MessageFns<AlarmRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): AlarmRequest {
-    return {
-      action: isSet(object.action) ? alarmRequest_AlarmActionFromJSON(object.action) : 0,
-      memberID: isSet(object.memberID) ? exactBigint(object.memberID, "an ID") : 0n,
-      alarm: isSet(object.alarm) ? alarmTypeFromJSON(object.alarm) : 0,
-    };
   },
 
   toJSON(message: AlarmRequest): unknown {
@@ -358,13 +302,6 @@ export const AlarmMember: MessageFns<AlarmMember> = {
     return message;
   },
 
-  fromJSON(object: any): AlarmMember {
-    return {
-      memberID: isSet(object.memberID) ? exactBigint(object.memberID, "an ID") : 0n,
-      alarm: isSet(object.alarm) ? alarmTypeFromJSON(object.alarm) : 0,
-    };
-  },
-
   toJSON(message: AlarmMember): unknown {
     const obj: any = {};
     if (message.memberID !== 0n) {
@@ -426,13 +363,6 @@ export const AlarmResponse: MessageFns<AlarmResponse> = {
     return message;
   },
 
-  fromJSON(object: any): AlarmResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      alarms: globalThis.Array.isArray(object?.alarms) ? object.alarms.map((e: any) => AlarmMember.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: AlarmResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -478,10 +408,6 @@ export const StatusRequest: MessageFns<StatusRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): StatusRequest {
-    return {};
   },
 
   toJSON(_: StatusRequest): unknown {
@@ -639,24 +565,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     return message;
   },
 
-  fromJSON(object: any): StatusResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      version: isSet(object.version) ? globalThis.String(object.version) : "",
-      dbSize: isSet(object.dbSize) ? globalThis.Number(object.dbSize) : 0,
-      leader: isSet(object.leader) ? exactBigint(object.leader, "an ID") : 0n,
-      raftIndex: isSet(object.raftIndex) ? globalThis.Number(object.raftIndex) : 0,
-      raftTerm: isSet(object.raftTerm) ? globalThis.Number(object.raftTerm) : 0,
-      raftAppliedIndex: isSet(object.raftAppliedIndex) ? globalThis.Number(object.raftAppliedIndex) : 0,
-      errors: globalThis.Array.isArray(object?.errors) ? object.errors.map((e: any) => globalThis.String(e)) : [],
-      dbSizeInUse: isSet(object.dbSizeInUse) ? globalThis.Number(object.dbSizeInUse) : 0,
-      isLearner: isSet(object.isLearner) ? globalThis.Boolean(object.isLearner) : false,
-      storageVersion: isSet(object.storageVersion) ? globalThis.String(object.storageVersion) : "",
-      dbSizeQuota: isSet(object.dbSizeQuota) ? globalThis.Number(object.dbSizeQuota) : 0,
-      downgradeInfo: isSet(object.downgradeInfo) ? DowngradeInfo.fromJSON(object.downgradeInfo) : undefined,
-    };
-  },
-
   toJSON(message: StatusResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -766,13 +674,6 @@ export const DowngradeInfo: MessageFns<DowngradeInfo> = {
     return message;
   },
 
-  fromJSON(object: any): DowngradeInfo {
-    return {
-      enabled: isSet(object.enabled) ? globalThis.Boolean(object.enabled) : false,
-      targetVersion: isSet(object.targetVersion) ? globalThis.String(object.targetVersion) : "",
-    };
-  },
-
   toJSON(message: DowngradeInfo): unknown {
     const obj: any = {};
     if (message.enabled !== false) {
@@ -816,10 +717,6 @@ export const DefragmentRequest: MessageFns<DefragmentRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): DefragmentRequest {
-    return {};
   },
 
   toJSON(_: DefragmentRequest): unknown {
@@ -867,10 +764,6 @@ export const DefragmentResponse: MessageFns<DefragmentResponse> = {
     return message;
   },
 
-  fromJSON(object: any): DefragmentResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: DefragmentResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -912,10 +805,6 @@ export const HashRequest: MessageFns<HashRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): HashRequest {
-    return {};
   },
 
   toJSON(_: HashRequest): unknown {
@@ -971,13 +860,6 @@ export const HashResponse: MessageFns<HashResponse> = {
     return message;
   },
 
-  fromJSON(object: any): HashResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      hash: isSet(object.hash) ? globalThis.Number(object.hash) : 0,
-    };
-  },
-
   toJSON(message: HashResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1031,10 +913,6 @@ export const HashKVRequest: MessageFns<HashKVRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): HashKVRequest {
-    return { revision: isSet(object.revision) ? globalThis.Number(object.revision) : 0 };
   },
 
   toJSON(message: HashKVRequest): unknown {
@@ -1110,15 +988,6 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
     return message;
   },
 
-  fromJSON(object: any): HashKVResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      hash: isSet(object.hash) ? globalThis.Number(object.hash) : 0,
-      compactRevision: isSet(object.compact_revision) ? globalThis.Number(object.compact_revision) : 0,
-      hashRevision: isSet(object.hash_revision) ? globalThis.Number(object.hash_revision) : 0,
-    };
-  },
-
   toJSON(message: HashKVResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1172,10 +1041,6 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): SnapshotRequest {
-    return {};
   },
 
   toJSON(_: SnapshotRequest): unknown {
@@ -1247,15 +1112,6 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
     return message;
   },
 
-  fromJSON(object: any): SnapshotResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      remainingBytes: isSet(object.remaining_bytes) ? globalThis.Number(object.remaining_bytes) : 0,
-      blob: isSet(object.blob) ? bytesFromBase64(object.blob) : EMPTY_BYTES,
-      version: isSet(object.version) ? globalThis.String(object.version) : "",
-    };
-  },
-
   toJSON(message: SnapshotResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -1319,10 +1175,6 @@ export const MoveLeaderRequest: MessageFns<MoveLeaderRequest> = {
     return message;
   },
 
-  fromJSON(object: any): MoveLeaderRequest {
-    return { targetID: isSet(object.targetID) ? exactBigint(object.targetID, "an ID") : 0n };
-  },
-
   toJSON(message: MoveLeaderRequest): unknown {
     const obj: any = {};
     if (message.targetID !== 0n) {
@@ -1370,10 +1222,6 @@ export const MoveLeaderResponse: MessageFns<MoveLeaderResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): MoveLeaderResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: MoveLeaderResponse): unknown {
@@ -1435,13 +1283,6 @@ export const DowngradeRequest: MessageFns<DowngradeRequest> = {
     return message;
   },
 
-  fromJSON(object: any): DowngradeRequest {
-    return {
-      action: isSet(object.action) ? downgradeRequest_DowngradeActionFromJSON(object.action) : 0,
-      version: isSet(object.version) ? globalThis.String(object.version) : "",
-    };
-  },
-
   toJSON(message: DowngradeRequest): unknown {
     const obj: any = {};
     if (message.action !== 0) {
@@ -1501,13 +1342,6 @@ export const DowngradeResponse: MessageFns<DowngradeResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): DowngradeResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      version: isSet(object.version) ? globalThis.String(object.version) : "",
-    };
   },
 
   toJSON(message: DowngradeResponse): unknown {
@@ -1619,14 +1453,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import {
   ClusterMemberAttrSetRequest,
@@ -138,14 +138,6 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): RequestHeader {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      username: isSet(object.username) ? globalThis.String(object.username) : "",
-      authRevision: isSet(object.auth_revision) ? globalThis.Number(object.auth_revision) : 0,
-    };
   },
 
   toJSON(message: RequestHeader): unknown {
@@ -495,68 +487,6 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     return message;
   },
 
-  fromJSON(object: any): InternalRaftRequest {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      v2: isSet(object.v2) ? bytesFromBase64(object.v2) : EMPTY_BYTES,
-      range: isSet(object.range) ? RangeRequest.fromJSON(object.range) : undefined,
-      put: isSet(object.put) ? PutRequest.fromJSON(object.put) : undefined,
-      deleteRange: isSet(object.delete_range) ? DeleteRangeRequest.fromJSON(object.delete_range) : undefined,
-      txn: isSet(object.txn) ? TxnRequest.fromJSON(object.txn) : undefined,
-      compaction: isSet(object.compaction) ? CompactionRequest.fromJSON(object.compaction) : undefined,
-      leaseGrant: isSet(object.lease_grant) ? LeaseGrantRequest.fromJSON(object.lease_grant) : undefined,
-      leaseRevoke: isSet(object.lease_revoke) ? LeaseRevokeRequest.fromJSON(object.lease_revoke) : undefined,
-      alarm: isSet(object.alarm) ? AlarmRequest.fromJSON(object.alarm) : undefined,
-      leaseCheckpoint: isSet(object.lease_checkpoint)
-        ? LeaseCheckpointRequest.fromJSON(object.lease_checkpoint)
-        : undefined,
-      header: isSet(object.header) ? RequestHeader.fromJSON(object.header) : undefined,
-      authEnable: isSet(object.auth_enable) ? AuthEnableRequest.fromJSON(object.auth_enable) : undefined,
-      authDisable: isSet(object.auth_disable) ? AuthDisableRequest.fromJSON(object.auth_disable) : undefined,
-      authenticate: isSet(object.authenticate) ? InternalAuthenticateRequest.fromJSON(object.authenticate) : undefined,
-      authStatus: isSet(object.auth_status) ? AuthStatusRequest.fromJSON(object.auth_status) : undefined,
-      authUserAdd: isSet(object.auth_user_add) ? AuthUserAddRequest.fromJSON(object.auth_user_add) : undefined,
-      authUserDelete: isSet(object.auth_user_delete)
-        ? AuthUserDeleteRequest.fromJSON(object.auth_user_delete)
-        : undefined,
-      authUserGet: isSet(object.auth_user_get) ? AuthUserGetRequest.fromJSON(object.auth_user_get) : undefined,
-      authUserChangePassword: isSet(object.auth_user_change_password)
-        ? AuthUserChangePasswordRequest.fromJSON(object.auth_user_change_password)
-        : undefined,
-      authUserGrantRole: isSet(object.auth_user_grant_role)
-        ? AuthUserGrantRoleRequest.fromJSON(object.auth_user_grant_role)
-        : undefined,
-      authUserRevokeRole: isSet(object.auth_user_revoke_role)
-        ? AuthUserRevokeRoleRequest.fromJSON(object.auth_user_revoke_role)
-        : undefined,
-      authUserList: isSet(object.auth_user_list) ? AuthUserListRequest.fromJSON(object.auth_user_list) : undefined,
-      authRoleList: isSet(object.auth_role_list) ? AuthRoleListRequest.fromJSON(object.auth_role_list) : undefined,
-      authRoleAdd: isSet(object.auth_role_add) ? AuthRoleAddRequest.fromJSON(object.auth_role_add) : undefined,
-      authRoleDelete: isSet(object.auth_role_delete)
-        ? AuthRoleDeleteRequest.fromJSON(object.auth_role_delete)
-        : undefined,
-      authRoleGet: isSet(object.auth_role_get) ? AuthRoleGetRequest.fromJSON(object.auth_role_get) : undefined,
-      authRoleGrantPermission: isSet(object.auth_role_grant_permission)
-        ? AuthRoleGrantPermissionRequest.fromJSON(object.auth_role_grant_permission)
-        : undefined,
-      authRoleRevokePermission: isSet(object.auth_role_revoke_permission)
-        ? AuthRoleRevokePermissionRequest.fromJSON(object.auth_role_revoke_permission)
-        : undefined,
-      clusterVersionSet: isSet(object.cluster_version_set)
-        ? ClusterVersionSetRequest.fromJSON(object.cluster_version_set)
-        : undefined,
-      clusterMemberAttrSet: isSet(object.cluster_member_attr_set)
-        ? ClusterMemberAttrSetRequest.fromJSON(object.cluster_member_attr_set)
-        : undefined,
-      downgradeInfoSet: isSet(object.downgrade_info_set)
-        ? DowngradeInfoSetRequest.fromJSON(object.downgrade_info_set)
-        : undefined,
-      downgradeVersionTest: isSet(object.downgrade_version_test)
-        ? DowngradeVersionTestRequest.fromJSON(object.downgrade_version_test)
-        : undefined,
-    };
-  },
-
   toJSON(message: InternalRaftRequest): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -795,10 +725,6 @@ export const DowngradeVersionTestRequest: MessageFns<DowngradeVersionTestRequest
     return message;
   },
 
-  fromJSON(object: any): DowngradeVersionTestRequest {
-    return { ver: isSet(object.ver) ? globalThis.String(object.ver) : "" };
-  },
-
   toJSON(message: DowngradeVersionTestRequest): unknown {
     const obj: any = {};
     if (message.ver !== "") {
@@ -838,10 +764,6 @@ export const EmptyResponse: MessageFns<EmptyResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): EmptyResponse {
-    return {};
   },
 
   toJSON(_: EmptyResponse): unknown {
@@ -905,14 +827,6 @@ export const InternalAuthenticateRequest: MessageFns<InternalAuthenticateRequest
     return message;
   },
 
-  fromJSON(object: any): InternalAuthenticateRequest {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      password: isSet(object.password) ? globalThis.String(object.password) : "",
-      simpleToken: isSet(object.simple_token) ? globalThis.String(object.simple_token) : "",
-    };
-  },
-
   toJSON(message: InternalAuthenticateRequest): unknown {
     const obj: any = {};
     if (message.name !== "") {
@@ -948,14 +862,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

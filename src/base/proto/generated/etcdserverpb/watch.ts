@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { Event } from "../mvccpb/kv.js";
 import { ResponseHeader } from "./header.js";
@@ -42,19 +42,6 @@ export type WatchCreateRequest_FilterType =
 export namespace WatchCreateRequest_FilterType {
   export type NOPUT = typeof WatchCreateRequest_FilterType.NOPUT;
   export type NODELETE = typeof WatchCreateRequest_FilterType.NODELETE;
-}
-
-export function watchCreateRequest_FilterTypeFromJSON(object: any): WatchCreateRequest_FilterType {
-  switch (object) {
-    case 0:
-    case "NOPUT":
-      return WatchCreateRequest_FilterType.NOPUT;
-    case 1:
-    case "NODELETE":
-      return WatchCreateRequest_FilterType.NODELETE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum WatchCreateRequest_FilterType");
-  }
 }
 
 export function watchCreateRequest_FilterTypeToJSON(object: WatchCreateRequest_FilterType): string {
@@ -147,18 +134,6 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): WatchRequest {
-    return {
-      requestUnion: isSet(object.create_request)
-        ? { $case: "createRequest", value: WatchCreateRequest.fromJSON(object.create_request) }
-        : isSet(object.cancel_request)
-        ? { $case: "cancelRequest", value: WatchCancelRequest.fromJSON(object.cancel_request) }
-        : isSet(object.progress_request)
-        ? { $case: "progressRequest", value: WatchProgressRequest.fromJSON(object.progress_request) }
-        : undefined,
-    };
   },
 
   toJSON(message: WatchRequest): unknown {
@@ -324,21 +299,6 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
     return message;
   },
 
-  fromJSON(object: any): WatchCreateRequest {
-    return {
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rangeEnd: isSet(object.range_end) ? bytesFromBase64(object.range_end) : EMPTY_BYTES,
-      startRevision: isSet(object.start_revision) ? globalThis.Number(object.start_revision) : 0,
-      progressNotify: isSet(object.progress_notify) ? globalThis.Boolean(object.progress_notify) : false,
-      filters: globalThis.Array.isArray(object?.filters)
-        ? object.filters.map((e: any) => watchCreateRequest_FilterTypeFromJSON(e))
-        : [],
-      prevKv: isSet(object.prev_kv) ? globalThis.Boolean(object.prev_kv) : false,
-      watchId: isSet(object.watch_id) ? globalThis.Number(object.watch_id) : 0,
-      fragment: isSet(object.fragment) ? globalThis.Boolean(object.fragment) : false,
-    };
-  },
-
   toJSON(message: WatchCreateRequest): unknown {
     const obj: any = {};
     if (message.key.length !== 0) {
@@ -416,10 +376,6 @@ export const WatchCancelRequest: MessageFns<WatchCancelRequest> = {
     return message;
   },
 
-  fromJSON(object: any): WatchCancelRequest {
-    return { watchId: isSet(object.watch_id) ? globalThis.Number(object.watch_id) : 0 };
-  },
-
   toJSON(message: WatchCancelRequest): unknown {
     const obj: any = {};
     if (message.watchId !== 0) {
@@ -459,10 +415,6 @@ export const WatchProgressRequest: MessageFns<WatchProgressRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): WatchProgressRequest {
-    return {};
   },
 
   toJSON(_: WatchProgressRequest): unknown {
@@ -575,19 +527,6 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     return message;
   },
 
-  fromJSON(object: any): WatchResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      watchId: isSet(object.watch_id) ? globalThis.Number(object.watch_id) : 0,
-      created: isSet(object.created) ? globalThis.Boolean(object.created) : false,
-      canceled: isSet(object.canceled) ? globalThis.Boolean(object.canceled) : false,
-      compactRevision: isSet(object.compact_revision) ? globalThis.Number(object.compact_revision) : 0,
-      cancelReason: isSet(object.cancel_reason) ? globalThis.String(object.cancel_reason) : "",
-      fragment: isSet(object.fragment) ? globalThis.Boolean(object.fragment) : false,
-      events: globalThis.Array.isArray(object?.events) ? object.events.map((e: any) => Event.fromJSON(e)) : [],
-    };
-  },
-
   toJSON(message: WatchResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -661,14 +600,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -69,14 +69,6 @@ export const Lease: MessageFns<Lease> = {
     return message;
   },
 
-  fromJSON(object: any): Lease {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      TTL: isSet(object.TTL) ? globalThis.Number(object.TTL) : 0,
-      RemainingTTL: isSet(object.RemainingTTL) ? globalThis.Number(object.RemainingTTL) : 0,
-    };
-  },
-
   toJSON(message: Lease): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -134,14 +126,6 @@ export const LeaseInternalRequest: MessageFns<LeaseInternalRequest> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseInternalRequest {
-    return {
-      LeaseTimeToLiveRequest: isSet(object.LeaseTimeToLiveRequest)
-        ? LeaseTimeToLiveRequest.fromJSON(object.LeaseTimeToLiveRequest)
-        : undefined,
-    };
-  },
-
   toJSON(message: LeaseInternalRequest): unknown {
     const obj: any = {};
     if (message.LeaseTimeToLiveRequest !== undefined) {
@@ -194,14 +178,6 @@ export const LeaseInternalResponse: MessageFns<LeaseInternalResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LeaseInternalResponse {
-    return {
-      LeaseTimeToLiveResponse: isSet(object.LeaseTimeToLiveResponse)
-        ? LeaseTimeToLiveResponse.fromJSON(object.LeaseTimeToLiveResponse)
-        : undefined,
-    };
-  },
-
   toJSON(message: LeaseInternalResponse): unknown {
     const obj: any = {};
     if (message.LeaseTimeToLiveResponse !== undefined) {
@@ -232,14 +208,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -75,15 +75,6 @@ export const RaftAttributes: MessageFns<RaftAttributes> = {
     return message;
   },
 
-  fromJSON(object: any): RaftAttributes {
-    return {
-      peerUrls: globalThis.Array.isArray(object?.peer_urls)
-        ? object.peer_urls.map((e: any) => globalThis.String(e))
-        : [],
-      isLearner: isSet(object.is_learner) ? globalThis.Boolean(object.is_learner) : false,
-    };
-  },
-
   toJSON(message: RaftAttributes): unknown {
     const obj: any = {};
     if (message.peerUrls?.length) {
@@ -143,15 +134,6 @@ export const Attributes: MessageFns<Attributes> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): Attributes {
-    return {
-      name: isSet(object.name) ? globalThis.String(object.name) : "",
-      clientUrls: globalThis.Array.isArray(object?.client_urls)
-        ? object.client_urls.map((e: any) => globalThis.String(e))
-        : [],
-    };
   },
 
   toJSON(message: Attributes): unknown {
@@ -223,14 +205,6 @@ export const Member: MessageFns<Member> = {
     return message;
   },
 
-  fromJSON(object: any): Member {
-    return {
-      ID: isSet(object.ID) ? exactBigint(object.ID, "an ID") : 0n,
-      raftAttributes: isSet(object.raft_attributes) ? RaftAttributes.fromJSON(object.raft_attributes) : undefined,
-      memberAttributes: isSet(object.member_attributes) ? Attributes.fromJSON(object.member_attributes) : undefined,
-    };
-  },
-
   toJSON(message: Member): unknown {
     const obj: any = {};
     if (message.ID !== 0n) {
@@ -292,10 +266,6 @@ export const ClusterVersionSetRequest: MessageFns<ClusterVersionSetRequest> = {
     return message;
   },
 
-  fromJSON(object: any): ClusterVersionSetRequest {
-    return { ver: isSet(object.ver) ? globalThis.String(object.ver) : "" };
-  },
-
   toJSON(message: ClusterVersionSetRequest): unknown {
     const obj: any = {};
     if (message.ver !== "") {
@@ -351,13 +321,6 @@ export const ClusterMemberAttrSetRequest: MessageFns<ClusterMemberAttrSetRequest
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): ClusterMemberAttrSetRequest {
-    return {
-      memberID: isSet(object.member_ID) ? exactBigint(object.member_ID, "an ID") : 0n,
-      memberAttributes: isSet(object.member_attributes) ? Attributes.fromJSON(object.member_attributes) : undefined,
-    };
   },
 
   toJSON(message: ClusterMemberAttrSetRequest): unknown {
@@ -423,13 +386,6 @@ export const DowngradeInfoSetRequest: MessageFns<DowngradeInfoSetRequest> = {
     return message;
   },
 
-  fromJSON(object: any): DowngradeInfoSetRequest {
-    return {
-      enabled: isSet(object.enabled) ? globalThis.Boolean(object.enabled) : false,
-      ver: isSet(object.ver) ? globalThis.String(object.ver) : "",
-    };
-  },
-
   toJSON(message: DowngradeInfoSetRequest): unknown {
     const obj: any = {};
     if (message.enabled !== false) {
@@ -461,14 +417,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 
 export interface KeyValue {
@@ -38,19 +38,6 @@ export type Event_EventType = typeof Event_EventType[keyof typeof Event_EventTyp
 export namespace Event_EventType {
   export type PUT = typeof Event_EventType.PUT;
   export type DELETE = typeof Event_EventType.DELETE;
-}
-
-export function event_EventTypeFromJSON(object: any): Event_EventType {
-  switch (object) {
-    case 0:
-    case "PUT":
-      return Event_EventType.PUT;
-    case 1:
-    case "DELETE":
-      return Event_EventType.DELETE;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum Event_EventType");
-  }
 }
 
 export function event_EventTypeToJSON(object: Event_EventType): string {
@@ -133,17 +120,6 @@ export const KeyValue: MessageFns<KeyValue> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): KeyValue {
-    return {
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      createRevision: isSet(object.create_revision) ? globalThis.Number(object.create_revision) : 0,
-      modRevision: isSet(object.mod_revision) ? globalThis.Number(object.mod_revision) : 0,
-      version: isSet(object.version) ? globalThis.Number(object.version) : 0,
-      value: isSet(object.value) ? bytesFromBase64(object.value) : EMPTY_BYTES,
-      lease: isSet(object.lease) ? exactBigint(object.lease, "an ID") : 0n,
-    };
   },
 
   toJSON(message: KeyValue): unknown {
@@ -231,14 +207,6 @@ export const Event: MessageFns<Event> = {
     return message;
   },
 
-  fromJSON(object: any): Event {
-    return {
-      type: isSet(object.type) ? event_EventTypeFromJSON(object.type) : 0,
-      kv: isSet(object.kv) ? KeyValue.fromJSON(object.kv) : undefined,
-      prevKv: isSet(object.prev_kv) ? KeyValue.fromJSON(object.prev_kv) : undefined,
-    };
-  },
-
   toJSON(message: Event): unknown {
     const obj: any = {};
     if (message.type !== 0) {
@@ -276,14 +244,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

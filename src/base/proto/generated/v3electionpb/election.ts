@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "../etcdserverpb/header.js";
 import { KeyValue } from "../mvccpb/kv.js";
@@ -109,15 +109,6 @@ export const LeaderKey: MessageFns<LeaderKey> = {
     return message;
   },
 
-  fromJSON(object: any): LeaderKey {
-    return {
-      name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES,
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-      rev: isSet(object.rev) ? globalThis.Number(object.rev) : 0,
-      lease: isSet(object.lease) ? exactBigint(object.lease, "an ID") : 0n,
-    };
-  },
-
   toJSON(message: LeaderKey): unknown {
     const obj: any = {};
     if (message.name.length !== 0) {
@@ -195,14 +186,6 @@ export const CampaignRequest: MessageFns<CampaignRequest> = {
     return message;
   },
 
-  fromJSON(object: any): CampaignRequest {
-    return {
-      name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES,
-      lease: isSet(object.lease) ? exactBigint(object.lease, "an ID") : 0n,
-      value: isSet(object.value) ? bytesFromBase64(object.value) : EMPTY_BYTES,
-    };
-  },
-
   toJSON(message: CampaignRequest): unknown {
     const obj: any = {};
     if (message.name.length !== 0) {
@@ -266,13 +249,6 @@ export const CampaignResponse: MessageFns<CampaignResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): CampaignResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      leader: isSet(object.leader) ? LeaderKey.fromJSON(object.leader) : undefined,
-    };
   },
 
   toJSON(message: CampaignResponse): unknown {
@@ -340,13 +316,6 @@ export const ProclaimRequest: MessageFns<ProclaimRequest> = {
     return message;
   },
 
-  fromJSON(object: any): ProclaimRequest {
-    return {
-      leader: isSet(object.leader) ? LeaderKey.fromJSON(object.leader) : undefined,
-      value: isSet(object.value) ? bytesFromBase64(object.value) : EMPTY_BYTES,
-    };
-  },
-
   toJSON(message: ProclaimRequest): unknown {
     const obj: any = {};
     if (message.leader !== undefined) {
@@ -402,10 +371,6 @@ export const ProclaimResponse: MessageFns<ProclaimResponse> = {
     return message;
   },
 
-  fromJSON(object: any): ProclaimResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
-  },
-
   toJSON(message: ProclaimResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -455,10 +420,6 @@ export const LeaderRequest: MessageFns<LeaderRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): LeaderRequest {
-    return { name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES };
   },
 
   toJSON(message: LeaderRequest): unknown {
@@ -518,13 +479,6 @@ export const LeaderResponse: MessageFns<LeaderResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LeaderResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      kv: isSet(object.kv) ? KeyValue.fromJSON(object.kv) : undefined,
-    };
-  },
-
   toJSON(message: LeaderResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -580,10 +534,6 @@ export const ResignRequest: MessageFns<ResignRequest> = {
     return message;
   },
 
-  fromJSON(object: any): ResignRequest {
-    return { leader: isSet(object.leader) ? LeaderKey.fromJSON(object.leader) : undefined };
-  },
-
   toJSON(message: ResignRequest): unknown {
     const obj: any = {};
     if (message.leader !== undefined) {
@@ -633,10 +583,6 @@ export const ResignResponse: MessageFns<ResignResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): ResignResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: ResignResponse): unknown {
@@ -718,14 +664,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { EMPTY_BYTES } from "../../../binary/bytes.js";
 import { exactBigint } from "../../../input/exact-integers.js";
-import { base64FromBytes, bytesFromBase64 } from "../../base64.js";
+import { base64FromBytes } from "../../base64.js";
 import { BinaryReader, BinaryWriter } from "../../binary.js";
 import { ResponseHeader } from "../etcdserverpb/header.js";
 
@@ -69,13 +69,6 @@ export const LockRequest: MessageFns<LockRequest> = {
     return message;
   },
 
-  fromJSON(object: any): LockRequest {
-    return {
-      name: isSet(object.name) ? bytesFromBase64(object.name) : EMPTY_BYTES,
-      lease: isSet(object.lease) ? exactBigint(object.lease, "an ID") : 0n,
-    };
-  },
-
   toJSON(message: LockRequest): unknown {
     const obj: any = {};
     if (message.name.length !== 0) {
@@ -137,13 +130,6 @@ export const LockResponse: MessageFns<LockResponse> = {
     return message;
   },
 
-  fromJSON(object: any): LockResponse {
-    return {
-      header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined,
-      key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES,
-    };
-  },
-
   toJSON(message: LockResponse): unknown {
     const obj: any = {};
     if (message.header !== undefined) {
@@ -199,10 +185,6 @@ export const UnlockRequest: MessageFns<UnlockRequest> = {
     return message;
   },
 
-  fromJSON(object: any): UnlockRequest {
-    return { key: isSet(object.key) ? bytesFromBase64(object.key) : EMPTY_BYTES };
-  },
-
   toJSON(message: UnlockRequest): unknown {
     const obj: any = {};
     if (message.key.length !== 0) {
@@ -250,10 +232,6 @@ export const UnlockResponse: MessageFns<UnlockResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): UnlockResponse {
-    return { header: isSet(object.header) ? ResponseHeader.fromJSON(object.header) : undefined };
   },
 
   toJSON(message: UnlockResponse): unknown {
@@ -310,14 +288,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -31,25 +31,6 @@ export namespace HealthCheckResponse_ServingStatus {
   export type SERVICE_UNKNOWN = typeof HealthCheckResponse_ServingStatus.SERVICE_UNKNOWN;
 }
 
-export function healthCheckResponse_ServingStatusFromJSON(object: any): HealthCheckResponse_ServingStatus {
-  switch (object) {
-    case 0:
-    case "UNKNOWN":
-      return HealthCheckResponse_ServingStatus.UNKNOWN;
-    case 1:
-    case "SERVING":
-      return HealthCheckResponse_ServingStatus.SERVING;
-    case 2:
-    case "NOT_SERVING":
-      return HealthCheckResponse_ServingStatus.NOT_SERVING;
-    case 3:
-    case "SERVICE_UNKNOWN":
-      return HealthCheckResponse_ServingStatus.SERVICE_UNKNOWN;
-    default:
-      throw new globalThis.Error("Unrecognized enum value " + object + " for enum HealthCheckResponse_ServingStatus");
-  }
-}
-
 export function healthCheckResponse_ServingStatusToJSON(object: HealthCheckResponse_ServingStatus): string {
   switch (object) {
     case HealthCheckResponse_ServingStatus.UNKNOWN:
@@ -109,10 +90,6 @@ export const HealthCheckRequest: MessageFns<HealthCheckRequest> = {
     return message;
   },
 
-  fromJSON(object: any): HealthCheckRequest {
-    return { service: isSet(object.service) ? globalThis.String(object.service) : "" };
-  },
-
   toJSON(message: HealthCheckRequest): unknown {
     const obj: any = {};
     if (message.service !== "") {
@@ -162,10 +139,6 @@ export const HealthCheckResponse: MessageFns<HealthCheckResponse> = {
     return message;
   },
 
-  fromJSON(object: any): HealthCheckResponse {
-    return { status: isSet(object.status) ? healthCheckResponse_ServingStatusFromJSON(object.status) : 0 };
-  },
-
   toJSON(message: HealthCheckResponse): unknown {
     const obj: any = {};
     if (message.status !== 0) {
@@ -205,10 +178,6 @@ export const HealthListRequest: MessageFns<HealthListRequest> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(_: any): HealthListRequest {
-    return {};
   },
 
   toJSON(_: HealthListRequest): unknown {
@@ -254,14 +223,6 @@ export const HealthListResponse: MessageFns<HealthListResponse> = {
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): HealthListResponse {
-    return {
-      statuses: globalThis.Array.isArray(object?.statuses)
-        ? object.statuses.map((e: any) => HealthListResponse_Service.fromJSON(e))
-        : [],
-    };
   },
 
   toJSON(message: HealthListResponse): unknown {
@@ -319,13 +280,6 @@ export const HealthListResponse_Service: MessageFns<HealthListResponse_Service> 
     }
     reader.end(end);
     return message;
-  },
-
-  fromJSON(object: any): HealthListResponse_Service {
-    return {
-      key: isSet(object.key) ? globalThis.String(object.key) : "",
-      value: isSet(object.value) ? HealthCheckResponse.fromJSON(object.value) : undefined,
-    };
   },
 
   toJSON(message: HealthListResponse_Service): unknown {
@@ -395,14 +349,9 @@ type DeepPartial<T> = T extends bigint ? string | number | bigint
   : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
   : Partial<T>;
 
-function isSet(value: any): boolean {
-  return value !== null && value !== undefined;
-}
-
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  fromJSON(object: any): T;
   toJSON(message: T): unknown;
   create(base?: DeepPartial<T>): T;
   fromPartial(object: DeepPartial<T>): T;

@@ -2,7 +2,8 @@
  * HTTP/2 for servers: frames, HPACK and the state of a connection, without I/O. Independent of gRPC. The public
  * exports of `walnut/http2`.
  */
-export { type Http2Fault, Http2Connection, type Http2Listener } from "./connection.js";
+export type { Http2Fault } from "./frame-rules.js";
+export { Http2Connection, type Http2Listener } from "./connection.js";
 export { FieldBlock, type OutgoingField, OutgoingFields } from "./fields.js";
 export {
   DEFAULT_FRAME_BYTES_MAX,

@@ -18,8 +18,6 @@ import { COPIED_ARCHIVE } from "../support/copied-archive.js";
 import { allCommands } from "../../src/cli/command-line/command-names.js";
 import { flagsOf, isOwn, usageOf } from "../../src/cli/command-line/command.js";
 
-const SEGMENT = "0000000000000000-0000000000000000.wal";
-
 /** `db` is a part of a directory, but some commands treat it as a file. `serverUrl` and `backupUrl` stand for URLs. */
 const SOURCES = {
   directory: ["data", "data/member", "data/member/wal", "data/member/snap"],

@@ -340,3 +340,32 @@ test("opening tables ends all tokens: their users may be deleted or have another
   assert.equal(tokens.find(token), undefined);
   assert.notEqual(tokens.find(tokens.assign("alice", "prefix", 8)), undefined);
 });
+
+test("the permissions of a user are collected again only when that user or one of its roles has changed", () => {
+  const { tables, by } = tablesFixture();
+  populate(tables);
+  tables.enable();
+  const before = tables.permittedKeys("read", by("alice"));
+  tables.addRole("others");
+  grant(tables, "others", PermissionType.READ, "x");
+  tables.addUser(userRequest("bob"));
+  tables.grantRole({ user: "bob", role: "others" });
+  assert.equal(tables.permittedKeys("read", by("alice")), before);
+
+  const readable = (): string[] =>
+    ["a", "m", "x"].filter((key) => tables.permittedKeys("read", by("alice")).hasKey(key));
+  grant(tables, "readers", PermissionType.READ, "m");
+  assert.deepEqual(readable(), ["a", "m"]);
+  tables.grantRole({ user: "alice", role: "others" });
+  assert.deepEqual(readable(), ["a", "m", "x"]);
+  tables.revokePermission({ role: "readers", key: bytes("m"), rangeEnd: NOTHING });
+  assert.deepEqual(readable(), ["a", "x"]);
+  tables.deleteRole("others");
+  assert.deepEqual(readable(), ["a"]);
+  tables.revokeRole({ name: "alice", role: "readers" });
+  assert.deepEqual(readable(), []);
+  tables.grantRole({ user: "alice", role: "readers" });
+  assert.deepEqual(readable(), ["a"]);
+  tables.deleteUser("alice");
+  assert.deepEqual(readable(), []);
+});

@@ -7,8 +7,8 @@
  *
  * Invariants:
  * - a change increments the auth revision by one; enabling does not. A caller that was authenticated at an older revision is rejected;
- * - the permissions of a user are collected when they are first needed after a change, and cached until the next one. For the tables
- *   of a leader's snapshot a new object is created, so no cached permissions survive (etcd #14571);
+ * - the permissions of a user are collected when they are first needed, and cached until that user or one of its roles changes. For the
+ *   tables of a leader's snapshot a new object is created, so no cached permissions survive (etcd #14571);
  * - every user with the role `root` is an administrator, whatever the user's name is.
  */
 import type { BucketTable } from "../../base/collections/bucket-table.js";
@@ -48,6 +48,7 @@ const NAME_BYTES_MAX = 32_768;
 
 /** The permissions of a user. */
 interface Rights {
+  readonly user: User;
   readonly isRoot: boolean;
   readonly read: PermittedRanges;
   readonly write: PermittedRanges;
@@ -59,9 +60,9 @@ export class AuthTables {
   readonly #log: Log;
   #isEnabled: boolean;
   #revision: number;
-  /** Cache by user name, for the current revision. */
+  /** Cache by user name. */
   readonly #rights = new Map<string, Rights>();
-  /** The same for the number of users that have each role. */
+  /** The number of users that have each role, for the current revision. */
   readonly #holders = new Map<string, number>();
 
   /** Reads the state from `db`; its buckets must exist. An empty table gets its first revision. */
@@ -152,6 +153,7 @@ export class AuthTables {
     if (this.#isEnabled && name === ROOT) throw mustKeepRoot("the user root cannot be deleted");
     const user = this.mustUser(name);
     this.#table.delete(AUTH_USERS_BUCKET, user.name);
+    this.#forgetRights(user);
     this.#changed();
     this.#tokens.invalidate(name);
     this.#log.info("deleted a user", { "user-name": name, "user-roles": user.roles });
@@ -296,7 +298,7 @@ export class AuthTables {
     throw new DeniedError(caller.username, [{ access, key, rangeEnd }]);
   }
 
-  /** The keys for which `assertPermission` accepts a caller that is no administrator. The same object until users or roles change. */
+  /** The keys for which `assertPermission` accepts a caller that is no administrator. The same object until they may have changed. */
   permittedKeys(access: Need["access"], { username, revision }: Caller): PermittedRanges {
     const rights = revision < this.#revision ? undefined : this.#rightsOf(username);
     return rights?.[access] ?? new PermittedRanges([]);
@@ -358,6 +360,7 @@ export class AuthTables {
         permissions.filter(({ permType }) => permType === type || permType === PermissionType.READWRITE),
       );
     return {
+      user,
       isRoot: user.roles.includes(ROOT),
       read: rangesOf(PermissionType.READ),
       write: rangesOf(PermissionType.WRITE),
@@ -368,10 +371,21 @@ export class AuthTables {
 
   #putUser(user: User): void {
     this.#table.put(AUTH_USERS_BUCKET, user.name, User.encode(user).finish());
+    this.#forgetRights(user);
   }
 
   #putRole(role: Role): void {
     this.#table.put(AUTH_ROLES_BUCKET, role.name, Role.encode(role).finish());
+    this.#forgetRightsFrom(role);
+  }
+
+  #forgetRights({ name }: User): void {
+    for (const [username, { user }] of this.#rights) if (equalBytes(user.name, name)) this.#rights.delete(username);
+  }
+
+  #forgetRightsFrom(role: Role): void {
+    const name = textFromUtf8(role.name);
+    for (const [username, { user }] of this.#rights) if (user.roles.includes(name)) this.#rights.delete(username);
   }
 
   #storedRevision(): number {
@@ -381,7 +395,6 @@ export class AuthTables {
 
   #changed(): void {
     this.#revision++;
-    this.#rights.clear();
     this.#holders.clear();
     const bytes = new Uint8Array(8);
     writeUint64BE(bytes, 0, this.#revision);

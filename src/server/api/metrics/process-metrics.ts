@@ -2,7 +2,7 @@
  * Metrics of the process: those of Go's client and etcd, read from /proc, and those of Node, collected by prom-client.
  * All are read at each scrape.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
 import { memoryOwners } from "../../../base/platform/node/memory-owners.js";
 import { setInterval, setTimeout } from "../../../base/platform/node/real-time.js";
@@ -17,12 +17,21 @@ interface ProcessMetric {
   readonly read: () => number;
 }
 
+/** Replaces the metric of prom-client, which lists the descriptors. */
+const OPEN_DESCRIPTORS = "process_open_fds";
+
 const PROCESS_METRICS: readonly ProcessMetric[] = [
   {
     name: "os_fd_used",
     kind: "gauge",
     help: "File descriptors that are open.",
-    read: () => readdirSync("/proc/self/fd").length,
+    read: openDescriptors,
+  },
+  {
+    name: OPEN_DESCRIPTORS,
+    kind: "gauge",
+    help: "Number of open file descriptors.",
+    read: openDescriptors,
   },
   {
     name: "os_fd_limit",
@@ -49,6 +58,11 @@ const PROCESS_METRICS: readonly ProcessMetric[] = [
     read: () => networkBytes("OutOctets"),
   },
 ];
+
+/** Since Linux 6.2 their number is the size of the folder. A list includes the descriptor that reads it. */
+export function openDescriptors({ size }: { readonly size: number } = statSync("/proc/self/fd")): number {
+  return size > 0 ? size : readdirSync("/proc/self/fd").length - 1;
+}
 
 /** Go's client shows "unlimited" as the largest 64-bit number. */
 const UNLIMITED = 2 ** 64;
@@ -115,6 +129,7 @@ export class ProcessMetrics {
     if (this.#node === undefined) {
       this.#node = new NodeRegistry();
       collectDefaultMetrics({ register: this.#node, eventLoopMonitoringPrecision: LAG_INTERVAL_MS });
+      this.#node.removeSingleMetric(OPEN_DESCRIPTORS);
     }
     return this.#node;
   }

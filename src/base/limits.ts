@@ -60,6 +60,9 @@ export const LOGGED_REQUEST_BYTES_MAX = gibibytes(1);
  */
 export const ENTRIES_BYTES_MAX = gibibytes(2);
 
+/** The largest response, as in etcd: gRPC's clients accept no more. */
+export const RESPONSE_BYTES_MAX = gibibytes(2) - 1;
+
 /** Additional size allowed for the encoding of a request on the wire (as in etcd). */
 export const REQUEST_OVERHEAD_BYTES = kibibytes(512);
 

@@ -8,6 +8,7 @@
  * Invariants:
  * - A call ends once, with one status. Nothing is sent after it.
  * - A request above the size limit is rejected after its length prefix, and the client is asked to stop sending.
+ * - A response above the size limit ends the call before any of its bytes is sent.
  * - Errors of handlers are converted by the `ErrorMapper` before they are sent.
  * - A handler receives messages in the order in which they were sent, including compressed ones.
  */
@@ -17,7 +18,14 @@ import type { CallConnection, CallStream } from "./call-connection.js";
 import { CallInput, type ReceivingCall } from "./call-input.js";
 import { Messages, type StreamingCall } from "./call-messages.js";
 import { WheelEntry } from "./deadline-wheel.js";
-import { encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
+import {
+  encodeStatusText,
+  maybeTooLargeToSend,
+  messagePrefix,
+  PREFIX_BYTES,
+  tooLarge,
+  writePrefix,
+} from "./framing.js";
 import type {
   CallMeter,
   ClientSecurity,
@@ -351,7 +359,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   answerInParts(message: MessageInParts): void {
     if (this.#answersLater) this.#settle();
     const { room, size } = message;
-    if (this.#state !== "running") return room?.release();
+    if (this.#state !== "running" || this.#endsIfTooLarge(size)) return room?.release();
     if (!this.#compresses(message)) return this.#answerInParts(message);
     this.#releaseRoom();
     this.#sendHead();
@@ -425,8 +433,15 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#connection.hold(this.#stream);
   }
 
+  /** @returns whether the call has ended, because a message of this size cannot be sent */
+  #endsIfTooLarge(size: number): boolean {
+    const error = maybeTooLargeToSend(size);
+    if (error !== undefined) this.refuse(error);
+    return error !== undefined;
+  }
+
   #answer(message: Uint8Array): void {
-    if (this.#state !== "running") return;
+    if (this.#state !== "running" || this.#endsIfTooLarge(message.length)) return;
     if (this.#route.gzip) {
       this.send(message);
       this.#end(OK_TRAILERS, GrpcStatus.ok);
@@ -467,6 +482,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   #sendNext(message: Uint8Array | MessageInParts): boolean {
     if (message instanceof Uint8Array) return this.send(message);
+    if (this.#endsIfTooLarge(message.size)) return false;
     if (this.#compresses(message))
       this.#compressParts(message, (compressed) => this.#sendParts(compressed, message.size));
     else this.#sendParts(message);
@@ -536,6 +552,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   /** False if the queue is full: wait for `onDrain`. */
   send(message: Uint8Array): boolean {
+    if (this.#endsIfTooLarge(message.length)) return false;
     this.#sendHead();
     this.#countSent(message.length);
     if (!this.#route.gzip) return this.#sendFrame(message, false);
@@ -562,8 +579,9 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     if (head.length === 0) return this.send(body);
     const beginning = PREFIX_BYTES + head.length;
     if (this.#route.gzip || beginning > sharedBeginning.length) return this.send(Buffer.concat([head, body]));
-    this.#sendHead();
     const size = head.length + body.length;
+    if (this.#endsIfTooLarge(size)) return false;
+    this.#sendHead();
     this.#countSent(size);
     writePrefix(sharedBeginning, size, false);
     for (let i = 0; i < head.length; i++) sharedBeginning[PREFIX_BYTES + i] = head[i]!;
@@ -571,8 +589,9 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   }
 
   sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
-    this.#sendHead();
     const size = pieces.reduce((sum, { length }) => sum + length, head.length);
+    if (this.#endsIfTooLarge(size)) return false;
+    this.#sendHead();
     this.#countSent(size);
     if (this.#route.gzip) {
       const parts = [head.slice(), ...pieces];
@@ -603,6 +622,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   /** The messages are not compressed, which gRPC allows on any stream. */
   sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
+    if (messages.some((pieces) => this.#endsIfTooLarge(sizeOf(pieces)))) return false;
     this.#sendHead();
     for (const pieces of messages) this.#countSent(sizeOf(pieces));
     const pieces = framed(messages);

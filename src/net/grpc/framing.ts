@@ -9,6 +9,7 @@
  */
 import { readUint32BE, writeUint32BE } from "../../base/binary/bytes.js";
 import { utf8FromText } from "../../base/binary/text.js";
+import { RESPONSE_BYTES_MAX } from "../../base/limits.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 
 export const PREFIX_BYTES = 5;
@@ -156,6 +157,13 @@ export class Deframer {
 /** grpc-go's error for a message above the limit. */
 export function tooLarge(size: number, max: number): GrpcError {
   return new GrpcError(GrpcStatus.resourceExhausted, `grpc: received message larger than max (${size} vs. ${max})`);
+}
+
+/** grpc-go's error for a message that is too large to be sent; undefined for any other. A prefix cannot even hold a length of 4 GiB. */
+export function maybeTooLargeToSend(size: number): GrpcError | undefined {
+  if (size <= RESPONSE_BYTES_MAX) return undefined;
+  const text = `grpc: trying to send message larger than max (${size} vs. ${RESPONSE_BYTES_MAX})`;
+  return new GrpcError(GrpcStatus.resourceExhausted, text);
 }
 
 /** Encodes a text for the header `grpc-message`: everything except printable ASCII, and `%`, as %XX of its UTF-8. */

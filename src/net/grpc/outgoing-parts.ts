@@ -52,8 +52,9 @@ export class OutgoingParts implements MessageInParts, IterableIterator<Uint8Arra
       this.#rest = next.value;
     }
     // A part may have megabytes, in which a slow client would seem to make no progress.
-    const value = this.#rest.subarray(0, 2 * PROGRESS_BYTES);
-    this.#rest = this.#rest.subarray(value.length);
+    const isWhole = this.#rest.length <= 2 * PROGRESS_BYTES;
+    const value = isWhole ? this.#rest : this.#rest.subarray(0, 2 * PROGRESS_BYTES);
+    this.#rest = isWhole ? NO_BYTES : this.#rest.subarray(value.length);
     this.#sentBytes += value.length;
     this.#room?.onProgress(value.length);
     return { done: false, value };

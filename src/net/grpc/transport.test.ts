@@ -140,6 +140,25 @@ test("a message in parts arrives completely, and each part is generated when the
   assert.ok(whole.equals(answer!), "also when compressed");
 });
 
+test("a message above 2 GiB is refused before a part of it is generated", async (t) => {
+  const size = 2 ** 32 + 5;
+  const piece = new Uint8Array(2 ** 20);
+  const pieces = Array.from({ length: 4096 }, () => piece);
+  const { failure } = await grpcFixture(t, {
+    "/t.T/Parts": {
+      kind: "unary",
+      handle: (_request, call) => {
+        call.answerInParts({ size, parts: () => assert.fail("a part was asked for") });
+        return undefined;
+      },
+    },
+    "/t.T/Pieces": { kind: "bidirectional", handle: (stream) => void stream.sendLarge(new Uint8Array(5), pieces) },
+  });
+  const details = `grpc: trying to send message larger than max (${size} vs. 2147483647)`;
+  for (const path of ["/t.T/Parts", "/t.T/Pieces"])
+    assert.deepEqual(await failure(path, Buffer.alloc(0)), { code: grpc.status.RESOURCE_EXHAUSTED, details });
+});
+
 const GZIP = { "grpc.default_compression_algorithm": 2 } as const;
 
 test("gzip works for all kinds of calls and keeps the order; if disabled, it is rejected", async (t) => {

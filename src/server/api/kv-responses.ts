@@ -1,5 +1,6 @@
 /** Sends answers that may have many pairs: small ones as one message, large ones in parts. Under a memory limit, large ones wait for room. */
 import { type Call, joinParts, type MessageInParts, type UnaryCall } from "../../net/grpc/handler.js";
+import { maybeTooLargeToSend } from "../../net/grpc/framing.js";
 import type { Room } from "../../base/platform/byte-budget.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.js";
@@ -103,6 +104,12 @@ async function send(
   try {
     const message = await answer;
     discardWith(room, message);
+    // The transport checks it, too, but a call must not first wait for room, and the gateway has the same limit.
+    const tooLarge = maybeTooLargeToSend(message.size);
+    if (tooLarge !== undefined) {
+      message.discard?.();
+      throw tooLarge;
+    }
     if (message.size <= (room === undefined ? JOINED_BYTES_MAX : SMALL_RESPONSE_BYTES)) {
       const whole = joinParts(message);
       room?.release();

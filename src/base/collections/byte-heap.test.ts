@@ -54,13 +54,17 @@ test("each owner finds its bytes, whatever is added and removed", () => {
 });
 
 test("compare gives the same results as comparing the bytes", () => {
-  const some = fc.uint8Array({ maxLength: 6 });
+  const some = fc
+    .tuple(fc.constantFrom(0, 3, 125, 300), fc.uint8Array({ maxLength: 6 }), fc.constantFrom(0, 200))
+    .map(([before, middle, after]) => Uint8Array.of(...new Uint8Array(before), ...middle, ...new Uint8Array(after)));
   const heap = new ByteHeap(() => undefined);
   fc.assert(
     fc.property(some, some, (a, b) => {
       const address = heap.add(1, a, 0, a.length);
       const [left, right] = [latin1FromBytes(a), latin1FromBytes(b)];
-      assert.equal(Math.sign(heap.compare(address, b, 0, b.length)), left < right ? -1 : left > right ? 1 : 0);
+      const order = left < right ? -1 : left > right ? 1 : 0;
+      assert.equal(Math.sign(heap.compare(address, b, 0, b.length)), order);
+      assert.equal(Math.sign(heap.compare(address, Uint8Array.of(9, ...b, 9), 1, 1 + b.length)), order);
       assert.equal(heap.equals(address, b, 0, b.length), left === right);
       heap.remove(address);
     }),

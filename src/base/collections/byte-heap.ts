@@ -13,7 +13,7 @@
  * Invariants: an address is valid until its span is removed or its owner is notified of a new one; `live` of a block is the total size of its
  * spans in words; a full shared block is at least half in use.
  */
-import { equalBytes } from "../binary/bytes.js";
+import { compareBytes, equalBytes } from "../binary/bytes.js";
 import { NATIVE_BYTES_MIN } from "../binary/text.js";
 import { allocateInMemory, type Allocate } from "./allocate.js";
 import { invariant } from "../errors.js";
@@ -25,6 +25,8 @@ const HEADER_WORDS = 2;
 const SHARED_BYTES_MAX = 114_688;
 /** From this size on, a single copy call is faster than copying byte by byte. */
 const COPY_BY_CALL_BYTES_MIN = 128;
+/** Long spans often differ early, so this many of their bytes are compared without a call. */
+const LOOPED_BYTES = 16;
 const BLOCKS_MAX = 65_536;
 /** Empty blocks that are kept for reuse, so that adding and removing a block does not allocate each time. */
 const SPARE_MAX = 8;
@@ -82,8 +84,7 @@ export class ByteHeap {
     block.words[word] = owner;
     block.words[word + 1] = size;
     const to = (word + HEADER_WORDS) * 4;
-    if (size < COPY_BY_CALL_BYTES_MIN) for (let i = 0; i < size; i++) block.bytes[to + i] = bytes[start + i]!;
-    else block.bytes.set(bytes.subarray(start, end), to);
+    copyBytes(bytes, start, size, block.bytes, to);
     this.#size++;
     return address;
   }
@@ -124,11 +125,16 @@ export class ByteHeap {
     const own = block.bytes;
     const from = (word + HEADER_WORDS) * 4;
     const common = Math.min(size, end - start);
-    for (let i = 0; i < common; i++) {
+    const looped = common < NATIVE_BYTES_MIN ? common : LOOPED_BYTES;
+    for (let i = 0; i < looped; i++) {
       const order = own[from + i]! - bytes[start + i]!;
       if (order !== 0) return order;
     }
-    return size - (end - start);
+    if (looped === common) return size - (end - start);
+    return compareBytes(
+      own.subarray(from, from + size),
+      end - start === bytes.length ? bytes : bytes.subarray(start, end),
+    );
   }
 
   /** `keyWord` for a span's bytes from `at` on. */
@@ -145,6 +151,16 @@ export class ByteHeap {
     const word = address & 0xffff;
     const from = (word + HEADER_WORDS) * 4;
     return block.bytes.slice(from, from + block.words[word + 1]!);
+  }
+
+  /** Copies a span's bytes to a position with enough space, and returns their end. */
+  copyTo(address: number, target: Uint8Array, at: number): number {
+    const block = this.#blocks[address >>> 16]!;
+    const word = address & 0xffff;
+    const from = (word + HEADER_WORDS) * 4;
+    const size = block.words[word + 1]!;
+    copyBytes(block.bytes, from, size, target, at);
+    return at + size;
   }
 
   /** Whether the span at this address is a key of the set. Its bytes are not copied. */
@@ -224,10 +240,16 @@ export class ByteHeap {
       const address = this.#reserve(size);
       const target = this.#blocks[address >>> 16]!.words;
       const to = address & 0xffff;
-      for (let i = 0; i < size; i++) target[to + i] = words[word + i]!;
+      if (size < COPY_BY_CALL_BYTES_MIN / 4) for (let i = 0; i < size; i++) target[to + i] = words[word + i]!;
+      else target.set(words.subarray(word, word + size), to);
       this.#onMove(owner, address);
     }
   }
+}
+
+function copyBytes(source: Uint8Array, from: number, size: number, target: Uint8Array, to: number): void {
+  if (size < COPY_BY_CALL_BYTES_MIN) for (let i = 0; i < size; i++) target[to + i] = source[from + i]!;
+  else target.set(source.subarray(from, from + size), to);
 }
 
 /** Size of a span with its header, in words. */

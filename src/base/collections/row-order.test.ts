@@ -127,3 +127,26 @@ test("an empty row order has no rows in any range", () => {
   assert.equal(items.order.countMarked(new Uint8Array(0), undefined), 0);
   assert.equal(items.delete("a"), false);
 });
+
+test("marking and removing rows in their order takes about two comparisons for each", () => {
+  const keys = Array.from({ length: 10_000 }, (_, row) => bytesFromLatin1(String(10_000 + row)));
+  let comparisons = 0;
+  const marks = keys.map(() => true);
+  const order = new RowOrder({
+    compare: (row, bytes) => {
+      comparisons++;
+      return compareBytes(keys[row]!, bytes);
+    },
+    isMarked: (row) => marks[row]!,
+  });
+  for (const row of keys.keys()) order.append(row);
+  for (const [row, each] of keys.entries()) {
+    marks[row] = false;
+    order.markChanged(each, 0, each.length, false);
+  }
+  assert.ok(comparisons < 2.1 * keys.length, `${comparisons} comparisons to mark`);
+  order.check((row) => keys[row]!);
+  comparisons = 0;
+  for (const [row, each] of keys.entries()) assert.ok(order.delete(row, each, 0, each.length));
+  assert.ok(comparisons < 2.1 * keys.length, `${comparisons} comparisons`);
+});

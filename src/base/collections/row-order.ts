@@ -50,7 +50,7 @@ export class RowOrder {
   readonly #freePlaces: number[] = [];
   /** Places that were ever in use. */
   #placesUsed = 0;
-  /** The chunk of the last added row, where the next one is likely to belong. */
+  /** The chunk of the last row that was added, removed or marked, where the next one is likely to belong. */
   #near = 0;
   #size = 0;
   #marked = 0;
@@ -104,9 +104,10 @@ export class RowOrder {
   /** Removes a row with its key; returns whether it existed. */
   delete(row: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#count === 0) return false;
-    const at = this.#chunkFor(bytes, start, end);
-    const position = this.#lowerBound(at, bytes, start, end);
-    if (position === this.#lengths[at] || this.#rowAt(at, position) !== row) return false;
+    const at = this.#chunkNear(bytes, start, end);
+    const position = this.#positionOf(at, row);
+    if (position < 0) return false;
+    this.#near = at;
     const marks = this.#rows.isMarked(row) ? 1 : 0;
     const block = this.#blockOf(at);
     const from = this.#offsetOf(at);
@@ -128,7 +129,8 @@ export class RowOrder {
   /** Call it immediately after the result of `isMarked` has changed for the row with this key. */
   markChanged(bytes: Uint8Array, start: number, end: number, marked: boolean): void {
     const change = marked ? 1 : -1;
-    this.#marks[this.#chunkFor(bytes, start, end)]! += change;
+    this.#near = this.#chunkNear(bytes, start, end);
+    this.#marks[this.#near]! += change;
     this.#marked += change;
   }
 
@@ -235,6 +237,15 @@ export class RowOrder {
     return this.#blockOf(at)[this.#offsetOf(at) + position]!;
   }
 
+  /** The position of a row in a chunk, or -1. No key is compared. */
+  #positionOf(at: number, row: number): number {
+    const block = this.#blockOf(at);
+    const from = this.#offsetOf(at);
+    const length = this.#lengths[at]!;
+    for (let position = 0; position < length; position++) if (block[from + position] === row) return position;
+    return -1;
+  }
+
   /** Marked rows among those from one position to another. */
   #countIn(at: number, from: number, to: number): number {
     return from === 0 && to === this.#lengths[at] ? this.#marks[at]! : this.#countEach(at, from, to);
@@ -260,7 +271,7 @@ export class RowOrder {
     return Math.max(0, low - 1);
   }
 
-  /** The same, but checks the chunk of the last added row first. */
+  /** The same, but checks the chunk of the last change first. */
   #chunkNear(bytes: Uint8Array, start: number, end: number): number {
     const near = this.#near;
     if (near >= this.#count || this.#lengths[near] === 0) return this.#chunkFor(bytes, start, end);

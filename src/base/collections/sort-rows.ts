@@ -94,14 +94,16 @@ class RowSorter {
   /** The number of each row, at the same position: reading it again from the key would take longer than all the rest. */
   readonly #words: Float64Array;
   /** For the rows of a small group: the number, and the position in the group as the lowest digits. This is sorted without a callback. */
-  readonly #packed = new Float64Array(STEP_ROWS);
-  readonly #unsorted = new Int32Array(STEP_ROWS);
+  readonly #packed: Float64Array;
+  readonly #unsorted: Int32Array;
   readonly #groups: Group[];
 
   constructor(rows: Int32Array, wordOf: WordOf) {
     this.#rows = rows;
     this.#wordOf = wordOf;
     this.#words = new Float64Array(rows.length);
+    this.#packed = new Float64Array(Math.min(rows.length, STEP_ROWS));
+    this.#unsorted = new Int32Array(this.#packed.length);
     this.#groups = [{ from: 0, to: rows.length, at: 0, isRead: false }];
   }
 

@@ -11,15 +11,23 @@ import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { untilRead } from "../bolt/page-miss.js";
 import { allPairs, spanOf } from "./requests.js";
-import type { ReadView, Store } from "./store.js";
+import type { KeyRevisions, ReadView, Store } from "./store.js";
 import { pairsIn } from "./deferred-pairs.js";
 
-/** Evaluates a compare from the key index alone. `isInIndex` must be true for it. */
-export function isTrueInIndex(store: Store, compare: Compare): boolean {
+/** Evaluates a compare from the key index alone, which has only the newest state. Undefined if it needs `db`, or has many keys. */
+export function maybeTrueInIndex(store: Store, compare: Compare): boolean | undefined {
+  if (!isInIndex(compare)) return undefined;
+  if (compare.rangeEnd.length === 0) {
+    store.counts.ranges++;
+    return isTrueForRevisions(compare, store.keyRevisionsOf(compare.key) ?? NO_PAIR);
+  }
+  const found = store.maybeKeyRevisionsIn(spanOf(compare.key, compare.rangeEnd));
+  if (found === undefined) return undefined;
   store.counts.ranges++;
-  const found = store.keyRevisionsOf(compare.key);
-  if (found === undefined) return isTrueFor(compare, NO_PAIR);
-  const { createRevision, modRevision, version } = found;
+  return found.length === 0 ? isTrueWithoutKeys(compare) : found.every((each) => isTrueForRevisions(compare, each));
+}
+
+function isTrueForRevisions(compare: Compare, { createRevision, modRevision, version }: KeyRevisions): boolean {
   return isTrueFor(compare, { key: EMPTY_BYTES, createRevision, modRevision, version, value: EMPTY_BYTES, lease: 0n });
 }
 
@@ -50,9 +58,7 @@ function isTrueWithoutKeys(compare: Compare): boolean {
   return compare.target !== Compare_CompareTarget.VALUE && isTrueFor(compare, NO_PAIR);
 }
 
-/** Whether the key index alone can evaluate a compare at once. */
-export function isInIndex({ target, rangeEnd }: Compare): boolean {
-  if (rangeEnd.length > 0) return false;
+function isInIndex({ target }: Compare): boolean {
   return (
     target === Compare_CompareTarget.CREATE ||
     target === Compare_CompareTarget.MOD ||

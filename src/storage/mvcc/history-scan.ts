@@ -27,7 +27,7 @@ export interface History {
   readonly revision: number;
   readonly compactRevision: number;
   visitHistory(from: number, visit: HistoryVisitor, fromSub?: number): void;
-  pairBefore(key: string, revision: number, compactRevision?: number): Uint8Array | undefined;
+  pairBefore(key: string, revision: number, compactRevision?: number, isOneOfMany?: boolean): Uint8Array | undefined;
   /** Until released, compactions above a revision wait. */
   hold(revision: number): () => void;
 }
@@ -42,13 +42,17 @@ export interface WatchLimits {
   readonly batchBytesMax?: number | undefined;
 }
 
-/** Events up to this size are objects and are joined when they are sent; more of them are packed. */
+/** Events up to this number and size are objects and are joined when they are sent; more of them are packed, which copies each only once. */
+const JOINED_EVENTS_MAX = 32;
 const JOINED_BYTES_MAX = WATCH_SCAN_BYTES_MAX / 2;
 
 /** The cost of encoding a change and finding the previous pair, as a multiple of the cost of reading a change. */
 const FIND_ROWS = 3;
 /** Changes whose previous pairs are fetched together after a miss. */
 const ROWS_AHEAD = 256;
+
+/** The previous pairs of a revision with so many changes are likely to share pages, which are worth caching. */
+const MANY_CHANGES = 128;
 
 /** Watchers that are grouped into batches in one step. */
 const WATCHERS_PER_STEP = 4_096;
@@ -90,13 +94,18 @@ export class WatcherBatch {
     if (this.events instanceof PackedEvents) this.events.add(event, withPrevious);
     else {
       (this.events as WatchEvent[]).push(event);
-      if (this.events.length > objectsMax || this.bytes > JOINED_BYTES_MAX) {
-        const packed = new PackedEvents();
-        for (const each of this.events) packed.add(each, withPrevious);
-        this.events = packed;
-      }
+      if (this.events.length > objectsMax || this.bytes > JOINED_BYTES_MAX) this.maybePack();
     }
     return size;
+  }
+
+  /** Packs the events, so that they keep no page of `db` in memory. Undefined if one of them cannot be read. */
+  maybePack(): PackedEvents | undefined {
+    if (this.#isUnreadable) return undefined;
+    if (this.events instanceof PackedEvents) return this.events;
+    const packed = new PackedEvents();
+    for (const each of this.events) packed.add(each, this.watchers[0].options.withPrevious);
+    return (this.events = packed);
   }
 
   #sizeOf(event: WatchEvent, withPrevious: boolean): number | undefined {
@@ -185,7 +194,8 @@ export class HistoryScan {
     this.#options = options;
     this.#main = options.from;
     this.#rowsLeft = options.rowsMax ?? options.limits.scanRowsMax;
-    this.#findPrevious = (key, revision) => history.pairBefore(key, revision, options.compactRevision);
+    this.#findPrevious = (key, revision) =>
+      history.pairBefore(key, revision, options.compactRevision, this.#sub >= MANY_CHANGES);
   }
 
   /** Reads until there are enough events for one turn; returns the first revision that was not read completely. */
@@ -301,7 +311,7 @@ export class HistoryScan {
     const key = this.#keyOf(value, start, end);
     const groups = this.#groups.groupsOf(key);
     if (groups === undefined) return;
-    const objectsMax = 2 * this.#options.limits.scanRowsMax;
+    const objectsMax = Math.min(JOINED_EVENTS_MAX, 2 * this.#options.limits.scanRowsMax);
     let event = this.#eventWithPrevious(groups, key, revision, deleted, value, start, end);
     event?.tryPrevious(this.#misses)?.throw();
     let bytes = 0;

@@ -257,6 +257,17 @@ export class KeyIndex {
     return next;
   }
 
+  /** Like `visitAt`, for at most `keysMax` keys of the index. Returns whether these were all of the span. */
+  visitFewAt(span: KeySpan, at: number, keysMax: number, callback: KeyVisitor<void>): boolean {
+    const visit: KeyVisitor<boolean> = (row, main, sub) => {
+      callback(row, main, sub);
+      return true;
+    };
+    let visited = 0;
+    this.visitRows(span, (row) => ++visited <= keysMax && this.#visitRow(row, at, visit));
+    return visited <= keysMax;
+  }
+
   /** How many keys of the span exist at `at`. Costs only a search in two chunks when `newest` says that `at` is the newest revision. */
   countAt(span: KeySpan, at: number, newest: boolean): number {
     if (newest && span.end !== undefined) return this.#sorted().countMarked(bytesFromLatin1(span.key), highOf(span));

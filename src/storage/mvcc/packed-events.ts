@@ -1,5 +1,5 @@
 /**
- * Events of a large revision, encoded and concatenated: memory use is that of their bytes, without an object per event. Deleting a prefix may
+ * Many events, encoded and concatenated: memory use is that of their bytes, without an object per event. Deleting a prefix may
  * produce hundreds of thousands.
  *
  * Each event is encoded as a field `events` of a `WatchResponse`, so the response is its header followed by the blocks. A block holds whole
@@ -11,14 +11,15 @@ import { eventFieldSize, writeEventField } from "../../base/proto/fast/watch-res
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import { WatchEvent } from "./watch-event.js";
 
-/** Larger events have a block of their own. */
-const BLOCK_BYTES = 64 * 1024;
+/** Blocks grow with the events, within these limits. Larger events have a block of their own. */
+const BLOCK_BYTES_MIN = 4 * 1024;
+const BLOCK_BYTES_MAX = 64 * 1024;
 
 const EVENT_TYPE = 1;
 const EVENT_PAIR = 2;
 const EVENT_PREVIOUS = 3;
 
-/** What a watcher receives at once, in order; packed where a revision has too many events to hold them as objects. */
+/** What a watcher receives at once, in order; packed where there are many. */
 export type WatchEvents = readonly WatchEvent[] | PackedEvents;
 
 /** The first and the last revision of some events. */
@@ -64,7 +65,7 @@ export class PackedEvents implements Iterable<WatchEvent> {
     const size = eventFieldSize(event.size(withPrevious));
     if (this.#used + size > this.#block.length) {
       if (this.#used > 0) this.#full.push(this.#block.subarray(0, this.#used));
-      this.#block = new Uint8Array(Math.max(size, BLOCK_BYTES));
+      this.#block = new Uint8Array(Math.max(size, BLOCK_BYTES_MIN, Math.min(this.#bytes, BLOCK_BYTES_MAX)));
       this.#used = 0;
     }
     const previous = withPrevious ? event.previous : undefined;

@@ -5,10 +5,11 @@
  * response. The blocks are outside of the garbage-collected heap, and no object exists per pair; a pair is identified by its place.
  */
 import { NATIVE_BYTES_MIN } from "../../base/binary/text.js";
-import { compareBytes, EMPTY_BYTES, WireType } from "../../base/binary/bytes.js";
+import { compareBytes, EMPTY_BYTES, WireReader, WireType } from "../../base/binary/bytes.js";
+import { RecycledBuffers } from "../../base/collections/recycled-buffers.js";
 import type { Steps } from "../../base/steps.js";
 import { decodeKeyValue, encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";
-import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.js";
+import { bytesFieldSize, varintAt, varintSize, writeBytesField, writeVarint } from "../../base/proto/fast/varint.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 
 const TAG_KVS = 0x12;
@@ -24,6 +25,9 @@ const PLACE_UNIT = 2 ** 32;
 export const SPARE_BYTES = 128 * 1024;
 const SPARES_MAX = 16;
 const spares: Uint8Array[] = [];
+/** For other blocks from this size on. */
+const RECYCLED_BYTES_MIN = 64 * 1024;
+const recycled = new RecycledBuffers();
 
 export class PairBlocks {
   readonly #blocks: Uint8Array[] = [];
@@ -108,7 +112,8 @@ export class PairBlocks {
     if (isFirstOfPart || (isMedium && fieldBytes <= SPARE_BYTES / 4))
       return spares.pop() ?? new Uint8Array(SPARE_BYTES);
     const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
-    return new Uint8Array(Math.max(Math.min(Math.floor(room / fieldBytes), this.#count), 1) * fieldBytes);
+    const size = Math.max(Math.min(Math.floor(room / fieldBytes), this.#count), 1) * fieldBytes;
+    return size < RECYCLED_BYTES_MIN ? new Uint8Array(size) : recycled.take(size);
   }
 
   /** The encoded `KeyValue` at a place, as a view. */
@@ -196,31 +201,38 @@ export class PairBlocks {
   }
 
   #keepSpare(block: Uint8Array): void {
-    if (block.length === SPARE_BYTES && spares.length < SPARES_MAX && !this.#hasViews) spares.push(block);
+    if (this.#hasViews) return;
+    if (block.length === SPARE_BYTES && spares.length < SPARES_MAX) spares.push(block);
+    else if (block.length >= RECYCLED_BYTES_MIN) recycled.give(block);
   }
 }
 
-/** A copy of the only pair of a response, without the tables of `PairBlocks`. */
-export class OnePair {
-  readonly length = 1;
+/** A copy of a few pairs, without the tables of `PairBlocks`. */
+export class FewPairs {
+  readonly length: number;
   readonly bytes: number;
-  readonly #field: Uint8Array;
-  readonly #start: number;
+  readonly #fields: Uint8Array;
 
-  constructor(pair: Uint8Array) {
-    this.bytes = 1 + varintSize(pair.length) + pair.length;
-    this.#field = new Uint8Array(this.bytes);
-    this.#field[0] = TAG_KVS;
-    this.#start = writeVarint(this.#field, 1, pair.length);
-    this.#field.set(pair, this.#start);
+  /** @param pairs encoded `KeyValue`s */
+  constructor(pairs: readonly Uint8Array[]) {
+    this.length = pairs.length;
+    this.bytes = pairs.reduce((sum, pair) => sum + bytesFieldSize(pair.length), 0);
+    this.#fields = new Uint8Array(this.bytes);
+    let at = 0;
+    for (const pair of pairs) at = writeBytesField(this.#fields, at, TAG_KVS, pair);
   }
 
   parts(): Uint8Array[] {
-    return [this.#field];
+    return [this.#fields];
   }
 
   *decode(): Steps<KeyValue[]> {
     yield;
-    return [decodeKeyValue(this.#field.subarray(this.#start))];
+    const kvs: KeyValue[] = [];
+    for (const reader = new WireReader(this.#fields); !reader.done;) {
+      reader.tag();
+      kvs.push(decodeKeyValue(reader.bytes()));
+    }
+    return kvs;
   }
 }

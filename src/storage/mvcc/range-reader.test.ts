@@ -12,13 +12,15 @@ import {
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { rangeMessage, rangeResponseSize, readTxnMessage } from "../../base/proto/fast/large-responses.js";
-import type { Steps } from "../../base/steps.js";
+import { runToCompletion, type Steps } from "../../base/steps.js";
 import { type BoltDatabase, openBolt } from "../bolt/index.js";
 import type { BoltEngine } from "./bolt-interface.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import type { LeaseAttacher } from "./lease-attacher.js";
 import { applyRange, readRangeInSlices } from "./requests.js";
 import { readTxnInSlices } from "./txn.js";
+import { Watcher } from "./watcher.js";
+import { Watchers } from "./watchers.js";
 import { ALL, storeFixture } from "./testing/fixture.js";
 import { op, rangeRequest, txnRequest } from "./testing/requests.js";
 
@@ -228,4 +230,33 @@ test("the ranges of a read-only transaction see the same revision, despite write
   assert.equal((await joined(message.parts())).length, message.size);
   s.clock.yield = () => Promise.resolve();
   await s.during(finished);
+});
+
+test("large pairs are copied into the blocks of a response that has been sent", async (t) => {
+  const s = await storeFixture(t);
+  for (const key of ["a", "b", "c"]) s.put(key, key.repeat(300_000));
+  const read = (): ArrayBufferLike[] => {
+    const { pairs } = runToCompletion(s.store.read(ALL, rangeRequest("\0", "\0")));
+    return Array.from(pairs.parts(), (part) => part.buffer);
+  };
+  assert.equal(new Set([...read(), ...read()]).size, 3);
+});
+
+test("the previous pairs of a large deletion are read with each page once, however the keys are scattered", async (t) => {
+  let db: BoltDatabase;
+  const engine: BoltEngine = { ...makeBoltEngine(), open: async (d, path) => (db = await openBolt(d, path)) };
+  const s = await storeFixture(t, { engine });
+  for (const key of shuffled(5_000)) s.put(key, "v".repeat(60));
+  s.delete("k", "l");
+  await s.restart();
+  const watchers = new Watchers(() => undefined);
+  watchers.attach(s.store);
+  const receiver = { isReady: true, onEvents: () => undefined, onCompacted: () => assert.fail("compacted") };
+  const flags = { withoutPuts: false, withoutDeletes: false, inFragments: false, reportsProgress: false };
+  watchers.add(new Watcher(0, ALL, receiver, { ...flags, startRevision: s.store.revision, withPrevious: true }));
+  const { pages, cacheMisses } = db!.stats();
+  while (watchers.hasWork) watchers.catchUp();
+  assert.equal(watchers.eventCount, 5_000);
+  const read = db!.stats().cacheMisses - cacheMisses;
+  assert.ok(read < 2 * pages, `${read} reads of ${pages} pages`);
 });

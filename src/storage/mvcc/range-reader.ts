@@ -28,12 +28,12 @@ import {
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { untilRead } from "../bolt/page-miss.js";
+import { attempt, PageMiss, untilRead } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import { corruptError } from "./errors.js";
 import type { KeyIndex, KeySpan } from "./key-index.js";
 import type { LeaseAttacher } from "./lease-attacher.js";
-import { OnePair, PairBlocks } from "./pair-blocks.js";
+import { FewPairs, PairBlocks } from "./pair-blocks.js";
 import type { RangeRead } from "./request-rules.js";
 import { REVISION_BYTES, revisionBytes, writeRevision } from "./revision.js";
 import type { Room } from "../../base/platform/byte-budget.js";
@@ -61,6 +61,9 @@ const FETCHED_BYTES = 2 * 1024 * 1024;
 /** Pairs up to this size are kept without a room. */
 const FREE_BYTES = 32 * 1024;
 
+/** A range over at most so many keys of the index is read in one step, if its pairs need no room. */
+const FEW_KEYS = 32;
+
 /** The memory that a range needs for each key that it scans, apart from the pairs. */
 export const BYTES_PER_SCANNED_KEY = 64;
 
@@ -71,7 +74,7 @@ export type PairRoom = Pick<Room, "tryKeep" | "giveBack">;
 export interface ReadOptions {
   /** Whether the range is a piece of a stream: it has a moderate limit, and needs `lastKey` instead of the count. */
   readonly isPiece?: boolean;
-  /** Without one, all pairs stay in memory, unless the store saves memory. */
+  /** Without one, as many pairs stay in memory as a response can have, unless the store saves memory. */
   readonly room?: PairRoom | undefined;
   /** Whether the range is a part of a write, which its client cannot repeat. */
   readonly isOfWrite?: boolean;
@@ -154,6 +157,43 @@ class RangeReader {
   }
 
   *read(): Steps<EncodedRange> {
+    const few = this.#maybeReadFew();
+    return few ?? (yield* this.#readInSteps());
+  }
+
+  /** A transaction may have thousands of small ranges, for which the tables and steps would cost more than the pairs. Undefined for other ranges. */
+  #maybeReadFew(): EncodedRange | undefined {
+    const { index, backend } = this.#source;
+    const { span, at, isNewest, request, current: revision, isPiece } = this.#query;
+    if (isPiece === true) return undefined;
+    if (request.countOnly)
+      return isNewest ? { pairs: NO_PAIRS, more: false, count: index.countAt(span, at, true), revision } : undefined;
+    if (request.keysOnly || isFiltered(request) || isSorted(request) || backend.isCold) return undefined;
+    const found: [row: number, main: number, sub: number][] = [];
+    if (!index.visitFewAt(span, at, FEW_KEYS, (row, main, sub) => void found.push([row, main, sub]))) return undefined;
+    const count = found.length;
+    const more = request.limit > 0 && count > request.limit;
+    if (more) found.length = request.limit;
+    const pairs = count === 0 ? NO_PAIRS : attempt(() => this.#maybeCopy(found));
+    return pairs === undefined || pairs instanceof PageMiss ? undefined : { pairs, more, count, revision };
+  }
+
+  /** Undefined if the pairs need room. */
+  #maybeCopy(found: readonly (readonly [row: number, main: number, sub: number])[]): EncodedPairs | undefined {
+    const isOne = found.length === 1;
+    const pairs: Uint8Array[] = [];
+    let bytes = 0;
+    for (const [row, main, sub] of found) {
+      writeRevision(this.#key, main, sub);
+      const pair = this.#checked(this.#source.backend.getNear(BUCKETS.key, this.#key, isOne), row, main, sub);
+      bytes += pair.length;
+      if (bytes > FREE_BYTES) return undefined;
+      pairs.push(pair);
+    }
+    return new FewPairs(pairs);
+  }
+
+  *#readInSteps(): Steps<EncodedRange> {
     const { request, current } = this.#query;
     const { found, count } = yield* this.#scan();
     const isByCreation = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
@@ -311,12 +351,13 @@ class RangeReader {
 
   // ---- Read the pairs
 
-  /** Fast path for one key, since a transaction may have thousands of such reads. Undefined if memory must be reserved for the pair. */
+  /** The only pair of a range needs no order. Undefined if the pair has no room. */
   *#maybeReadOne({ rows, mains, subs }: FoundKeys): Steps<EncodedPairs | undefined> {
     writeRevision(this.#key, mains[0]!, subs[0]!);
     const stored = yield* untilRead(() => this.#source.backend.getNear(BUCKETS.key, this.#key, true));
     const pair = this.#checked(stored, rows[0]!, mains[0]!, subs[0]!);
-    return this.#query.room !== undefined && pair.length > FREE_BYTES ? undefined : new OnePair(pair);
+    const hasRoom = pair.length <= FREE_BYTES || this.#query.room?.tryKeep(pair.length) !== false;
+    return hasRoom ? new FewPairs([pair]) : undefined;
   }
 
   /** @param order positions of the found keys, in the order of the response */

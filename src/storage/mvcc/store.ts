@@ -15,7 +15,7 @@
  */
 import type { Allocate } from "../../base/collections/allocate.js";
 import { invariant } from "../../base/errors.js";
-import { SLICE_MS_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
+import { RESPONSE_BYTES_MAX, SLICE_MS_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import { KeyPositionCache } from "../bolt/key-position-cache.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
@@ -71,6 +71,7 @@ import {
   writeRevision,
 } from "./revision.js";
 import { misplacedRowError, RevisionSequence } from "./revision-sequence.js";
+import { FixedRoom } from "./fixed-room.js";
 import type { HistoryLoan } from "./history-loans.js";
 import { SPARE_BYTES } from "./pair-blocks.js";
 
@@ -110,6 +111,8 @@ export interface Observer {
    *   many changes that they are not kept in memory: read them with `visitHistory`
    */
   onTransaction(revision: number, changes: readonly Change[] | undefined): void;
+  /** Called with each key of a transaction whose changes are not kept, before that transaction ends. */
+  onLargeChange?(key: Uint8Array): void;
   /** Whether it will ask for the previous pair when this key changes. */
   needsPrevious?(key: Uint8Array): boolean;
 }
@@ -185,14 +188,14 @@ const BYTES_AT_ONCE = 1024 * 1024;
 const KEYS_PER_CLOCK_CHECK = 2;
 /** After this many keys, the size of all pairs is estimated from those read so far. */
 const SAMPLE_KEYS = 16;
+/** Keys of the index that `maybeKeyRevisionsIn` visits at most. */
+const COMPARED_AT_ONCE = 256;
 /** Keys that a long deletion deletes in one step, at some 5 us each. */
 const DELETED_PER_STEP = 64;
 /** The most changes that a transaction keeps in memory, since more would cause long garbage collections. Watchers then read the history. */
 const KEPT_CHANGES_MAX = WATCH_SCAN_ROWS_MAX;
 /** The revision of a new store, as in etcd. */
 const FIRST_REVISION = 1;
-
-const NO_ROOM: PairRoom = { tryKeep: () => false, giveBack: () => undefined };
 
 /** Which pair is read: a key's newest, one likely to be stored next to the last one read, or such a one that is hardly read again. */
 type PairAccess = "newest" | "in order" | "replaced";
@@ -210,10 +213,14 @@ export class Store implements ReadView {
   readonly #scratch = new Uint8Array(REVISION_BYTES);
   readonly #operations: StoreOperations = {
     rangeAt: (span, options, current) => this.#rangeAt(span, options, current),
-    readAt: (span, request, current) => this.#readAt(span, request, current, { isOfWrite: true }),
+    readAt: (span, request, current) => {
+      this.#transactionRoom ??= this.#newRoom();
+      return this.#readAt(span, request, current, { isOfWrite: true, room: this.#transactionRoom });
+    },
     compactRevision: () => this.#compactor.revision,
     put: (key, value, lease, main, sub) => this.#put(key, value, lease, main, sub),
     deleteInSteps: (txn, span, at, onDeleted) => this.#deleteInSteps(txn, span, at, onDeleted),
+    onLargeChange: (key) => this.#observer?.onLargeChange?.(key),
     end: (count, changes) => this.#end(count, changes),
   };
   #observer: Observer | undefined;
@@ -223,7 +230,9 @@ export class Store implements ReadView {
   /** @internal Keys whose lease did not exist at the start: only the pair itself has that lease ID. Undefined until they are counted. */
   keysWithoutLease: number | undefined;
   #largestPairBytes = 0;
-  readonly #defaultRoom: PairRoom | undefined;
+  readonly #savesMemory: boolean;
+  /** For the reads of the write transaction. */
+  #transactionRoom: PairRoom | undefined;
   /** A write transaction may replace what it has read, so it needs the history from the revision before it. */
   readonly #lend = (at: number, isOfWrite: boolean): HistoryLoan => {
     const { readLoans, writeLoans } = this.#compactor;
@@ -235,7 +244,7 @@ export class Store implements ReadView {
     this.#backend = backend;
     this.#leases = options.leases ?? noLeases;
     this.#observer = options.observer;
-    this.#defaultRoom = options.savesMemory === true ? NO_ROOM : undefined;
+    this.#savesMemory = options.savesMemory === true;
     this.counts = options.counts ?? new OperationCounts();
     this.#index = new KeyIndex(options.allocate, options.unsortedKeysMax);
     this.#compactor = new Compactor({ clock: d.clock, log: d.log, backend, index: this.#index }, options);
@@ -320,6 +329,18 @@ export class Store implements ReadView {
     const index = this.#index;
     const row = index.find(key);
     if (row === NO_ROW || !index.isLive(row)) return undefined;
+    return this.#revisionsOf(row);
+  }
+
+  /** The same for the keys of a span, while no write is pending; undefined if there are too many for one step. */
+  maybeKeyRevisionsIn(span: KeySpan): KeyRevisions[] | undefined {
+    const found: KeyRevisions[] = [];
+    const add = (row: number): void => void found.push(this.#revisionsOf(row));
+    return this.#index.visitFewAt(span, this.#revision, COMPARED_AT_ONCE, add) ? found : undefined;
+  }
+
+  #revisionsOf(row: number): KeyRevisions {
+    const index = this.#index;
     return { createRevision: index.createdOf(row), modRevision: index.mainOf(row), version: index.versionOf(row) };
   }
 
@@ -371,13 +392,19 @@ export class Store implements ReadView {
    * compacted.
    *
    * @param compactRevision the compact revision when the caller's `hold` began
+   * @param isOneOfMany whether the other pairs of its page are likely to be asked for soon
    * @throws MvccError `MVCC_CORRUPT`
    */
-  pairBefore(key: string, revision: number, compactRevision = this.#compactor.revision): Uint8Array | undefined {
+  pairBefore(
+    key: string,
+    revision: number,
+    compactRevision = this.#compactor.revision,
+    isOneOfMany = false,
+  ): Uint8Array | undefined {
     if (revision - 1 < compactRevision) return undefined;
     let pair: Uint8Array | undefined;
     this.#index.visitAt({ key, end: undefined }, revision - 1, (row, main, sub) => {
-      pair = this.#pairOf(row, main, sub, "replaced");
+      pair = this.#pairOf(row, main, sub, isOneOfMany ? "in order" : "replaced");
       return false;
     });
     return pair;
@@ -439,11 +466,12 @@ export class Store implements ReadView {
    */
   pinned(): Pick<ReadView, "read"> {
     const current = this.#revision;
+    const room = this.#newRoom();
     return {
       read: (span, request, options) => {
         const at = request.revision > 0 ? request.revision : current;
         const isNewest = at === this.#revision && this.#transaction === undefined;
-        return this.#readFrom({ span, at, isNewest, current, request, room: options?.room ?? this.#defaultRoom });
+        return this.#readFrom({ span, at, isNewest, current, request, room: options?.room ?? room });
       },
     };
   }
@@ -452,10 +480,15 @@ export class Store implements ReadView {
     span: KeySpan,
     request: RangeRequest,
     current: number,
-    { isPiece = false, room = this.#defaultRoom, isOfWrite = false }: ReadOptions = {},
+    { isPiece = false, room = this.#newRoom(), isOfWrite = false }: ReadOptions = {},
   ): Steps<EncodedRange> {
     const at = this.#revisionFor(request, current);
     return this.#readFrom({ span, at, isNewest: at === current, current, request, isPiece, room, isOfWrite });
+  }
+
+  /** For the reads of one response that has no room of its own. */
+  #newRoom(): PairRoom {
+    return new FixedRoom(this.#savesMemory ? 0 : RESPONSE_BYTES_MAX);
   }
 
   #readFrom(query: RangeQuery): Steps<EncodedRange> {
@@ -480,6 +513,11 @@ export class Store implements ReadView {
   /** Changes of the write transaction that has not ended. */
   get pendingChanges(): number {
     return this.#transaction?.changeCount ?? 0;
+  }
+
+  /** Whether that transaction has so many changes that they are not kept. */
+  get isInLargeTransaction(): boolean {
+    return this.pendingChanges > KEPT_CHANGES_MAX;
   }
 
   /** Begins a write transaction. While it has `pendingChanges`, the caller prevents commits and new reads. */
@@ -696,6 +734,7 @@ export class Store implements ReadView {
   /** @param changes undefined for a long transaction */
   #end(count: number, changes: readonly Change[] | undefined): number {
     this.#transaction = undefined;
+    this.#transactionRoom = undefined;
     if (count > 0) {
       this.#revision++;
       this.#observer?.onTransaction(this.#revision, changes);
@@ -792,6 +831,7 @@ interface StoreOperations {
   compactRevision(): number;
   put(key: Uint8Array, value: Uint8Array, lease: bigint, main: number, sub: number): KeyValue;
   deleteInSteps(txn: WriteTxn, span: KeySpan, at: number, onDeleted: (key: Uint8Array) => void): Steps<void>;
+  onLargeChange(key: Uint8Array): void;
   end(count: number, changes: readonly Change[] | undefined): number;
 }
 
@@ -864,8 +904,12 @@ export class WriteTxn implements ReadView {
   }
 
   #add(change: Change): void {
-    if (++this.#changeCount > KEPT_CHANGES_MAX) this.#changes = undefined;
-    this.#changes?.push(change);
+    this.#changeCount++;
+    if (this.#changes === undefined) return this.#operations.onLargeChange(change.kv.key);
+    this.#changes.push(change);
+    if (this.#changeCount <= KEPT_CHANGES_MAX) return;
+    for (const { kv } of this.#changes) this.#operations.onLargeChange(kv.key);
+    this.#changes = undefined;
   }
 
   /** Ends the transaction; returns the store's new revision. */

@@ -7,8 +7,10 @@ import {
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
+import { DeferredPairs } from "./deferred-pairs.js";
+import { FixedRoom } from "./fixed-room.js";
 import { storeFixture } from "./testing/fixture.js";
-import { compare, op, txnRequest } from "./testing/requests.js";
+import { compare, op, rangeRequest, txnRequest } from "./testing/requests.js";
 import { applyTxnInSteps, readTxnInSlices } from "./txn.js";
 
 const KEYS = Array.from({ length: 300 }, (_, number) => `key-${number}`);
@@ -57,4 +59,40 @@ test("a transaction that nobody awaits has the same checks and changes, and read
     states.push(s.store.range({ key: "a", end: "z" }));
   }
   assert.deepEqual(states[0], states[1]);
+});
+
+test("small ranges are read in one step, and small compares of revisions read nothing from db", async (t) => {
+  const s = await storeFixture(t);
+  for (const key of KEYS) s.put(key, "1");
+  const request = rangeRequest("key-10", "key-11", { limit: 4 });
+  const step = s.store.read({ key: "key-10", end: "key-11" }, request).next();
+  assert.ok(step.done === true);
+  const { pairs, count, more } = step.value;
+  const keys = runToCompletion(pairs.decode()).map(({ key }) => Buffer.from(key).toString());
+  assert.deepEqual([keys, count, more], [["key-10", "key-100", "key-101", "key-102"], 11, true]);
+
+  const reads = t.mock.method(s.store, "read");
+  const succeeds = (version: number, key: string, end: string): boolean => {
+    const each = compare(Target.VERSION, Result.EQUAL, { $case: "version", value: version }, key, end);
+    return runToCompletion(applyTxnInSteps(s.store, txnRequest({ compare: [each] }))).succeeded;
+  };
+  s.put("key-119", "2");
+  s.delete("key-105");
+  assert.deepEqual([succeeds(1, "key-10", "key-11"), succeeds(1, "key-11", "key-12")], [true, false]);
+  assert.deepEqual([succeeds(0, "x", "y"), succeeds(1, "x", "y")], [true, false]);
+  assert.equal(reads.mock.callCount(), 0);
+});
+
+test("the ranges of a transaction share the room of one response, and are only measured beyond it", async (t) => {
+  const s = await storeFixture(t);
+  for (const key of ["a", "b"]) s.put(key, "v".repeat(100_000));
+  const room = new FixedRoom(500_000);
+  const request = txnRequest({ success: Array.from({ length: 4 }, () => op.range("a", "c")) });
+  const { ranges } = await readTxnInSlices(s.store, request, s.clock, undefined, room);
+  assert.deepEqual(
+    ranges.map(({ pairs }) => pairs instanceof DeferredPairs),
+    [false, false, true, true],
+  );
+  assert.equal(new Set(ranges.map(({ pairs }) => pairs.bytes)).size, 1);
+  for (const { pairs } of ranges) pairs.discard?.();
 });

@@ -13,7 +13,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
-import { evaluateCompareInSteps, isInIndex, isTrueAt, isTrueInIndex } from "./compares.js";
+import { evaluateCompareInSteps, isTrueAt, maybeTrueInIndex } from "./compares.js";
 import { DeletedKeys } from "./deleted-keys.js";
 import { compactedError, futureError } from "./errors.js";
 import type { EncodedRange, PairRoom } from "./range-reader.js";
@@ -213,10 +213,12 @@ interface Step {
 function* holds(store: Store, { compare }: TxnRequest, view: Pick<ReadView, "read"> = store): Steps<boolean> {
   const { revision } = store;
   for (const each of compare) {
-    // The index has only the newest state.
-    if (isInIndex(each) && store.revision === revision && store.pendingChanges === 0) {
-      if (isTrueInIndex(store, each)) continue;
-      return false;
+    const isNewest = store.revision === revision && store.pendingChanges === 0;
+    const known = isNewest ? maybeTrueInIndex(store, each) : undefined;
+    if (known === false) return false;
+    if (known === true) {
+      if (each.rangeEnd.length > 0) yield;
+      continue;
     }
     const steps = each.rangeEnd.length === 0 ? isTrueAt(store, revision, each) : evaluateCompareInSteps(view, each);
     if (!(yield* steps)) return false;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
+import { runToCompletion } from "../../base/steps.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { Event } from "../../base/proto/generated/mvccpb/kv.js";
 import type { KeySpan } from "./key-index.js";
@@ -258,6 +259,7 @@ test("a receiver that is full after the events of one watcher gets those of the 
   const watchers = watchersOf(s.store);
   const seen = new Recorder();
   seen.accepts = 1;
+  const scans = t.mock.method(s.store, "visitHistory");
   for (let i = 0; i < 3; i++) watch(watchers, one("a"), seen, { startRevision: 2 });
   for (let round = 1; round <= 3; round++) {
     catchUp(watchers);
@@ -271,6 +273,7 @@ test("a receiver that is full after the events of one watcher gets those of the 
     seen.notifications,
     Array.from({ length: 3 }, () => "+a=0@2 +a=1@3 +a=2@4"),
   );
+  assert.equal(scans.mock.callCount(), 1, "the history is read once for all of them");
 });
 
 test("many watchers of a receiver that is soon full are served in turn, each once", async (t) => {
@@ -450,6 +453,9 @@ test("a store without watchers in step has no observer", async (t) => {
     get completeFrom() {
       return s.store.completeFrom;
     },
+    get isInLargeTransaction() {
+      return s.store.isInLargeTransaction;
+    },
     delayCompactions: (needs) => s.store.delayCompactions(needs),
     setObserver: (given) => (observer = given),
     visitHistory: (from, visit) => s.store.visitHistory(from, visit),
@@ -518,6 +524,9 @@ async function large(t: TestContext): Promise<Large> {
     },
     get completeFrom() {
       return s.store.completeFrom;
+    },
+    get isInLargeTransaction() {
+      return s.store.isInLargeTransaction;
     },
     delayCompactions: (needs) => s.store.delayCompactions(needs),
     setObserver: (observer) => s.store.setObserver(observer),
@@ -604,19 +613,44 @@ test("a watcher that starts before or at a large revision gets it as a whole", a
   assert.deepEqual(at.notifications, [expected]);
 });
 
-test("watchers of unchanged keys continue before a large transaction is read", async (t) => {
+test("a large transaction delays only the watchers of its keys", async (t) => {
   const scenario = await large(t);
   const { s, watchers } = scenario;
   const [all, other] = [new Recorder(), new Recorder()];
   watch(watchers, ALL, all);
-  const unconcerned = watch(watchers, { key: "other", end: undefined }, other);
+  watch(watchers, one("other"), other);
   scenario.deleteAll();
-  while (!watchers.isCurrent(unconcerned)) watchers.catchUp();
+  assert.equal(watchers.unsyncedCount, 1);
   s.put("other", "1");
   assert.deepEqual([all.notifications, other.notifications], [[], ["+other=1@4"]]);
   mostChangesRead(scenario);
   assert.equal(all.notifications.length, 2);
 });
+
+test("a large transaction that nobody watches leaves no work", async (t) => {
+  const scenario = await large(t);
+  watch(scenario.watchers, { key: "o", end: "p" }, new Recorder());
+  scenario.deleteAll();
+  assert.deepEqual([scenario.watchers.hasWork, scenario.watchers.unsyncedCount], [false, 0]);
+});
+
+for (const changesBefore of [10, WATCH_SCAN_ROWS_MAX + 10]) {
+  test(`watchers that begin or catch up after ${changesBefore} changes of a large transaction get all of it`, async (t) => {
+    const { s, watchers } = await large(t);
+    const [added, behind] = [new Recorder(), new Recorder()];
+    watch(watchers, one("k0001"), behind, { startRevision: 2 });
+    const txn = s.store.write();
+    const deleting = txn.deleteRangeInSteps({ key: "k", end: "l" });
+    while (txn.changeCount < changesBefore) deleting.next();
+    watch(watchers, one("k0002"), added);
+    catchUp(watchers);
+    runToCompletion(deleting);
+    txn.end();
+    catchUp(watchers);
+    assert.deepEqual([behind.notifications, added.notifications], [["+k0001=1@2", "-k0001@3"], ["-k0002@3"]]);
+    assert.equal(watchers.unsyncedCount, 0);
+  });
+}
 
 test("a compaction during the delivery of a large revision removes none of its changes", async (t) => {
   const scenario = await large(t);
@@ -639,7 +673,7 @@ test("a compaction right after a large revision cancels no watcher that was in s
   const scenario = await large(t);
   const { s, watchers } = scenario;
   const [inStep, late] = [new Recorder(), new Recorder()];
-  watch(watchers, one("other"), inStep);
+  watch(watchers, ALL, inStep, { withoutDeletes: true });
   scenario.deleteAll();
   for (const value of ["1", "2", "3"]) s.put("other", value);
   const { finished } = s.store.compact(6);
@@ -656,7 +690,7 @@ test("nor does it cancel one whose receiver is full, but which has missed nothin
   const scenario = await large(t);
   const { s, watchers } = scenario;
   const full = new Recorder();
-  watch(watchers, one("quiet"), full);
+  watch(watchers, one("k0007"), full, { withoutDeletes: true });
   scenario.deleteAll();
   full.isReady = false;
   for (const value of ["1", "2", "3"]) s.put("other", value);
@@ -664,15 +698,15 @@ test("nor does it cancel one whose receiver is full, but which has missed nothin
   for (; watchers.hasWork; await s.clock.run(100)) watchers.catchUp();
   await s.during(finished);
   full.isReady = true;
-  s.put("quiet", "1");
-  assert.deepEqual(full.notifications, ["+quiet=1@7"]);
+  s.put("k0007", "1");
+  assert.deepEqual(full.notifications, ["+k0007=1@7"]);
 });
 
 test("a full receiver gets its time after the server has taken long for a large revision", async (t) => {
   const scenario = await large(t);
   const { s, watchers } = scenario;
   const seen = new Recorder();
-  watch(watchers, one("other"), seen);
+  watch(watchers, ALL, seen, { withoutDeletes: true });
   scenario.deleteAll();
   for (const value of ["1", "2"]) s.put("other", value);
   const { finished } = s.store.compact(5);

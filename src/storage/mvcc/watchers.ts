@@ -16,8 +16,8 @@
  * watcher in the queue, so each one makes progress in its turn; clients take turns at being first. The scans in between begin at the watcher
  * that is furthest behind, and take the others along as they reach them. So watchers at any revisions cost about two passes over the history.
  *
- * A transaction may have hundreds of thousands of changes. All synced watchers are then delayed without reading the changes. Later turns
- * find out which of them watch a changed key; these get the changes from the history, and the others continue.
+ * A transaction may have hundreds of thousands of changes, which are not kept in memory. The watchers of its keys are delayed while it is written,
+ * and get its changes from the history in later turns. All others stay synced.
  *
  * Invariants:
  * - `next` of a watcher is the first revision of which it may not have received all changes; it never decreases;
@@ -37,13 +37,11 @@ import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_BYTES_MAX, WATCH_SCAN_ROWS_MA
 import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
-import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { untilRead } from "../bolt/page-miss.js";
 import type { NeedsHistory } from "./compaction.js";
 import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
-import type { RevisionRange, WatchEvents } from "./packed-events.js";
-import type { Change, HistoryVisitor, Observer } from "./store.js";
+import type { PackedEvents, RevisionRange, WatchEvents } from "./packed-events.js";
+import type { Change, Observer } from "./store.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
 import type { Watcher, WatchReceiver } from "./watcher.js";
 import { WatcherGroups } from "./watcher-groups.js";
@@ -52,6 +50,7 @@ import { WatcherQueue } from "./watcher-queue.js";
 /** The interface to the store that watchers need. */
 export interface WatchedStore extends History {
   readonly completeFrom: number;
+  readonly isInLargeTransaction: boolean;
   setObserver(observer: Observer | undefined): void;
   delayCompactions(needsHistory: NeedsHistory | undefined): void;
 }
@@ -70,6 +69,9 @@ const ROWS_PER_EXAMINED = 4;
 /** Stalled watchers of one receiver that return to the queue together. */
 const REQUEUED_MAX = 32;
 
+/** The largest events that are kept for stalled watchers: those of the largest usual put, with its previous pair. */
+const UNSENT_BYTES_MAX = 2 * WATCH_SCAN_BYTES_MAX;
+
 /** Delayed watchers that are examined in one turn. */
 const WATCHERS_PER_TURN = 4_096;
 
@@ -79,14 +81,23 @@ const FINDS_PER_DELIVERY = 10;
 /** For a watcher with previous pairs, up to this number of changes are sent without calculating their size. */
 const UNMEASURED_CHANGES_MAX = 8;
 
-/** A transaction with more changes than a turn can process, and the watchers that were synced when it ended. */
+/** A transaction with more changes than a turn can process, and the watchers that it has delayed. */
 interface LargeTransaction {
   readonly revision: number;
-  readonly groups: WatcherGroups<Watcher>;
+  readonly watchers: readonly Watcher[];
   /** The compact revision when it ended. */
   readonly compactRevision: number;
   /** Lets compactions continue. */
   readonly release: () => void;
+}
+
+/** Events that a scan has found for several watchers, and those of them whose receivers were full. */
+interface Unsent {
+  readonly events: PackedEvents;
+  /** The first revision that the scan did not read completely. */
+  readonly reached: number;
+  /** All are stalled. */
+  readonly watchers: Set<Watcher>;
 }
 
 /** A request for events that a watcher has received before. */
@@ -100,12 +111,14 @@ export class Watchers implements Observer {
   #store: WatchedStore | undefined;
   /** The revision of the detached store: synced watchers had received everything up to it. */
   #lastRevision = 0;
-  #synced = new WatcherGroups<Watcher>();
+  readonly #synced = new WatcherGroups<Watcher>();
   /** Number of watchers that are delayed, unsynced or stalled. */
   #unsyncedCount = 0;
   /** Unsynced watchers whose receivers were ready when last checked, in the order in which they are served. */
   readonly #queue = new WatcherQueue();
   readonly #stalled = new Map<WatchReceiver, Set<Watcher>>();
+  /** Only the last ones are kept. Without them, each of many equal watchers of one stream would read the history for itself. */
+  #unsent: Unsent | undefined;
   /** Receivers that are ready again; their stalled watchers return to the queue, a few at a time. */
   readonly #resuming = new Set<WatchReceiver>();
   /** The current scan for watchers of the queue. */
@@ -113,6 +126,8 @@ export class Watchers implements Observer {
   #isOldestNext = false;
   /** The watcher in whose turn the current scan runs. */
   #scanLeader: Watcher | undefined;
+  /** Watchers that are delayed by the large transaction that has not ended. */
+  #delayed: Watcher[] = [];
   /** Transactions whose events are still to be sent; the first one is being processed. */
   readonly #large: LargeTransaction[] = [];
   #delivery: Steps<void> | undefined;
@@ -194,16 +209,16 @@ export class Watchers implements Observer {
     this.#lastRevision = store.revision;
     this.#store = undefined;
     this.#fetched = undefined;
+    this.#unsent = undefined;
     this.#scan?.return();
     this.#scan = undefined;
     this.#delivery?.return();
     this.#delivery = undefined;
     this.#rereading?.return(undefined);
     this.#rereading = undefined;
-    for (const { groups, release } of this.#large.splice(0)) {
-      release();
-      for (const watcher of groups.all()) if (watcher.state === "delayed") this.#enqueue(watcher);
-    }
+    for (const watcher of this.#allDelayed()) this.#enqueue(watcher);
+    this.#delayed = [];
+    for (const { release } of this.#large.splice(0)) release();
     for (const watcher of this.#synced.all()) {
       this.#synced.delete(watcher);
       watcher.next = Math.max(watcher.next, this.#lastRevision + 1);
@@ -216,9 +231,7 @@ export class Watchers implements Observer {
     const { startRevision } = watcher.options;
     watcher.next = startRevision > 0 ? startRevision : this.revision + 1;
     if (this.#store !== undefined && watcher.next > this.#store.revision) {
-      watcher.state = "synced";
-      this.#synced.add(watcher);
-      this.#observe();
+      this.#follow(watcher);
     } else {
       this.#addUnsynced(watcher);
       if (this.hasWork) this.#onWork();
@@ -291,7 +304,8 @@ export class Watchers implements Observer {
     const isLarge = changes === undefined || changes.length > this.#limits.scanRowsMax;
     const concerned = isLarge ? undefined : this.#findAll(revision, changes);
     if (concerned === undefined) {
-      this.#delay(revision);
+      for (const { kv } of changes ?? []) this.#delayWatchersOf(kv.key, revision);
+      this.#endLarge(revision);
       return;
     }
     for (const watcher of concerned) {
@@ -305,6 +319,11 @@ export class Watchers implements Observer {
       watcher.next = revision + 1;
       if (found !== undefined) this.#send(watcher, found, revision);
     }
+  }
+
+  /** Called while a large transaction is written. */
+  onLargeChange(key: Uint8Array): void {
+    this.#delayWatchersOf(key, this.revision + 1);
   }
 
   /** Collects the events of a transaction for each watcher; returns the watchers that get any, or undefined when they are too many for one turn. */
@@ -343,26 +362,38 @@ export class Watchers implements Observer {
     }
   }
 
-  /**
-   * Handles a transaction with more changes than a turn can process. It does not read the changes: all synced watchers wait until later turns
-   * have found out which of them watch a changed key.
-   */
-  #delay(revision: number): void {
-    const store = this.#store!;
-    const groups = this.#synced;
-    this.#synced = new WatcherGroups();
-    for (const group of groups.groups()) {
+  #delayWatchersOf(key: Uint8Array, revision: number): void {
+    if (this.#synced.size === 0) return;
+    for (const group of this.#synced.groupsOf(latin1FromBytes(key)) ?? []) {
       for (const watcher of group) {
-        watcher.state = "delayed";
-        watcher.delayedBy = "server";
-        watcher.next = Math.max(watcher.next, revision);
+        this.#synced.delete(watcher);
+        this.#delay(watcher, revision);
       }
     }
-    this.#unsyncedCount += groups.size;
-    const { compactRevision } = store;
-    this.#large.push({ revision, groups, compactRevision, release: store.hold(Math.max(1, revision - 1)) });
+  }
+
+  /** For a watcher that is in no group: it gets the changes of a large transaction from the history, when that has ended. */
+  #delay(watcher: Watcher, revision: number): void {
+    watcher.state = "delayed";
+    watcher.delayedBy = "server";
+    watcher.next = Math.max(watcher.next, revision);
+    this.#unsyncedCount++;
+    this.#delayed.push(watcher);
+  }
+
+  #endLarge(revision: number): void {
+    if (this.#delayed.length === 0) return;
+    const store = this.#store!;
+    const release = store.hold(Math.max(1, revision - 1));
+    this.#large.push({ revision, watchers: this.#delayed, compactRevision: store.compactRevision, release });
+    this.#delayed = [];
     this.#observe();
     this.#onWork();
+  }
+
+  #allDelayed(): Set<Watcher> {
+    const listed = [...this.#large.flatMap(({ watchers }) => watchers), ...this.#delayed];
+    return new Set(listed.filter(({ state }) => state === "delayed"));
   }
 
   #eventOf(key: string, deleted: boolean, kv: KeyValue): WatchEvent {
@@ -425,7 +456,7 @@ export class Watchers implements Observer {
   catchUp(): Watcher | undefined {
     const store = this.#store;
     if (store === undefined) return undefined;
-    for (const receiver of this.#resuming) this.#requeueStalled(receiver);
+    for (const receiver of this.#resuming) this.#requeueStalled(store, receiver);
     if (this.#rereads.size > 0) this.#continueReread(store, this.#rereads.first!);
     if (this.#fetched !== undefined) return undefined;
     // Alternate between the two, so that neither waits until the other has no work.
@@ -484,55 +515,21 @@ export class Watchers implements Observer {
     transaction.release();
   }
 
-  /** Lets the watchers without a changed key continue, then sends the events of a large transaction to the others. */
-  *#deliver(store: WatchedStore, transaction: LargeTransaction): Steps<void> {
-    const { revision, groups, compactRevision } = transaction;
-    const concerned = yield* this.#changedGroups(store, revision, groups);
+  /** Sends the events of a large transaction to the watchers that it has delayed. */
+  *#deliver(store: WatchedStore, { revision, watchers, compactRevision }: LargeTransaction): Steps<void> {
     const chosen: Watcher[] = [];
     let examined = 0;
-    for (const group of groups.groups()) {
-      for (const watcher of group) {
-        if (++examined % WATCHERS_PER_TURN === 0) yield;
-        if (watcher.state !== "delayed") continue; // cancelled
-        if (concerned.has(group) && watcher.next <= revision) chosen.push(watcher);
-        else this.#advance(store, watcher, revision + 1);
-      }
+    for (const watcher of watchers) {
+      if (++examined % WATCHERS_PER_TURN === 0) yield;
+      if (watcher.state !== "delayed") continue; // cancelled
+      if (watcher.next <= revision) chosen.push(watcher);
+      else this.#advance(store, watcher, revision + 1);
     }
     if (chosen.length === 0) return;
     const batches = yield* batchesOf(chosen);
     const options = { from: revision, to: revision, compactRevision, limits: this.#limits };
     const reached = yield* new HistoryScan(store, batches, options).read();
     yield* this.#sendFound(store, batches, reached, revision);
-  }
-
-  /** The groups that watch a key which a revision changed. */
-  *#changedGroups(
-    store: WatchedStore,
-    revision: number,
-    groups: WatcherGroups<Watcher>,
-  ): Steps<ReadonlySet<ReadonlySet<Watcher>>> {
-    const concerned = new Set<ReadonlySet<Watcher>>();
-    const pair = new StoredPair();
-    for (let from = 0; ; yield) {
-      const first = from;
-      let left = this.#limits.scanRowsMax;
-      const visit: HistoryVisitor = (main, _deleted, value, start, end, sub) => {
-        if (main > revision || left-- === 0) return false;
-        pair.read(value, start, end);
-        const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
-        for (const group of groups.groupsOf(key) ?? []) concerned.add(group);
-        from = sub + 1;
-        return true;
-      };
-      const isPaused = yield* untilRead(() => {
-        if (from > first) return true; // a miss after the first change only ends the step
-        store.visitHistory(revision, visit, from);
-        return left < 0;
-      });
-      if (!isPaused) break;
-    }
-    yield;
-    return concerned;
   }
 
   /** Reads the history for some watchers of the queue. */
@@ -562,7 +559,7 @@ export class Watchers implements Observer {
    * Returns some of a receiver's stalled watchers to the queue. Not all of them: the receiver will soon be full again, and events found for the
    * rest would be discarded.
    */
-  #requeueStalled(receiver: WatchReceiver): void {
+  #requeueStalled(store: WatchedStore, receiver: WatchReceiver): void {
     const stalled = this.#stalled.get(receiver);
     if (stalled === undefined || !receiver.isReady) {
       this.#resuming.delete(receiver);
@@ -570,13 +567,23 @@ export class Watchers implements Observer {
     }
     let left = REQUEUED_MAX;
     for (const watcher of stalled) {
-      if (left-- === 0) return;
-      stalled.delete(watcher);
-      watcher.state = "unsynced";
-      this.#queue.add(watcher);
+      if (left-- === 0 || !receiver.isReady) return;
+      const unsent = this.#unsent?.watchers.has(watcher) === true ? this.#unsent : undefined;
+      this.#unstall(watcher);
+      this.#enqueue(watcher);
+      if (unsent === undefined || watcher.next < this.#compactRevisionFor(store, watcher)) continue;
+      this.#advance(store, watcher, unsent.reached);
+      this.#eventCount += unsent.events.length;
+      receiver.onEvents(watcher, unsent.events, store.revision);
     }
-    this.#stalled.delete(receiver);
     this.#resuming.delete(receiver);
+  }
+
+  #keepUnsent(batch: WatcherBatch, reached: number, watcher: Watcher): void {
+    const events = batch.watchers.length > 1 && batch.bytes <= UNSENT_BYTES_MAX ? batch.maybePack() : undefined;
+    if (events === undefined) return;
+    if (this.#unsent?.events !== events) this.#unsent = { events, reached, watchers: new Set() };
+    this.#unsent.watchers.add(watcher);
   }
 
   /**
@@ -586,7 +593,8 @@ export class Watchers implements Observer {
   *#sendFound(store: WatchedStore, batches: readonly WatcherBatch[], reached: number, revision?: number): Steps<void> {
     let deliveriesLeft = this.#limits.deliveriesPerTurnMax;
     let bytesLeft = WATCH_SCAN_BYTES_MAX;
-    for (const { watchers, events, bytes, dropped } of batches) {
+    for (const batch of batches) {
+      const { watchers, events, bytes, dropped } = batch;
       for (const watcher of watchers) {
         if (deliveriesLeft <= 0 || bytesLeft <= 0) {
           yield;
@@ -601,6 +609,7 @@ export class Watchers implements Observer {
         }
         if (events.length > 0 && !watcher.receiver.isReady) {
           this.#stall(watcher);
+          this.#keepUnsent(batch, reached, watcher);
           continue;
         }
         this.#advance(store, watcher, reached);
@@ -684,7 +693,7 @@ export class Watchers implements Observer {
     else if (watcher.state === "delayed") this.#enqueue(watcher);
   }
 
-  /** For a delayed watcher. */
+  /** For a watcher that is delayed, or no longer stalled. */
   #enqueue(watcher: Watcher): void {
     watcher.state = "unsynced";
     this.#queue.add(watcher);
@@ -693,8 +702,16 @@ export class Watchers implements Observer {
   /** For a watcher that is delayed, in the queue or stalled. */
   #addSynced(watcher: Watcher): void {
     this.#removeUnsynced(watcher);
-    watcher.state = "synced";
-    this.#synced.add(watcher);
+    this.#follow(watcher);
+  }
+
+  /** For a watcher that is in no group, and has received everything. A large transaction may already have changed its keys. */
+  #follow(watcher: Watcher): void {
+    if (this.#store!.isInLargeTransaction) this.#delay(watcher, this.revision + 1);
+    else {
+      watcher.state = "synced";
+      this.#synced.add(watcher);
+    }
     this.#observe();
   }
 
@@ -719,11 +736,13 @@ export class Watchers implements Observer {
     const stalled = this.#stalled.get(watcher.receiver)!;
     stalled.delete(watcher);
     if (stalled.size === 0) this.#stalled.delete(watcher.receiver);
+    this.#unsent?.watchers.delete(watcher);
+    if (this.#unsent?.watchers.size === 0) this.#unsent = undefined;
   }
 
-  /** The store reports changes only while there are synced watchers. */
+  /** The store reports changes only while watchers wait for them. */
   #observe(): void {
-    this.#store?.setObserver(this.#synced.size > 0 ? this : undefined);
+    this.#store?.setObserver(this.#synced.size > 0 || this.#delayed.length > 0 ? this : undefined);
   }
 
   /** Checks the invariants of this module; for tests. */
@@ -731,7 +750,7 @@ export class Watchers implements Observer {
     this.#synced.check();
     let stalled = 0;
     for (const set of this.#stalled.values()) stalled += set.size;
-    const delayed = this.#large.flatMap(({ groups }) => groups.all()).filter(({ state }) => state === "delayed").length;
+    const delayed = this.#allDelayed().size;
     invariant(
       this.#unsyncedCount === this.#queue.size + stalled + delayed,
       "an unsynced watcher is in the queue, stalled or delayed",

@@ -83,8 +83,6 @@ export interface Warning {
 /** A parsed command line. */
 export interface CommandLine {
   readonly given: GivenFlags;
-  /** The values with the carriage returns that variables in the command line may have brought. */
-  readonly asWritten: GivenFlags;
   /** Set where the help or the version is requested: no server is started then. */
   readonly asked: "help" | "version" | undefined;
 }
@@ -92,7 +90,6 @@ export interface CommandLine {
 /** @throws ArgumentError that names the flag and what to write instead */
 export function parseArguments(args: readonly string[]): CommandLine {
   const given = new Map<FlagName, string>();
-  const asWritten = new Map<FlagName, string>();
   let asked: CommandLine["asked"];
   for (let position = 0; position < args.length; position++) {
     const argument = args[position]!;
@@ -100,7 +97,7 @@ export function parseArguments(args: readonly string[]): CommandLine {
     const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(argument);
     if (match === null || argument === "--") throw unexpected(argument === "--" ? args[position + 1]! : argument);
     const [, text, attached] = match as unknown as [string, string, string | undefined];
-    if (text === "help" || text === "h") return { given, asWritten, asked: "help" };
+    if (text === "help" || text === "h") return { given, asked: "help" };
     const source: Source = { where: `--${text}`, exitCode: 2 };
     if (text === "version") {
       asked = canonical("boolean", attached ?? "true", source) === "true" ? "version" : undefined;
@@ -112,7 +109,6 @@ export function parseArguments(args: readonly string[]): CommandLine {
     if (value === undefined) {
       throw new ArgumentError("FLAG_INVALID", `--${name} needs a value: --${name}=…`, { exitCode: 2 });
     }
-    asWritten.set(name, value);
     value = withoutEditorMarks(value);
     // The last value of a repeated flag counts, but an empty list of URLs does not replace an earlier one.
     if (value === "" && flagDescription(name).kind === "urls" && given.has(name)) continue;
@@ -121,7 +117,7 @@ export function parseArguments(args: readonly string[]): CommandLine {
     if (flagDescription(name).isRepeatable === true && given.has(name)) value = `${given.get(name)!},${value}`;
     given.set(name, checked(name, value, source));
   }
-  return { given, asWritten, asked };
+  return { given, asked };
 }
 
 function unexpected(argument: string): ArgumentError {

@@ -10,7 +10,7 @@ import { meaningOfKey } from "./config-keys.js";
 import { defaultClientUrl } from "./default-client-url.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 import { gatherFlags } from "./gather-flags.js";
-import { directoriesInUse } from "./misnamed-directories.js";
+import { rejectMisnamedDirectories } from "./misnamed-directories.js";
 import { settingsOf } from "./settings.js";
 
 /** Makes a new folder with these files the working directory. */
@@ -68,8 +68,8 @@ test("every time in a configuration file may have a unit", () => {
   );
 });
 
-test("carriage returns and byte order marks are removed from variables and from the server's flags", async () => {
-  const environment = { "\ufeffETCD_NAME": "m1\r", ETCD_INITIAL_CLUSTER: "m1\r=http://h\r:1\r", ETCD_MAX_WALS: "3\r" };
+test("carriage returns are removed from variables and from the server's flags", async () => {
+  const environment = { ETCD_NAME: "m1\r", ETCD_INITIAL_CLUSTER: "m1\r=http://h\r:1\r", ETCD_MAX_WALS: "3\r" };
   assert.deepEqual(await gathered(["--data-dir", "d\r"], environment), {
     name: "m1",
     "initial-cluster": "m1=http://h:1",
@@ -83,37 +83,29 @@ test("carriage returns and byte order marks are removed from variables and from 
   });
 });
 
-test("a member keeps the directory that a carriage return or a byte order mark has selected before", async (t) => {
-  const folders = ["old\r", "m1\r.etcd", "default.etcd", "both", "both\r", "clean"];
-  const files = [
-    ...folders.map((dir) => `${dir}/member/snap/db`),
-    "\r/0.wal",
-    "log/0.wal",
-    "default.etcd/member/wal/0.wal",
-  ];
-  const folder = workIn(t, Object.fromEntries(files.map((path) => [path, ""])));
-  const used = async (environment: Environment, ...args: string[]): Promise<unknown[]> => {
-    const { given, asWritten } = parseArguments(args);
-    const { member } = settingsOf((await gatherFlags(given, environment)).given);
-    const { dataDir, walDir, warnings } = directoriesInUse(member, asWritten, environment);
-    return [dataDir.slice(folder.length + 1), walDir?.slice(folder.length + 1), warnings.length];
-  };
-  assert.deepEqual(await used({ ETCD_DATA_DIR: "new\r" }), ["new", undefined, 0]);
-  assert.deepEqual(await used({ ETCD_DATA_DIR: "clean\r", ETCD_WAL_DIR: "log" }), ["clean", "log", 0]);
-  assert.deepEqual(await used({ ETCD_DATA_DIR: "old\r" }), ["old\r", undefined, 1]);
-  assert.deepEqual(await used({}, "--data-dir=old\r"), ["old\r", undefined, 1]);
-  assert.deepEqual(await used({ ETCD_NAME: "m1\r" }), ["m1\r.etcd", undefined, 1]);
-  assert.deepEqual(await used({ ETCD_DATA_DIR: "old\r", ETCD_WAL_DIR: "\r" }), ["old\r", "\r", 2]);
-  assert.deepEqual(await used({ "\ufeffETCD_DATA_DIR": "new" }), ["default.etcd", undefined, 1]);
-  assert.deepEqual(await used({ "\ufeffETCD_WAL_DIR": "new" }), ["default.etcd", undefined, 1]);
-  await assert.rejects(used({ ETCD_DATA_DIR: "both\r" }), /both ".*both" and ".*both\\r" have a member's data/);
-});
-
-test("variables from a file whose lines end with CR alone are rejected", async () => {
+test("variables from a file with a byte-order mark, or whose lines end with CR alone, are rejected", async () => {
+  await assert.rejects(gathered([], { "\ufeffETCD_DATA_DIR": "d" }), /ETCD_DATA_DIR follows a byte-order mark/);
   await assert.rejects(
     gathered([], { ETCD_NAME: "m1\rETCD_DATA_DIR=d\r" }),
     /ETCD_NAME contains the line of ETCD_DATA_DIR/,
   );
+});
+
+test("a member does not start empty beside the directory that a carriage return has selected before", (t) => {
+  const folders = ["old\r", "m1\r.etcd", "above\r/m2\r", "both", "both\r"];
+  const files = [...folders.map((dir) => `${dir}/member/snap/db`), "log\r/0.wal", "empty\r/other"];
+  workIn(t, Object.fromEntries(files.map((path) => [path, ""])));
+  const start = (...args: string[]): void => rejectMisnamedDirectories(settingsOf(parseArguments(args).given).member);
+  for (const dataDir of ["new\r", "empty\r"]) start(`--data-dir=${dataDir}`);
+  for (const dataDir of ["old", "old\r"])
+    assert.throws(() => start(`--data-dir=${dataDir}`), /\/old\\r", which has a member's data: rename it to .*\/old$/);
+  assert.throws(() => start("--name=m1\r"), /m1\\r\.etcd", which/);
+  assert.throws(() => start("--data-dir=above/m2"), /above\\r\/m2\\r", which/);
+  assert.throws(() => start("--data-dir=both"), /move away the one that you do not need/);
+  assert.throws(() => start("--data-dir=new", "--wal-dir=log"), /--wal-dir .*log\\r", which/);
+  mkdirSync("\r");
+  writeFileSync("\r/0.wal", "");
+  assert.throws(() => start("--data-dir=new", "--wal-dir=\r"), /rename it to .*\/new\/member\/wal$/);
 });
 
 test("a configuration file may leave out advertise-client-urls, and gets etcd's default with a warning", async (t) => {

@@ -20,7 +20,7 @@ interface Gathered {
 
 /** @throws ArgumentError */
 export async function gatherFlags(commandLine: GivenFlags, asWritten: Environment): Promise<Gathered> {
-  rejectJoinedLines(asWritten);
+  rejectMisreadFile(asWritten);
   const environment = cleanEnvironment(asWritten);
   const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
   const set = path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
@@ -61,9 +61,13 @@ function withClientUrl(given: GivenFlags, path: string | undefined): Gathered {
   return { given: new Map(given).set("advertise-client-urls", url), warnings: [{ message, fields: { path, url } }] };
 }
 
-/** A shell reads a file whose lines end with CR alone as one variable. */
-function rejectJoinedLines(environment: Environment): void {
+/** Either fault of a file of variables could select another data directory. A shell reads lines that end with CR alone as one variable. */
+function rejectMisreadFile(environment: Environment): void {
   for (const [variable, value = ""] of Object.entries(environment)) {
+    if (/^\ufeffETCD_(NAME|DATA_DIR|WAL_DIR)$/.test(variable)) {
+      const check = "etcd ignores such a variable, so first check which data directory this member has used";
+      rejectFlag(`${variable.slice(1)} follows a byte-order mark: save the file of variables without it. ${check}`);
+    }
     const next = /\r(ETCD_\w+)=/.exec(value)?.[1];
     if (next === undefined || !variable.includes("ETCD_")) continue;
     rejectFlag(`${variable} contains the line of ${next}: save the file of variables with LF at the end of each line`);

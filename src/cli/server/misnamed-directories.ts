@@ -1,55 +1,38 @@
 /**
- * etcd and earlier releases take a carriage return in a setting for a part of the directory's name, and ignore a variable that follows a byte order mark.
- * A member that has its data in such a directory keeps using it: in the one that was meant, it would start empty.
+ * etcd takes a carriage return in a setting for a part of the directory's name. Walnut removes it, and so would start empty beside the
+ * member's data.
  */
 import { readdirSync } from "node:fs";
-import { resolve } from "node:path";
-import { describeError } from "../../base/errors.js";
+import { basename, dirname, join, resolve } from "node:path";
 import { layoutOf } from "../../storage/data-directory/layout.js";
 import type { MemberOptions } from "../../server/member/options.js";
-import type { Environment } from "../environment.js";
-import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
-import { flagDescription, variableOf, type FlagName } from "./flags.js";
+import { rejectFlag } from "./arguments.js";
 
-type Directories = Pick<MemberOptions, "dataDir" | "walDir">;
-
-/**
- * The directories that have the member's data.
- *
- * @param commandLine with its values as they were written, and so `environment`
- * @throws ArgumentError `FLAG_INVALID` if both the directory that was meant and the misnamed one have data
- */
-export function directoriesInUse(
-  meant: Directories,
-  commandLine: GivenFlags,
-  environment: Environment,
-): Directories & { readonly warnings: readonly Warning[] } {
-  const written = (name: FlagName): string => commandLine.get(name) ?? environment[variableOf(name)] ?? "";
-  if (written("config-file") + written("cluster-dir") !== "")
-    return { dataDir: meant.dataDir, walDir: meant.walDir, warnings: [] };
-  const warnings: Warning[] = [];
-  const choose = (flag: FlagName, right: string, misnamed: string, hasData: (path: string) => boolean): string => {
-    if (misnamed === right || !hasData(misnamed)) return right;
-    if (hasData(right)) throw ambiguous(flag, right, misnamed);
-    const advice = `stop the member, rename the directory to ${right}, and save the file of variables with LF and without a byte order mark`;
-    const message =
-      "using the directory that a carriage return or a byte order mark in the settings has selected before";
-    warnings.push({ message, fields: { [flag]: misnamed, advice } });
-    return misnamed;
-  };
-  const name = commandLine.get("name") ?? (written("name") || flagDescription("name").default);
-  const dataDir = choose("data-dir", meant.dataDir, resolve(written("data-dir") || `${name}.etcd`), hasMember);
-  const inside = layoutOf(dataDir).walDir;
-  const walDir = choose("wal-dir", meant.walDir ?? inside, resolve(written("wal-dir") || inside), hasLog);
-  return { dataDir, walDir: walDir === inside ? undefined : walDir, warnings };
+/** @throws ArgumentError `FLAG_INVALID` if a directory with data differs from one of these only by carriage returns */
+export function rejectMisnamedDirectories({ dataDir, walDir }: Pick<MemberOptions, "dataDir" | "walDir">): void {
+  rejectMisnamed("--data-dir", dataDir, hasMember);
+  rejectMisnamed("--wal-dir", walDir ?? layoutOf(dataDir).walDir, hasLog);
 }
 
-function ambiguous(flag: FlagName, right: string, misnamed: string): ArgumentError {
-  return new ArgumentError(
-    "FLAG_INVALID",
-    `--${flag}: both ${JSON.stringify(right)} and ${JSON.stringify(misnamed)} have a member's data. A carriage return or a byte order mark in the ` +
-      "settings has selected the second at an earlier start. Move away the one that you do not need; `walnut doctor DIR` shows what each has",
-  );
+function rejectMisnamed(flag: string, path: string, hasData: (path: string) => boolean): void {
+  const ofEmptySetting = resolve("\r");
+  const misnamed = [...spellingsOf(path), ofEmptySetting].find((other) => other !== path && hasData(other));
+  if (misnamed === undefined) return;
+  const found = `${flag} is ${path}, but a carriage return in the settings has once selected ${JSON.stringify(misnamed)}, which has a member's data`;
+  const advice = hasData(path)
+    ? "move away the one that you do not need; `walnut doctor DIR` shows what each has"
+    : `rename it to ${path}`;
+  rejectFlag(`${found}: ${advice}`);
+}
+
+/** The path, and those that exist with carriage returns in some of their parts. */
+function spellingsOf(path: string): string[] {
+  const [parent, name] = [dirname(path), basename(path)];
+  if (parent === path) return [path];
+  return spellingsOf(parent).flatMap((folder) => {
+    const others = namesIn(folder).filter((other) => other !== name && other.replaceAll("\r", "") === name);
+    return [name, ...others].map((each) => join(folder, each));
+  });
 }
 
 function hasMember(dataDir: string): boolean {
@@ -61,14 +44,10 @@ function hasLog(walDir: string): boolean {
   return namesIn(walDir).some((name) => name.endsWith(".wal"));
 }
 
-/** A directory that this user cannot read is not one that the member has used. */
 function namesIn(path: string): string[] {
   try {
     return readdirSync(path);
-  } catch (error) {
-    if (["ENOENT", "ENOTDIR", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
-    throw new ArgumentError("FLAG_INVALID", `${JSON.stringify(path)} cannot be read: ${describeError(error)}`, {
-      cause: error,
-    });
+  } catch {
+    return []; // the start itself reports a directory that it needs and cannot read
   }
 }

@@ -22,7 +22,7 @@ import { gatherFlags } from "./gather-flags.js";
 import { readInitialRootPassword } from "./initial-root-password.js";
 import { startWhenUnlocked } from "./locked-start.js";
 import { memoryLimitOf } from "./memory/limit.js";
-import { directoriesInUse } from "./misnamed-directories.js";
+import { rejectMisnamedDirectories } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
@@ -66,13 +66,12 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const { given, warnings, isDrill } = await gatherFlags(commandLine.given, environment);
   const clusterDir = given.has("cluster-dir") ? await import("../cluster-dir/server.js") : undefined;
   const describeFolder = clusterDir?.followFolder(given);
-  const meant = settingsOf(given);
+  const settings = settingsOf(given);
   const memoryLimit = memoryLimitOf(given);
   tuneBeforeStart();
-  offerDataDir(meant.member.dataDir);
+  offerDataDir(settings.member.dataDir);
   const initialRootPassword = await readInitialRootPassword(given);
-  const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
-  const settings = { ...meant, member: { ...meant.member, ...directories } };
+  rejectMisnamedDirectories(settings.member);
   const terminalFormat = maybeTerminalFormat({
     given,
     isTerminal: process.stderr.isTTY,
@@ -85,7 +84,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const serviceStart = new ServiceStart(log);
   serviceStart.keepExtending();
   const ofJournal = warningsOfJournal(settings.log.outputs, isStderrJournal());
-  for (const { message, fields } of [...warnings, ...misnamed, ...ofJournal]) log.warn(message, fields);
+  for (const { message, fields } of [...warnings, ...ofJournal]) log.warn(message, fields);
   if (smallPool !== undefined) log.warn("the limit of threads is low, so slow work may delay other work", smallPool);
   const { emulate } = settings.member;
   log.info("starting an etcd server", {
@@ -107,8 +106,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const { MemberServer } = await import("../../host/index.js");
   const memory =
     memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, settings.member.electionMs, log);
-  if (!existsSync(layoutOf(directories.dataDir).dbPath))
-    await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
+  if (!existsSync(layoutOf(settings.member.dataDir).dbPath))
+    await (await import("./nearby-files.js")).warnOfNearbyFiles(settings.member.dataDir, log);
   const settingWarnings = (): SwitchWarning[] => [
     ...(warnings.some(({ kind }) => kind === "ignored") ? (["setting-ignored"] as const) : []),
     ...(memory?.hasWarned === true ? (["memory-too-small"] as const) : []),

@@ -10,12 +10,12 @@ import { loadTls } from "../../net/tls/index.js";
 import { openCredentials, type CredentialsOptions } from "../../server/credentials/index.js";
 import { checkOptions } from "../../server/member/options.js";
 import { type Layout, layoutOf } from "../../storage/data-directory/index.js";
-import { withoutEditorMarks } from "../environment.js";
+import { cleanEnvironment } from "../environment.js";
 import { ArgumentError, type GivenFlags, parseArguments, type Warning } from "../server/arguments.js";
 import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
 import { gatherFlags } from "../server/gather-flags.js";
 import { maybeRead, type MemoryLimit, memoryLimitOf } from "../server/memory/limit.js";
-import { directoriesInUse } from "../server/misnamed-directories.js";
+import { rejectMisnamedDirectories } from "../server/misnamed-directories.js";
 import { type ServerSettings, settingsOf } from "../server/settings.js";
 import { type EtcdProcess, maybeFileId, openFiles, pathOutside, procNumber } from "./etcd-process.js";
 
@@ -32,18 +32,14 @@ export interface AcceptedSettings {
 
 /** @throws the CodedError with which a start would end */
 export async function readSettings(platform: Platform, etcd: EtcdProcess): Promise<AcceptedSettings> {
-  const commandLine = parseArguments(etcd.args);
-  const asWritten = new Map(commandLine.asWritten);
-  for (const name of ["config-file", "name", "data-dir", "wal-dir"] as const)
-    asWritten.set(name, asWritten.get(name) ?? etcd.environment[variableOf(name)] ?? "");
-  const flags = new Map(commandLine.given);
-  const file = withoutEditorMarks(asWritten.get("config-file")!);
+  const flags = new Map(parseArguments(etcd.args).given);
+  const file = flags.get("config-file") ?? cleanEnvironment(etcd.environment)[variableOf("config-file")] ?? "";
   if (file !== "") flags.set("config-file", pathOutside(etcd, file));
   const { given, warnings } = await gatherFlags(flags, etcd.environment);
   const server = settingsOf(withPathsOutside(etcd, given));
   await checkAsStart({ ...platform, log: silentLog }, server);
-  const inUse = directoriesInUse(server.member, withPathsOutside(etcd, asWritten), {});
-  const layout = layoutOf(inUse.dataDir, inUse.walDir);
+  rejectMisnamedDirectories(server.member);
+  const layout = layoutOf(server.member.dataDir, server.member.walDir);
   if (maybeFileId(layout.dbPath) !== maybeFileId(openFiles(etcd.pid).get("db") ?? "")) {
     const detail = `--data-dir is now ${layout.dataDir}, but etcd runs on another directory, so a restart would not find its data`;
     throw new ArgumentError("FLAG_INVALID", detail);
@@ -57,7 +53,7 @@ export async function readSettings(platform: Platform, etcd: EtcdProcess): Promi
     throw new ArgumentError("FLAG_INVALID", detail);
   }
   const isFileChanged = file !== "" && statSync(pathOutside(etcd, file)).mtimeMs > etcd.startedAt;
-  return { server, layout, isFileChanged, warnings: [...warnings, ...inUse.warnings], memory: memoryOf(etcd, given) };
+  return { server, layout, isFileChanged, warnings, memory: memoryOf(etcd, given) };
 }
 
 function withPathsOutside(etcd: EtcdProcess, given: GivenFlags): GivenFlags {

@@ -1,5 +1,6 @@
 /** Tables in etcdctl's form: centred headers in capitals, right-aligned cells. */
 import type { CommandBehaviour } from "../../base/versions/index.js";
+import { wrapped } from "../wrapped-text.js";
 import type { Rows } from "./rows.js";
 
 /** Width above which a cell is wrapped between words, in the style `ascii`. */
@@ -41,11 +42,5 @@ function centred(text: string, width: number): string {
 function wrap(text: string): string[] {
   const words = text.split(/\s+/).filter((word) => word !== "");
   const limit = Math.max(CELL_WIDTH_MAX, ...words.map((word) => word.length));
-  const lines: string[] = [];
-  for (const word of words) {
-    const last = lines.at(-1);
-    if (last !== undefined && last.length + 1 + word.length <= limit) lines[lines.length - 1] = `${last} ${word}`;
-    else lines.push(word);
-  }
-  return lines.length === 0 ? [""] : lines;
+  return wrapped(words.join(" "), limit);
 }

@@ -15,7 +15,7 @@ import { withCurrentLog } from "../sources/sources.js";
 import { LOCAL_TIME } from "../print/local-time.js";
 import { note, writeSlowly } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
-import { withScratch } from "../sources/scratch.js";
+import { withoutSyncs, withScratch } from "../sources/scratch.js";
 import type { OwnContext } from "../command-line/command.js";
 
 const EXIT_FAILED = 1;
@@ -26,11 +26,8 @@ interface HistoryFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-export async function history(
-  { platform }: OwnContext,
-  [dir, key]: [string, string],
-  flags: HistoryFlags,
-): Promise<number> {
+export async function history(context: OwnContext, [dir, key]: [string, string], flags: HistoryFlags): Promise<number> {
+  const platform = withoutSyncs(context.platform);
   return withCurrentLog(platform, await sourceAt(platform.disk, dir), flags, { kind: "newest", log: "all" }, (local) =>
     withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
   );

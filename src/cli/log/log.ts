@@ -27,7 +27,7 @@ import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
 import { openBar } from "../print/progress.js";
-import { withScratch } from "../sources/scratch.js";
+import { withoutSyncs, withScratch } from "../sources/scratch.js";
 
 const EXIT_FAILED = 1;
 
@@ -48,7 +48,8 @@ interface LogFlags extends BackupFlags {
   readonly showSecrets: boolean;
 }
 
-export async function log({ platform }: OwnContext, [dir]: [string], flags: LogFlags): Promise<number> {
+export async function log(context: OwnContext, [dir]: [string], flags: LogFlags): Promise<number> {
+  const platform = withoutSyncs(context.platform);
   const { from, to } = flags;
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
   const source = await sourceAt(platform.disk, dir);

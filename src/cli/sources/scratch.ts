@@ -2,7 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { UnsyncedDisk } from "../../base/platform/node/disk.js";
 import type { HistoryOptions } from "../../tools/history/index.js";
+import type { NodePlatform } from "../command-line/command.js";
 import { makeInTmpdir, withTemporaryFolder } from "../temporary-folders.js";
 import { withBar } from "../print/progress.js";
 
@@ -29,4 +31,9 @@ export async function withScratch<Value>(
     () => run(join(folder, "db")),
     () => folder,
   );
+}
+
+/** For a command that writes only temporary files. They are removed at its end, so waiting until the disk has them would be wasted time. */
+export function withoutSyncs(platform: NodePlatform): NodePlatform {
+  return { ...platform, disk: new UnsyncedDisk() };
 }

@@ -27,6 +27,7 @@ import { type AcceptedSettings, readSettings } from "./read-settings.js";
 import { maybeMemberId, runOnCopy } from "./dry-run.js";
 import { switchReport, switchText } from "./report.js";
 import { serviceOf, walnutProgram } from "./service.js";
+import { withoutSyncs } from "../sources/scratch.js";
 import { offlinePlatform } from "../sources/source.js";
 
 /** etcd reads its whole database for a hash. */
@@ -62,7 +63,7 @@ async function readFacts(context: CommandContext, flags: SwitchFlags): Promise<S
   if (/^(node|walnut)/.test(basename(etcd.program)))
     fail(`process ${etcd.pid} is Walnut already: check it with \`walnut doctor --endpoints\``);
   const service = serviceOf(etcd);
-  const platform = offlinePlatform();
+  const platform = withoutSyncs(offlinePlatform());
   const { environment } = service.kind === "systemd" ? service : etcd;
   const settings = await readSettings(platform, { ...etcd, environment }).catch((error: unknown) => {
     if (!(error instanceof CodedError)) throw error;

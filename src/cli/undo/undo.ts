@@ -18,6 +18,7 @@ import {
 } from "../../tools/undo/index.js";
 import { HistoryError } from "../../tools/history/errors.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
+import { withoutSyncs } from "../sources/scratch.js";
 import { type Local, sourceAt } from "../sources/source.js";
 import { withCurrentLog, backupPointOf, replaySources, type ReplayFlags } from "../sources/sources.js";
 import { clientsOf } from "../connection/client-flags.js";
@@ -60,7 +61,9 @@ interface UndoFlags extends ReplayFlags {
   readonly json: boolean;
 }
 
-export async function undo({ platform, reject }: OwnContext, [dir]: [string], flags: UndoFlags): Promise<number> {
+export async function undo(context: OwnContext, [dir]: [string], flags: UndoFlags): Promise<number> {
+  const { reject } = context;
+  const platform = withoutSyncs(context.platform);
   const { index, revision } = flags;
   const ways = [index, revision, flags.from ?? flags.to].filter((each) => each !== undefined).length;
   if (ways > 1 || (ways === 0 && flags.namespace === undefined)) {

@@ -1,10 +1,12 @@
 /** `defrag`: defragments the database files of running members, or with `--data-dir` that of a stopped one. */
 import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.js";
 import { Backend, boltEngine, makeBoltEngine } from "../../storage/mvcc/index.js";
+import type { Platform } from "../../base/platform/index.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { formatDuration } from "../../base/go/go-values.js";
 import type { CommandIo } from "../command-line/command-io.js";
 import { humanBytes } from "../command-line/go-text.js";
+import { withReadingBar } from "../print/reading-bar.js";
 import { whenUnlocked, withPlainErrors, type TimeoutFlag } from "../sources/file-access.js";
 import { sourceAt } from "../sources/source.js";
 import type { Run } from "../command-line/command.js";
@@ -33,6 +35,10 @@ async function defragmentFile(dataDir: string, timeoutMs: number, { err }: Comma
   if (source.kind === "archive" || source.kind === "backup")
     throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
   const { path } = await databaseOf(platform.disk, source);
+  await withReadingBar("Defragmenting", 3, (disk) => defragmentAt({ ...platform, disk }, path, timeoutMs, err));
+}
+
+async function defragmentAt(platform: Platform, path: string, timeoutMs: number, err: CommandIo["err"]): Promise<void> {
   for (const line of describeFindings(path, await readFindings(withSha256(platform), { path })))
     err(`walnut: ${line}\n`);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;

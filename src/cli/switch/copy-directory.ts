@@ -42,8 +42,9 @@ export async function copyAndClose(disk: Disk, source: DiskFile, to: string): Pr
     target = await disk.open(to, "replace");
     const size = await source.size();
     await target.truncate(size);
+    const buffers = [Buffer.allocUnsafe(CHUNK_BYTES), Buffer.allocUnsafe(CHUNK_BYTES)];
     for (let at = size - (size % CHUNK_BYTES); at >= 0; at -= CHUNK_BYTES) {
-      const chunk = await steadyChunk(source, at);
+      const chunk = await steadyChunk(source, at, buffers);
       if (!chunk.equals(ZEROS)) await target.write([chunk], at);
     }
   } finally {
@@ -52,12 +53,12 @@ export async function copyAndClose(disk: Disk, source: DiskFile, to: string): Pr
   }
 }
 
-/** Reads until two reads agree. That ends, because a member writes each byte only once. */
-async function steadyChunk(file: DiskFile, at: number): Promise<Buffer> {
-  for (let before: Buffer | undefined; ;) {
-    const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+/** Reads until two reads agree. That ends, because a member writes each byte only once. @param buffers two, used in turn */
+async function steadyChunk(file: DiskFile, at: number, buffers: readonly Buffer[]): Promise<Buffer> {
+  for (let reads = 0, before: Buffer = ZEROS; ; reads++) {
+    const buffer = buffers[reads % 2]!;
     const chunk = buffer.subarray(0, await file.read(buffer, at));
-    if (chunk.equals(before ?? ZEROS)) return chunk;
+    if (chunk.equals(before)) return chunk;
     before = chunk;
   }
 }

@@ -8,7 +8,7 @@ import { type Client, RpcError, UnreachableError } from "../../client/index.js";
 import { withHeldLog } from "../../recovery/replay/held-log.js";
 import { replay, ReplayError } from "../../recovery/replay/index.js";
 import { describeEnd } from "../../recovery/replay/reach.js";
-import { readV2Content, snapshotHashKv } from "../../recovery/restore/index.js";
+import { readV2Content } from "../../recovery/restore/index.js";
 import { judge } from "../../recovery/verdict/judge.js";
 import { readLayout } from "../../recovery/verdict/read-directory.js";
 import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
@@ -16,7 +16,6 @@ import {
   copyDatabaseFile,
   type Layout,
   layoutOf,
-  readDatabasePoint,
   tableOf,
   withDatabaseFile,
 } from "../../storage/data-directory/index.js";
@@ -163,8 +162,6 @@ async function compare(
   let [entries, keyCount] = [0, 0];
   let ownHash: number | undefined;
   let deniedIndex: number | undefined;
-  if (base !== undefined && isTarget(await readDatabasePoint(d, base)))
-    ownHash = (await snapshotHashKv(d, base, 0)).hash;
   const replayed = await withBar("Replaying", (show) =>
     replay(d, {
       walFolder: copy.walDir,
@@ -173,6 +170,9 @@ async function compare(
       ...(base === undefined ? {} : { base }),
       committedTo: isKnown(target) ? target.index : 0,
       onProgress: ({ bytesDone, bytesTotal }) => show(bytesDone, bytesTotal),
+      onStart: async (store) => {
+        if (base !== undefined && isTarget(store)) ownHash = (await store.hashKv(0)).hash;
+      },
       onEntry: async ({ entry, refusal, store }) => {
         if (ownHash !== undefined) return;
         entries++;

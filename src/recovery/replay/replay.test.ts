@@ -20,8 +20,9 @@ import {
   type Machine,
 } from "../../server/member/testing/fixture.js";
 import { listSegments, openWal, segmentName } from "../../storage/wal/index.js";
+import { snapshotHashKv } from "../restore/index.js";
 import { withHeldLog } from "./held-log.js";
-import { readAccess, recover, replay, ReplayError, type RecoverOptions } from "./index.js";
+import { readAccess, recover, replay, ReplayError, type RecoverOptions, type ReplayOptions } from "./index.js";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
 const PUTS = 60;
@@ -252,4 +253,14 @@ test("a held log grows with the server's, but not across a segment that has come
     assert.deepEqual(await listedAfter(0, 1), [0, 1]);
     assert.deepEqual(await listedAfter(1, 3), [0, 1]);
   });
+});
+
+test("a replay shows its base before the first entry, with the hash of that file", async () => {
+  const machine = await stoppedMember();
+  const base = "/data/base.db";
+  await recoverTo(machine, { to: { revision: 20 }, output: base });
+  let hash: number | undefined;
+  const onStart: ReplayOptions["onStart"] = async (store) => void ({ hash } = await store.hashKv(0));
+  await timePassesUntil(machine, replay(machine.platform, { ...SOURCES, base, database: "/data/scratch", onStart }));
+  assert.equal(hash, (await timePassesUntil(machine, snapshotHashKv(machine.platform, base, 0))).hash);
 });

@@ -39,6 +39,8 @@ export interface ReplayOptions {
   readonly to?: ReplayTarget;
   /** An index up to which entries are known to be committed, because some `db` has their effects. The log shows most of them itself. */
   readonly committedTo?: number;
+  /** Called before the first entry, with the state of the base. */
+  readonly onStart?: (store: AppliedEntry["store"]) => Promise<void>;
   /** Called after each entry. The replay waits for a promise; it ends with an error that this throws. */
   readonly onEntry?: (applied: AppliedEntry) => void | Promise<void>;
   /**
@@ -99,6 +101,7 @@ async function replayHeld(d: ReplayDependencies, options: ReplayOptions): Promis
   }
   const machine = await StateMachine.open(d, database, options);
   try {
+    await options.onStart?.(machine.tables.store);
     const target = new Target(machine, options);
     const end = await applyLog(d, machine, options, target);
     const { index, term, revision, tables } = machine;

@@ -1,7 +1,7 @@
 /** Values whose JSON differs from their protobuf: times, durations, quantities, numbers that may be names, and JSON stored as bytes. */
 import { WireError, WireReader, WireType } from "../../base/binary/bytes.js";
 import { formatDuration } from "../../base/go/go-values.js";
-import { latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
+import { latin1FromBytes, NATIVE_BYTES_MIN, textFromUtf8 } from "../../base/binary/text.js";
 import { utcText } from "../../base/display/utc-time.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { damaged } from "./errors.js";
@@ -76,6 +76,7 @@ export function expectWireType(found: number, expected: number, place: string): 
 
 /** Text; bytes that are not UTF-8 become U+FFFD, as in Kubernetes' own JSON. */
 export function decodeText(bytes: Uint8Array): string {
+  if (bytes.length >= NATIVE_BYTES_MIN) return textFromUtf8(bytes);
   for (let at = 0; at < bytes.length; at++) if (bytes[at]! > 0x7f) return textFromUtf8(bytes);
   return latin1FromBytes(bytes);
 }

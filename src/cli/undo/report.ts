@@ -14,9 +14,13 @@ import type {
 } from "../../tools/undo/index.js";
 import { TransactionSizes } from "../../tools/undo/index.js";
 import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
+import { valueText } from "../print/value-text.js";
 
 /** Lines that are written together. */
 const LINES_AT_ONCE = 256;
+
+/** A plan from files, or from a server. */
+export type UndoPlan = Pick<Plan, keyof Plan>;
 
 /** What was asked for. */
 export interface UndoRequest {
@@ -68,7 +72,7 @@ const ON_ENDED_LEASES =
   "a key whose lease is gone is left out. --skip-expired=false restores it, but it then never expires, which is wrong for a lock";
 
 export class UndoReport {
-  readonly #plan: Plan;
+  readonly #plan: UndoPlan;
   readonly #options: ReportOptions;
   readonly #kinds: Record<Kind, number> = { deleted: 0, overwritten: 0, created: 0 };
   readonly #doubts: Record<Doubt, number> = { backup: 0, request: 0 };
@@ -92,7 +96,7 @@ export class UndoReport {
   #isListed = false;
   #lines: string[] = [];
 
-  constructor(plan: Plan, options: ReportOptions) {
+  constructor(plan: UndoPlan, options: ReportOptions) {
     this.#plan = plan;
     this.#options = options;
   }
@@ -381,7 +385,7 @@ function lineOf(change: ChangeOutline): string {
   else if (before !== "missing") {
     const revision = before.revision === undefined ? "" : `, revision ${before.revision}`;
     const lease = before.lease === 0n ? "" : ` with lease ${leaseText(before.lease)}`;
-    const value = counted(before.valueBytes, "byte");
+    const value = before.value === undefined ? counted(before.valueBytes, "byte") : valueText(key, before.value, false);
     parts.push(`old value: ${value}${revision}${lease}`);
     if (before.doubt !== undefined) parts.push(DOUBT_TEXTS[before.doubt]);
   }

@@ -2,13 +2,15 @@
  * `walnut undo`: lists the keys that some requests deleted or overwrote, and with `--endpoints` puts their old values back. The data directory stays
  * as it is. Exit codes: 0; 1 an old value is unknown or uncertain, or the command failed.
  */
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { latin1FromBytes, utf8FromText } from "../../base/binary/text.js";
+import { InvariantError } from "../../base/errors.js";
+import type { Client } from "../../client/index.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { ReplayProgress } from "../../recovery/replay/index.js";
 import {
-  type Plan,
   type Points,
   type PutBackServer,
   clusterIdOf,
@@ -21,7 +23,7 @@ import { withTemporaryFolder } from "../temporary-folders.js";
 import { withoutSyncs } from "../sources/scratch.js";
 import { type Local, sourceAt } from "../sources/source.js";
 import { withCurrentLog, backupPointOf, replaySources, type ReplayFlags } from "../sources/sources.js";
-import { clientsOf } from "../connection/client-flags.js";
+import { type Clients, clientsOf } from "../connection/client-flags.js";
 import { entryUpTo } from "../sources/entry-up-to.js";
 import { LOCAL_TIME } from "../print/local-time.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
@@ -29,7 +31,8 @@ import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
 import { openBar } from "../print/progress.js";
 import { deletedSince } from "./later-deletions.js";
-import { UndoReport } from "./report.js";
+import { type ReportOptions, type UndoPlan, UndoReport } from "./report.js";
+import { visitServerPlan } from "./server-plan.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { noteFindings } from "../sources/damage-notes.js";
 import { withSha256 } from "../sources/with-sha256.js";
@@ -76,7 +79,17 @@ export async function undo(context: OwnContext, [dir]: [string], flags: UndoFlag
   const from = index !== undefined ? { index } : revision !== undefined ? { revision } : backupPointOf(flags.from);
   // The entries up to the end show which keys were changed again.
   const need = { kind: "log", from, to: undefined, isReplayed: true } as const;
-  return withCurrentLog(platform, await sourceAt(platform.disk, dir), flags, need, (local) =>
+  const source = await sourceAt(platform.disk, dir);
+  if (source.kind === "server") {
+    const ofLog = [index, flags.namespace, flags.base, flags.walDir, flags.timeline].some((each) => each !== undefined);
+    const points = [flags.from, flags.to].filter((point) => point !== undefined && point !== "end");
+    if (ofLog || points.some(({ kind }) => kind !== "revision"))
+      reject(
+        `${dir} is a server, which knows only revisions: use --revision N or --from rev:N --to rev:M, or name a data directory or a backup`,
+      );
+    return undoFromServer(platform, dir, flags);
+  }
+  return withCurrentLog(platform, source, flags, need, (local) =>
     withTemporaryFolder((scratch) => undoIn(platform, local, scratch, flags)),
   );
 }
@@ -107,30 +120,56 @@ async function undoIn(
     let isComplete = true;
     await visitPlan(withSha256(platform), options, async (plan) => {
       bar?.close();
-      const isSingle = flags.index !== undefined || flags.revision !== undefined;
-      const report = new UndoReport(plan, {
-        ...flags,
-        dir,
-        timeline,
-        endpoint,
-        points,
-        isSingle,
-        isWriting: server !== undefined,
-      });
-      if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
-      let transactions: number | undefined;
-      if (server !== undefined) {
-        const deleted = timeline === undefined || flags.force ? undefined : await maybeDeletedSince(server, plan);
-        transactions = await write(server, plan, report, { ...flags, isSingle, deleted });
-      }
-      await report.end(transactions);
-      isComplete = report.isComplete;
+      isComplete = await carryOut(plan, server, { ...flags, dir, timeline, endpoint, points });
     });
     return isComplete ? 0 : EXIT_FAILED;
   } finally {
     bar?.close();
     server?.close();
   }
+}
+
+/** Reads the old values from the history that the server still has. */
+async function undoFromServer(platform: NodePlatform, url: string, flags: UndoFlags): Promise<number> {
+  const points = await pointsOf(flags, () => Promise.reject(new InvariantError("a server has no times")));
+  const clients = await clientsOf({ ...flags });
+  const client = clients.open(url);
+  let isComplete = true;
+  try {
+    const [endpoint] = flags.endpoints?.split(",") ?? [];
+    const writer = endpoint === undefined || endpoint === url ? client : clients.open(endpoint.trim());
+    if (writer !== client) {
+      const [from, to] = [await client.memberList(false), await writer.memberList(false)];
+      checkCluster(endpoint!, to.header?.clusterId, url, from.header?.clusterId);
+    }
+    const server = endpoint === undefined ? undefined : serverOf(writer, clients);
+    const request = { url, points, prefix: utf8FromText(flags.prefix ?? "") };
+    await visitServerPlan({ disk: platform.disk, folder: tmpdir() }, client, request, async (plan) => {
+      isComplete = await carryOut(plan, server, { ...flags, dir: url, timeline: undefined, endpoint: url, points });
+    });
+    return isComplete ? 0 : EXIT_FAILED;
+  } finally {
+    clients.close();
+  }
+}
+
+/** Lists the plan, and writes it if there is a server. Returns whether all old values were known. */
+async function carryOut(
+  plan: UndoPlan,
+  server: Server | undefined,
+  request: Omit<UndoFlags, "timeline"> & Pick<ReportOptions, "dir" | "timeline" | "endpoint" | "points">,
+): Promise<boolean> {
+  const { timeline, ...flags } = request;
+  const isSingle = flags.index !== undefined || flags.revision !== undefined;
+  const report = new UndoReport(plan, { ...request, isSingle, isWriting: server !== undefined });
+  if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
+  let transactions: number | undefined;
+  if (server !== undefined) {
+    const deleted = timeline === undefined || flags.force ? undefined : await maybeDeletedSince(server, plan);
+    transactions = await write(server, plan, report, { ...flags, isSingle, deleted });
+  }
+  await report.end(transactions);
+  return report.isComplete;
 }
 
 /** Undefined if only a namespace is given. @param upTo finds the last entry up to a time */
@@ -163,7 +202,7 @@ async function pointsOf(
 }
 
 /** The keys that the cluster has deleted after the end of a backup, in Latin-1. If they are not known, a note says so. */
-async function maybeDeletedSince(server: Server, { newestRevision }: Plan): Promise<Set<string> | undefined> {
+async function maybeDeletedSince(server: Server, { newestRevision }: UndoPlan): Promise<Set<string> | undefined> {
   const found =
     newestRevision === undefined ? "its last revision is not known" : await server.deletedSince(newestRevision);
   if (typeof found !== "string") return found;
@@ -176,7 +215,7 @@ async function maybeDeletedSince(server: Server, { newestRevision }: Plan): Prom
 /** Returns the number of transactions that have changed keys. */
 async function write(
   server: PutBackServer,
-  plan: Plan,
+  plan: UndoPlan,
   report: UndoReport,
   {
     isSingle,
@@ -223,16 +262,25 @@ async function connect(platform: NodePlatform, flags: UndoFlags, walFolder: stri
   try {
     const { header } = await client.status(endpoint.trim());
     const expected = walFolder === undefined ? undefined : await clusterIdOf(platform, walFolder);
-    if (expected !== undefined && header !== undefined && BigInt.asUintN(64, header.clusterId) !== expected) {
-      throw new CommandFailure(
-        ExitCode.error,
-        `${endpoint} is a member of cluster ${memberIdText(header.clusterId)}, but the log is from cluster ${memberIdText(expected)}: nothing was written`,
-      );
-    }
+    checkCluster(endpoint, header?.clusterId, "the log", expected);
   } catch (error) {
     clients.close();
     throw error;
   }
+  return serverOf(client, clients);
+}
+
+/** @throws CommandFailure if both IDs are known, and differ */
+function checkCluster(endpoint: string, found: bigint | undefined, source: string, expected: bigint | undefined): void {
+  if (found === undefined || expected === undefined || BigInt.asUintN(64, found) === BigInt.asUintN(64, expected))
+    return;
+  throw new CommandFailure(
+    ExitCode.error,
+    `${endpoint} is a member of cluster ${memberIdText(found)}, but ${source} is from cluster ${memberIdText(expected)}: nothing was written`,
+  );
+}
+
+function serverOf(client: Client, clients: Clients): Server {
   return {
     txn: (request) => client.txn(request),
     hasLease: async (ID) => (await client.leaseTimeToLive({ ID, keys: false })).TTL >= 0,

@@ -95,7 +95,7 @@ function* textLines(
 }
 
 /** By the paths of the fields. */
-function changesOfObject(before: JsonObject, after: JsonObject): string[] {
+export function changesOfObject(before: JsonObject, after: JsonObject): string[] {
   const [old, now] = [formatJson(withoutManagedFields(before)), formatJson(withoutManagedFields(after))];
   // Control characters are escaped, or the texts would be compared as bytes.
   const bytesOf = (json: string): Uint8Array => utf8FromText(json.replace(/\p{C}/gu, unicodeEscape));

@@ -1,0 +1,11 @@
+/** Why an import has stopped. */
+import { CodedError } from "../../base/errors.js";
+
+/**
+ * - `IMPORT_REFUSED`: the source does not fit the cluster or the flags; nothing was written
+ * - `IMPORT_CONFLICT`: somebody has changed a key since the plan saw it
+ * - `IMPORT_UNCERTAIN`: it is not known whether the last transaction was written
+ */
+export class ImportError extends CodedError<"IMPORT_REFUSED" | "IMPORT_CONFLICT" | "IMPORT_UNCERTAIN"> {
+  override readonly name = "ImportError";
+}

@@ -1,0 +1,14 @@
+/**
+ * Compares the values of two sources, and makes those of a cluster equal to a source's (docs/reference/import.md). The keys stream through in
+ * their order, and what must be kept goes to temporary files, so memory does not grow with their number.
+ *
+ *   const plan = await makePlan(temporary, client, source, options);      reads and checks everything
+ *   await writePlan(client, plan, { onWritten });                         each write is guarded by the revision that the plan saw
+ */
+export { ImportError } from "./errors.js";
+export { type KeySource, kindOf, type Match, matchSorted, movedKeys, type SourcePair } from "./matches.js";
+export { makePlan, type PlanOptions } from "./make-plan.js";
+export { type Change, ImportPlan } from "./plan.js";
+export { sortedPairs } from "./sorted-pairs.js";
+export { Spool, type Temporary } from "./spool.js";
+export { writePlan } from "./write-plan.js";

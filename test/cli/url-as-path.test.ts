@@ -46,6 +46,7 @@ const WORDS: Readonly<Record<string, string>> = {
   "db salvage": "PATH --output PATH",
   diff: "PATH PATH",
   history: "PATH key",
+  import: `PATH --endpoints ${NO_SERVER}`,
   recover: "PATH --to end --output PATH",
   undo: "PATH --index 1",
   "snapshot save": `PATH --endpoints ${NO_SERVER}`,

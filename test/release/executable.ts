@@ -63,6 +63,7 @@ const OTHERS = [
   "archive fetch",
   "autopilot restore",
   "db salvage",
+  "import",
   "open",
   "top",
   "init",
@@ -189,6 +190,10 @@ test("the executable on a machine without Node", async (t) => {
     assert.deepEqual(readdirSync(root.path("/tmp")), []);
   });
 
+  await t.test("import", async () => {
+    assert.match(await walnut("export http://127.0.0.1:2379 --format=yaml-map"), /^greeting: goodbye$/m);
+    assert.match(await walnut("import http://127.0.0.1:2379 --dest-prefix=a/ --dry-run"), /^create +a\/greeting/m);
+  });
   await t.test("top", async () => assert.match(await walnut("top --seconds=60"), /^greeting /m));
 
   await t.test("archive run", async () => {

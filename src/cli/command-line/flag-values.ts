@@ -37,6 +37,7 @@ export const parseTimeline = wholeNumber(0, 999_999, "the number of a timeline")
 export const parseSeconds = wholeNumber(0, 999_999, "a whole number of seconds");
 export const parseFileCount = wholeNumber(0, Number.MAX_SAFE_INTEGER, "a number of files");
 export const parseDepth = wholeNumber(1, 16, "a number from 1 to 16");
+export const parseOperations = wholeNumber(1, 1_000_000, "a number of operations, from 1 on");
 export const parsePort = wholeNumber(0, 65_535, "a number up to 65535");
 export const parsePid = wholeNumber(1, 9_999_999_999, "the ID of a process");
 

@@ -38,7 +38,7 @@ test("the flags of the command and the global ones are offered; without a comman
 test("Walnut's own commands have their flags, values and files, too", () => {
   assert.deepEqual(offered("doctor --cluster-d").texts, ["--cluster-dir"]);
   assert.deepEqual(offered("wal dump --j").texts, ["--json"]);
-  assert.deepEqual(offered("export --format ").texts, ["jsonl", "yaml"]);
+  assert.deepEqual(offered("export --format ").texts, ["jsonl", "yaml", "yaml-map", "json-map"]);
   assert.deepEqual(offered("recover -o "), { texts: [], files: true });
   assert.deepEqual(offered("log "), { texts: [], files: true });
   assert.deepEqual(offered("log --key "), { texts: [], files: false });

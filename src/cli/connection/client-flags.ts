@@ -53,7 +53,11 @@ export async function globalsOf(flags: Readonly<Record<string, unknown>>): Promi
 
 /** @throws CommandFailure for an invalid flag */
 export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promise<Clients> {
-  const globals = await globalsOf(flags);
+  return clientsWith(await globalsOf(flags));
+}
+
+/** The same for flags that were read already. */
+export function clientsWith(globals: Globals): Clients {
   const opened: Client[] = [];
   return {
     endpoints: globals.endpoints,

@@ -1,4 +1,4 @@
-/** `walnut export`: keys and values of a database, as JSON lines or YAML. Exit codes: 0; 1 when the command failed. */
+/** `walnut export`: keys and values of a database, as JSON lines, YAML documents or a map. Exit codes: 0; 1 when the command failed. */
 import type { Source } from "../../tools/inspect/source.js";
 import { type PairSource, openPairs } from "../../tools/database-view/index.js";
 import { jsonLine, Omissions, yamlDocument } from "../../tools/kubernetes/index.js";
@@ -11,6 +11,7 @@ import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
 import { DatabaseFile } from "../../tools/database-view/database-file.js";
+import { KeyMapWriter } from "./key-map.js";
 
 const EXIT_FAILED = 1;
 /** Characters that are written at once. */
@@ -20,13 +21,15 @@ interface ExportFlags extends DatabaseFlags {
   readonly endpoints?: string;
   readonly prefix?: string;
   readonly revision?: number;
-  readonly format: "jsonl" | "yaml";
+  readonly format: "jsonl" | "yaml" | "yaml-map" | "json-map";
+  readonly raw: boolean;
   readonly json: boolean;
   readonly showSecrets: boolean;
 }
 
 export function exportKeys({ platform, reject }: OwnContext, [path]: [string?], flags: ExportFlags): Promise<number> {
-  if (flags.json && flags.format === "yaml") reject("give either --json or --format=yaml, not both");
+  if (flags.json && flags.format !== "jsonl") reject(`give either --json or --format=${flags.format}, not both`);
+  if (flags.raw && flags.format === "yaml") reject("--format=yaml decodes values: use --format=yaml-map for --raw");
   return withDamageNotes(platform, EXIT_FAILED, async (reading) => {
     const named = await sourceOrEndpoint(reading.disk, path, flags.endpoints);
     checkDatabaseFlags([named], flags);
@@ -62,10 +65,12 @@ function decodeLatin1(bytes: Uint8Array): string {
 async function writePairs(
   source: PairSource,
   options: Parameters<PairSource["pairs"]>[0],
-  { format, showSecrets }: ExportFlags,
+  { format, raw, showSecrets }: ExportFlags,
 ): Promise<void> {
   const omissions = new Omissions(shownKey);
-  const shown = { showSecrets, decodeLatin1, omissions };
+  const shown = { showSecrets, raw, decodeLatin1, omissions };
+  const isMap = format === "yaml-map" || format === "json-map";
+  const map = isMap ? new KeyMapWriter(format === "yaml-map" ? "yaml" : "json", showSecrets, omissions) : undefined;
   // The keys are brought into their order first. Then the output itself shows the progress.
   let bar = openBar("Reading");
   let text = "";
@@ -74,16 +79,17 @@ async function writePairs(
       bar?.close();
       bar = undefined;
       for (const pair of pairs) {
-        text += format === "yaml" ? yamlDocument(shownKey(pair.key), pair, shown) : `${jsonLine(pair, shown)}\n`;
+        if (map !== undefined) text += map.entry(pair);
+        else text += format === "yaml" ? yamlDocument(shownKey(pair.key), pair, shown) : `${jsonLine(pair, shown)}\n`;
         if (text.length < WRITE_SIZE) continue;
         await writeSlowly(text);
         if (isOutputLost()) return;
         text = "";
       }
     }
-    await writeSlowly(text);
+    await writeSlowly(text + (map?.end() ?? ""));
   } finally {
     bar?.close();
-    for (const omission of omissions.notes()) note(omission); // also after an error: a part has been written
+    for (const omission of [...omissions.notes(), ...(map?.notes() ?? [])]) note(omission); // also after an error: a part has been written
   }
 }

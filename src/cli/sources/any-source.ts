@@ -1,0 +1,141 @@
+/** The sources of `import` and `diff`: those with a database, and also files of keys and the cluster of a cluster directory. */
+import { closeSync, existsSync, openSync, readdirSync, readSync, type Stats } from "node:fs";
+import { stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { decodeTextFile } from "../../base/input/text-file.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { dataDirsNear } from "../../storage/data-directory/index.js";
+import { DatabaseFile, openPairs, type PairSource } from "../../tools/database-view/index.js";
+import { type KeySource, sortedPairs, type SourcePair } from "../../tools/import/index.js";
+import { SourceError } from "../../tools/inspect/source-parts.js";
+import type { Source } from "../../tools/inspect/source.js";
+import { hasKeyFileName, readKeyFile, readKeyStream } from "../../tools/key-files/index.js";
+import { FILES } from "../cluster-dir/layout.js";
+import { processIo } from "../command-line/command-io.js";
+import { type Clients, globalsOf } from "../connection/client-flags.js";
+import { currentEndpoint, openClient } from "../connection/global-flags.js";
+import { note } from "../print/print.js";
+import { openBar, withBar } from "../print/progress.js";
+import type { ReadingPlatform } from "./damage-notes.js";
+import { databaseLocation, sourceAt, sourceOrServerAt } from "./source.js";
+import { type DatabaseFlags, withDatabase } from "./sources.js";
+
+const STANDARD_INPUT = "-";
+/** Those of a folder with private keys, which must not become values: of `walnut init`, of the chart, and of `walnut certificate`. */
+const CLUSTER_DIR_FILES = [
+  [FILES.configuration, FILES.members],
+  [FILES.client.keys],
+  ["ca.pem", "cert.pem", "key.pem"],
+];
+
+export type AnySource =
+  | Source
+  /** A map, JSON lines, a folder or standard input. */
+  | { readonly kind: "keys"; readonly given: string }
+  | { readonly kind: "cluster"; readonly given: string };
+
+export function hasDatabase(source: AnySource): source is Source {
+  return source.kind !== "keys" && source.kind !== "cluster";
+}
+
+/** @param near what to do with a folder that has a data directory near it: a command that writes must not guess @throws SourceError */
+export async function anySourceAt(disk: Disk, given: string, near: "use" | "refuse"): Promise<AnySource> {
+  if (given === STANDARD_INPUT) return { kind: "keys", given };
+  const found = await stat(given).catch(() => undefined); // the reader of its kind says why
+  if (found !== undefined && !found.isDirectory() && isKeyFile(given, found)) return { kind: "keys", given };
+  if (found === undefined && hasKeyFileName(given) && !given.includes("://")) return { kind: "keys", given };
+  if (found?.isDirectory() !== true) return near === "use" ? sourceOrServerAt(disk, given) : exactSourceAt(disk, given);
+  const dataDirs = await dataDirsNear(disk, resolve(given));
+  if (near === "use" && dataDirs.length > 0) return sourceAt(disk, given);
+  if (CLUSTER_DIR_FILES.some((names) => names.every((name) => existsSync(resolve(given, name)))))
+    return { kind: "cluster", given };
+  const source = await sourceAt(disk, given, "never");
+  if (source.kind !== "unknown") return source;
+  // An empty folder is more likely a disk that is not mounted than a list of no keys.
+  if (dataDirs.length === 0) return readdirSync(given).length === 0 ? source : { kind: "keys", given };
+  const detail = `${given} is no data directory, but one is near it: name a folder with only keys, or one of ${dataDirs.join(", ")}`;
+  throw new SourceError("DIRECTORY_NOT_FOUND", detail);
+}
+
+/** An address without its scheme gets the advice of other commands. */
+function exactSourceAt(disk: Disk, given: string): Promise<Source> {
+  return /:\d+$/.test(given) ? sourceOrServerAt(disk, given) : sourceAt(disk, given, "never");
+}
+
+/** A pipe, a file with the name of one, or one that begins as JSON does. */
+function isKeyFile(path: string, found: Stats): boolean {
+  if (!found.isFile() || hasKeyFileName(path)) return true;
+  const head = Buffer.alloc(16);
+  try {
+    const descriptor = openSync(path, "r");
+    readSync(descriptor, head);
+    closeSync(descriptor);
+  } catch {
+    return false; // the reader of databases says why
+  }
+  return /^\s*\{/.test(decodeTextFile(head).text);
+}
+
+export interface KeysOptions {
+  readonly flags: DatabaseFlags;
+  readonly prefix: Uint8Array;
+  /** For a source that is the URL of a server. */
+  readonly clients: Clients | undefined;
+}
+
+/** Runs `work` with the keys of the source that begin with the prefix. */
+export async function withKeys<Value>(
+  platform: ReadingPlatform,
+  source: AnySource,
+  { flags, prefix, clients }: KeysOptions,
+  work: (keys: KeySource) => Promise<Value>,
+): Promise<Value> {
+  if (source.kind === "keys") return work(keysOfFile(platform.disk, source.given, prefix));
+  if (source.kind === "cluster") {
+    const globals = await globalsOf({ clusterDir: source.given });
+    const endpoint = await currentEndpoint(globals);
+    const client = openClient(globals, [endpoint]);
+    try {
+      const opened = await openPairs(platform, { client, endpoint }, { prefix });
+      return await work({ name: source.given, pairs: keysOf(opened, prefix) });
+    } finally {
+      client.close();
+    }
+  }
+  return withDatabase(platform, source, flags, async (local) => {
+    const place = await databaseLocation(platform.disk, local, note, clients);
+    const opened = await withBar("Copying", (show) => openPairs(platform, place, { prefix }, show));
+    try {
+      if (opened instanceof DatabaseFile) await platform.checkFile({ path: opened.name }, opened.view);
+      return await work({ name: opened.name, pairs: keysOf(opened, prefix) });
+    } finally {
+      await opened.close();
+    }
+  });
+}
+
+/** The keys of an open database or server. @throws SourceError if a server compacts the revision that is read */
+export async function* keysOf(source: PairSource, prefix: Uint8Array): AsyncGenerator<readonly SourcePair[]> {
+  try {
+    yield* source.pairs({ prefix });
+  } catch (cause) {
+    if (!(cause instanceof Error) || !cause.message.endsWith("has been compacted")) throw cause;
+    const detail = `${source.name} has compacted revision ${source.revision} while its keys were read: run the command again`;
+    throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
+  }
+}
+
+function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
+  const name = given === STANDARD_INPUT ? "standard input" : given;
+  async function* read(): ReturnType<typeof readKeyFile> {
+    if (given === STANDARD_INPUT) return yield* readKeyStream(processIo().stdin(), name, { prefix });
+    const bar = openBar("Reading");
+    try {
+      yield* readKeyFile(given, { prefix, onProgress: (done, total) => bar?.show(done, total) });
+    } finally {
+      bar?.close();
+    }
+  }
+  return { name, pairs: sortedPairs({ disk, folder: tmpdir() }, name, read()) };
+}

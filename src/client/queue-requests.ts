@@ -15,7 +15,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../base/proto/index.js";
-import { prefixEnd } from "./prefix-ranges.js";
+import { prefixEnd } from "../base/key-ranges.js";
 
 /** @param name of a mutex or an election; text is encoded as UTF-8 */
 export function prefixOf(name: string | Uint8Array): Uint8Array {

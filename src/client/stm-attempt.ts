@@ -6,6 +6,7 @@
  * - A key is read from the store once.
  * - A key has one put at most, and none before a delete of it: etcd rejects other transactions.
  */
+import { hasKey } from "../base/key-ranges.js";
 import { latin1FromBytes } from "../base/binary/text.js";
 
 /**
@@ -153,7 +154,5 @@ function isRange({ rangeEnd }: Keys): boolean {
 }
 
 function includes(range: Keys, key: Uint8Array): boolean {
-  const end = range.rangeEnd!;
-  const isEndless = end.length === 1 && end[0] === 0;
-  return Buffer.compare(range.key, key) <= 0 && (isEndless || Buffer.compare(key, end) < 0);
+  return hasKey({ key: range.key, rangeEnd: range.rangeEnd! }, key);
 }

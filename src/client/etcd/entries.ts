@@ -2,7 +2,7 @@
 import { concatBytes } from "../../base/binary/bytes.js";
 import type { KeyValue } from "../../base/proto/index.js";
 import { checkOptions } from "../options.js";
-import { EVERYTHING_FROM, prefixEnd, prefixRange } from "../prefix-ranges.js";
+import { EVERYTHING_FROM, prefixEnd, prefixRange } from "../../base/key-ranges.js";
 import { InvalidValueError } from "./invalid-values.js";
 import { bytesOf, describe, type Format, textOf } from "./values.js";
 

@@ -1,4 +1,5 @@
 /** A range of keys, from `start` up to but not including `end`. */
+import { hasKey } from "../../base/key-ranges.js";
 import { checkOptions } from "../options.js";
 import { EMPTY, NO_END, prefixEndOf, toBuffer } from "./keys.js";
 
@@ -47,10 +48,7 @@ export class Range {
 
   /** Whether a key is in the range. */
   includes(value: string | Buffer): boolean {
-    const key = toBuffer(value);
-    if (this.end.length === 0) return this.start.equals(key);
-    if (Buffer.compare(this.start, key) > 0) return false;
-    return this.end.equals(NO_END) || Buffer.compare(key, this.end) < 0;
+    return hasKey({ key: this.start, rangeEnd: this.end }, toBuffer(value));
   }
 
   /** -1 if this range is before the other one, 1 if it is after it, 0 if they have a key in common. */

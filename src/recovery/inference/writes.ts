@@ -1,13 +1,12 @@
 /** The walk through a transaction: which writes a request makes, and what they do to one key. */
-import { compareBytes, equalBytes } from "../../base/binary/bytes.js";
+import { hasKey } from "../../base/key-ranges.js";
+import { equalBytes } from "../../base/binary/bytes.js";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { evaluateAll, UNKNOWN_KEY, type FactsOf, type KeyFacts, type Truth } from "./compares.js";
 
 /** The parts of a request that can change keys. */
 export type KeyRequest = Partial<Pick<InternalRaftRequest, "put" | "deleteRange" | "txn" | "leaseRevoke">>;
-/** Keys as a request names them: an empty `rangeEnd` is the one key, and `\0` is no end. */
-export type KeyRange = Pick<DeleteRangeRequest, "key" | "rangeEnd">;
 /** A put or a deletion. */
 export type Write = PutRequest | DeleteRangeRequest;
 /** What a request does to one key. */
@@ -29,12 +28,6 @@ const UNTOUCHED = [undefined];
 
 /** Tells a put from a deletion. */
 export const isPut = (write: object): write is PutRequest => "value" in write;
-
-/** Whether the key is in the range. */
-export function hasKey({ key: low, rangeEnd: end }: KeyRange, key: Uint8Array): boolean {
-  if (end.length === 0) return equalBytes(low, key);
-  return compareBytes(key, low) >= 0 && ((end.length === 1 && end[0] === 0) || compareBytes(key, end) < 0);
-}
 
 /** Walks through a request, by default through all of its branches. @param key a key to follow */
 export function pathOf({ put, deleteRange, txn }: KeyRequest, decide?: Decide, key?: Uint8Array): Path {

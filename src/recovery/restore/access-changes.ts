@@ -1,4 +1,5 @@
 /** The commands that bring the users and roles of an earlier state to those of a later one. They contain no password and no hash. */
+import { EVERYTHING_FROM, isOpenEnd, prefixEnd } from "../../base/key-ranges.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import type { Permission, Role, User } from "../../base/proto/generated/authpb/auth.js";
 import { shellWord } from "../../base/display/shell-word.js";
@@ -108,15 +109,13 @@ function roleChanges(name: string, before: Role | undefined, after: Role): Chang
 
 /** A single zero byte is the first of all keys, which the command takes as an empty one, and as an end it means no end. */
 function rangeArguments({ key, rangeEnd }: Permission): { keys: Uint8Array[]; flags: string } {
-  const isZero = (bytes: Uint8Array): boolean => bytes.length === 1 && bytes[0] === 0;
-  const first = isZero(key) && (rangeEnd.length === 0 || isZero(rangeEnd)) ? new Uint8Array(0) : key;
+  const first =
+    equalBytes(key, EVERYTHING_FROM) && (rangeEnd.length === 0 || isOpenEnd(rangeEnd)) ? new Uint8Array(0) : key;
   if (rangeEnd.length === 0) return { keys: [first], flags: "" };
-  if (isZero(rangeEnd)) return { keys: [first], flags: "--from-key" };
-  const isPrefix = equalBytes(
-    rangeEnd,
-    key.map((byte, at) => (at === key.length - 1 ? byte + 1 : byte)),
-  );
-  return isPrefix && key.at(-1) !== 0xff ? { keys: [key], flags: "--prefix" } : { keys: [key, rangeEnd], flags: "" };
+  if (isOpenEnd(rangeEnd)) return { keys: [first], flags: "--from-key" };
+  return equalBytes(rangeEnd, prefixEnd(key))
+    ? { keys: [key], flags: "--prefix" }
+    : { keys: [key, rangeEnd], flags: "" };
 }
 
 function maybeWord(bytes: Uint8Array): string | undefined {

@@ -6,6 +6,7 @@
  * - a suggested permission covers only the denied range, takes none away, and goes to a role that no other user has;
  * - it allows no write to a key that another user may write.
  */
+import { latin1PrefixEnd } from "../../base/key-ranges.js";
 import { type DeniedCall, grantCommands } from "../../base/reports/denied-call.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import type { Clock, Log } from "../../base/platform/index.js";
@@ -165,8 +166,7 @@ function formOf({ key, rangeEnd }: Need): { text: string; flags: string[]; keys?
   if (key === "\0" && rangeEnd === "\0") return { text: "all keys", flags: ["--prefix"], keys: [""] };
   if (rangeEnd === "") return { text: `the key ${quoted(key)}`, flags: [], keys: [key] };
   if (rangeEnd === "\0") return { text: `all keys from ${quoted(key)} on`, flags: ["--from-key"], keys: [key] };
-  if (rangeEnd === key.slice(0, -1) + String.fromCharCode(key.charCodeAt(key.length - 1) + 1))
-    return { text: `the prefix ${quoted(key)}`, flags: ["--prefix"], keys: [key] };
+  if (rangeEnd === latin1PrefixEnd(key)) return { text: `the prefix ${quoted(key)}`, flags: ["--prefix"], keys: [key] };
   const text = `the range [${quoted(key)}, ${quoted(rangeEnd)})`;
   return key < rangeEnd ? { text, flags: [], keys: [key, rangeEnd] } : { text, flags: [] };
 }

@@ -6,6 +6,7 @@
  * - a request that fails changes nothing: everything that can fail is checked before the first change;
  * - the header of a response has only the revision.
  */
+import { isOpenEnd } from "../../base/key-ranges.js";
 import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { InvariantError } from "../../base/errors.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
@@ -39,8 +40,7 @@ const DEFAULT_RANGE = RangeRequest.create();
 /** The span of a request's key and range end: the range end `\0` means "from the key on", an empty one means the single key. */
 export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   if (rangeEnd.length === 0) return { key: latin1FromBytes(key), end: undefined };
-  const fromKey = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return { key: latin1FromBytes(key), end: fromKey ? "" : latin1FromBytes(rangeEnd) };
+  return { key: latin1FromBytes(key), end: isOpenEnd(rangeEnd) ? "" : latin1FromBytes(rangeEnd) };
 }
 
 /** @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION` */

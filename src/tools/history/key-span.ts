@@ -1,4 +1,5 @@
 /** Spans of keys. */
+import { isOpenEnd, prefixEnd } from "../../base/key-ranges.js";
 import { compareBytes } from "../../base/binary/bytes.js";
 import { isPut, type Write } from "../../recovery/inference/index.js";
 
@@ -17,19 +18,15 @@ export function spanOfKey(key: Uint8Array): Span {
 
 /** The span of all keys that begin with `prefix`. */
 export function spanOfPrefix(prefix: Uint8Array): Span {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  if (length === 0) return { low: prefix, high: undefined };
-  const high = prefix.slice(0, length);
-  high[length - 1]!++;
-  return { low: prefix, high };
+  const end = prefixEnd(prefix);
+  return { low: prefix, high: isOpenEnd(end) ? undefined : end };
 }
 
 /** The keys that a write can change. The end of a range is empty for a single key, and one zero byte for all keys from `key` on. */
 export function spanOfWrite(write: Write): Span {
   if (isPut(write) || write.rangeEnd.length === 0) return spanOfKey(write.key);
   const { key, rangeEnd: end } = write;
-  return { low: key, high: end.length === 1 && end[0] === 0 ? undefined : end };
+  return { low: key, high: isOpenEnd(end) ? undefined : end };
 }
 
 /** Whether the spans have a key in common. */

@@ -1,9 +1,9 @@
 /** Requests that do not concern keys, in words: who reads a log for the first time does not know etcd's messages. */
+import { hasKey, isOpenEnd } from "../../base/key-ranges.js";
 import { unicodeEscape } from "../../base/display/control-characters.js";
 import { CodedError } from "../../base/errors.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { leaseText } from "../../base/display/lease-text.js";
-import { hasKey } from "../../recovery/inference/index.js";
 import { describeEntryRequest, describeRequest } from "../inspect/describe-request.js";
 import { readObjectFacts } from "../kubernetes/object-facts.js";
 import { decodeAttributes, decodeChangeContext, memberIdText } from "../../storage/membership/member.js";
@@ -128,7 +128,7 @@ function attributesText(name: string, clientUrls: readonly string[]): string {
 
 function spanText(key: Uint8Array, end: Uint8Array): string {
   if (end.length === 0) return quoteBytes(key);
-  return `[${quoteBytes(key)}, ${end.length === 1 && end[0] === 0 ? "end" : quoteBytes(end)})`;
+  return `[${quoteBytes(key)}, ${isOpenEnd(end) ? "end" : quoteBytes(end)})`;
 }
 
 /** Names and URLs can contain anything. */

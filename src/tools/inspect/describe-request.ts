@@ -1,9 +1,10 @@
 /** Describes the request in a log entry, as text and as JSON, the same way wherever an entry is shown. */
+import { isOpenEnd } from "../../base/key-ranges.js";
 import { unicodeEscape } from "../../base/display/control-characters.js";
 import { leaseText } from "../../base/display/lease-text.js";
 import { hexOfBytes, latin1FromBytes, textFromUtf8 } from "../../base/binary/text.js";
 import { describeError } from "../../base/errors.js";
-import { EMPTY_BYTES, equalBytes } from "../../base/binary/bytes.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
@@ -183,7 +184,7 @@ function describeCompare(compare: Compare): string {
 
 function describeSpan(key: Uint8Array, end: Uint8Array): string {
   if (end.length === 0) return quote(key);
-  if (equalBytes(end, Uint8Array.of(0))) return `[${quote(key)}, end)`;
+  if (isOpenEnd(end)) return `[${quote(key)}, end)`;
   return `[${quote(key)}, ${quote(end)})`;
 }
 

@@ -1,4 +1,5 @@
 /** Reads all rows into a ledger, and puts into each hole what the log and the damaged pages have for it. */
+import { hasKey } from "../../../base/key-ranges.js";
 import { equalBytes } from "../../../base/binary/bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
@@ -8,7 +9,6 @@ import { ELEMENT_BYTES } from "../../../storage/bolt/format.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
 import { NO_ROW } from "../../../storage/mvcc/key-index.js";
 import { REVISION_BYTES } from "../../../storage/mvcc/revision.js";
-import { hasKey } from "../../inference/index.js";
 import type { KnownRows } from "../file/known-rows.js";
 import type { State } from "../file/state.js";
 import type { Hole } from "../file/witnesses.js";

@@ -1,7 +1,8 @@
 /** Finds the keys whose last write in a span cannot have failed, whatever the lost keys were. Permissions and alarms are the caller's concern. */
+import { hasKey } from "../../../base/key-ranges.js";
 import { latin1FromBytes } from "../../../base/binary/text.js";
 import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { evaluateAll, hasKey, UNKNOWN_KEY, type KeyFacts } from "../../inference/index.js";
+import { evaluateAll, UNKNOWN_KEY, type KeyFacts } from "../../inference/index.js";
 import type { Logged } from "../log/requests.js";
 
 export class SureWrites {

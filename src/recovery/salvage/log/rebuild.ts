@@ -4,6 +4,7 @@
  * Where it is not known whether an entry changed anything, it is assumed that it did. So errors can only add revisions, and arriving at the
  * span's last revision proves every assumption.
  */
+import { hasKey, type KeyRange } from "../../../base/key-ranges.js";
 import { equalBytes } from "../../../base/binary/bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
@@ -11,13 +12,11 @@ import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcds
 import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import {
   evaluateAll,
-  hasKey,
   isPut,
   MISSING_KEY,
   pathOf,
   requiredBy,
   type KeyFacts,
-  type KeyRange,
   type Truth,
 } from "../../inference/index.js";
 import { contains, type Row } from "../row.js";

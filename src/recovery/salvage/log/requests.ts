@@ -1,4 +1,5 @@
 /** Reads the requests of a log that bear on keys. */
+import { hasKey, type KeyRange } from "../../../base/key-ranges.js";
 import { equalBytes } from "../../../base/binary/bytes.js";
 import { CodedError } from "../../../base/errors.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
@@ -8,7 +9,7 @@ import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { LogHistory } from "../../../storage/wal/history.js";
 import type { IndexRange, ReadDependencies } from "../../../storage/wal/index.js";
-import { hasKey, isPut, pathOf, type KeyRange } from "../../inference/index.js";
+import { isPut, pathOf } from "../../inference/index.js";
 import { readCommitted } from "../../replay/committed-entries.js";
 import type { Pace } from "../pace.js";
 import type { Row } from "../row.js";

@@ -1,4 +1,5 @@
 /** Prefixes of keys, with one character per byte. */
+import { latin1PrefixEnd } from "../../../base/key-ranges.js";
 import type { KeySpan } from "../../../storage/mvcc/index.js";
 
 /** The keys from `key` up to `end`; an empty `end` is no bound. */
@@ -14,9 +15,7 @@ export function hasPrefix(key: Uint8Array, prefix: string): boolean {
 
 /** The keys that have the prefix. */
 export function rangeOfPrefix(prefix: string): KeyRange {
-  const stem = prefix.replace(/\xff+$/, "");
-  const end = stem === "" ? "" : stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
-  return { key: prefix, end };
+  return { key: prefix, end: latin1PrefixEnd(prefix) };
 }
 
 /** The part of a span that is in the range of a prefix. */

@@ -6,7 +6,7 @@
  * and entries would be skipped. The log does not have revisions, so the newest revisions are paired with the last applied entries, backwards,
  * until one is found that no later entry can have made.
  */
-import { compareBytes, equalBytes } from "../../../../base/binary/bytes.js";
+import { hasKey } from "../../../../base/key-ranges.js";
 import type { EntryEffects, LogEffects } from "./entry-effects.js";
 import type { StoredChange, StoredChanges } from "./stored-changes.js";
 
@@ -71,13 +71,7 @@ function mayMake({ puts, deletes, lease }: EntryEffects, change: StoredChange): 
       value === undefined || change.value === undefined || value === change.value;
     return puts.some(({ key, value }) => key === change.key && fits(value));
   }
-  return lease?.change === "revoke" || deletes.some((range) => contains(range, change.key));
-}
-
-function contains({ key: from, rangeEnd }: EntryEffects["deletes"][number], key: Uint8Array): boolean {
-  if (rangeEnd.length === 0) return equalBytes(from, key);
-  const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return compareBytes(key, from) >= 0 && (isOpen || compareBytes(key, rangeEnd) < 0);
+  return lease?.change === "revoke" || deletes.some((range) => hasKey(range, change.key));
 }
 
 /** Whether an entry has certainly made a revision. @param isAfterLastChange whether the entry has met the keys as they are now */

@@ -2,6 +2,7 @@
  * Validates requests before they reach the member, like etcd's v3rpc layer and in the same order: a request with two
  * mistakes must get the same error.
  */
+import { KeySet } from "../../base/collections/key-set.js";
 import { TXN_LEVELS_MAX } from "../../base/limits.js";
 import { parsePeerUrls } from "../../base/addresses/peer-urls.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
@@ -141,7 +142,7 @@ function checkOperation(operation: RequestOp, nestedMax: number, levelsMax: numb
 
 interface Writes {
   readonly puts: Set<string>;
-  readonly deletes: KeyRanges;
+  readonly deletes: KeySet;
 }
 
 /**
@@ -152,10 +153,13 @@ interface Writes {
  * nested put does not conflict with a delete in a later nested transaction.
  */
 function collectWrites(operations: readonly RequestOp[]): Writes {
-  const deletes = new KeyRanges();
+  const deletes = new KeySet();
   for (const { request } of operations) {
     if (request?.$case === "requestDeleteRange") {
-      deletes.add(latin1FromBytes(request.value.key), latin1FromBytes(request.value.rangeEnd));
+      const key = latin1FromBytes(request.value.key);
+      const end = latin1FromBytes(request.value.rangeEnd);
+      // An end of one zero byte is taken literally, so such a delete covers no put. etcd's check does the same, and accepts the transaction.
+      deletes.add(key, end === "" ? `${key}\0` : end);
     }
   }
   const puts = new Set<string>();
@@ -164,10 +168,10 @@ function collectWrites(operations: readonly RequestOp[]): Writes {
     const then = collectWrites(request.value.success);
     const otherwise = collectWrites(request.value.failure);
     for (const key of then.puts) {
-      if (puts.has(key) || deletes.covers(key)) throw duplicate(key);
+      if (puts.has(key) || deletes.has(key)) throw duplicate(key);
     }
     for (const key of otherwise.puts) {
-      if (puts.has(key) || deletes.covers(key)) throw duplicate(key);
+      if (puts.has(key) || deletes.has(key)) throw duplicate(key);
     }
     for (const key of then.puts) puts.add(key);
     for (const key of otherwise.puts) puts.add(key);
@@ -177,7 +181,7 @@ function collectWrites(operations: readonly RequestOp[]): Writes {
   for (const { request } of operations) {
     if (request?.$case !== "requestPut") continue;
     const key = latin1FromBytes(request.value.key);
-    if (puts.has(key) || deletes.covers(key)) throw duplicate(key);
+    if (puts.has(key) || deletes.has(key)) throw duplicate(key);
     puts.add(key);
   }
   return { puts, deletes };
@@ -185,56 +189,4 @@ function collectWrites(operations: readonly RequestOp[]): Writes {
 
 function duplicate(key: string): ApiError {
   return new ApiError("API_DUPLICATE_KEY", `${JSON.stringify(key)} would be written twice`);
-}
-
-/**
- * A set of half-open key ranges, disjoint and sorted.
- *
- * A range whose end is not after its start is empty. Therefore a delete without an upper bound (its end is one zero
- * byte) covers no put: etcd's check ignores it too, and such transactions must be accepted.
- */
-class KeyRanges {
-  readonly #begins: string[] = [];
-  readonly #ends: string[] = [];
-
-  /** An empty `end` means the single key `begin`. */
-  add(begin: string, end: string): void {
-    this.#insert(begin, end === "" ? `${begin}\0` : end);
-  }
-
-  addAll(other: KeyRanges): void {
-    for (let i = 0; i < other.#begins.length; i++) this.#insert(other.#begins[i]!, other.#ends[i]!);
-  }
-
-  covers(key: string): boolean {
-    const at = this.#after(key) - 1;
-    return at >= 0 && key < this.#ends[at]!;
-  }
-
-  #insert(begin: string, end: string): void {
-    if (end <= begin) return;
-    let low = this.#after(begin);
-    if (low > 0 && this.#ends[low - 1]! >= begin) low--;
-    let high = low;
-    let first = begin;
-    let last = end;
-    for (; high < this.#begins.length && this.#begins[high]! <= last; high++) {
-      if (this.#begins[high]! < first) first = this.#begins[high]!;
-      if (this.#ends[high]! > last) last = this.#ends[high]!;
-    }
-    this.#begins.splice(low, high - low, first);
-    this.#ends.splice(low, high - low, last);
-  }
-
-  /** Number of ranges that begin at `key` or before it. */
-  #after(key: string): number {
-    let low = 0;
-    let high = this.#begins.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#begins[middle]! <= key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
 }

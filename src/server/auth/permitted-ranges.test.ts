@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import type { KeyRange } from "../../base/key-ranges.js";
 import { bytesFromLatin1 } from "../../base/binary/text.js";
-import { isValidPermissionRange, type KeyRange, PermittedRanges } from "./permitted-ranges.js";
+import { isValidPermissionRange, PermittedRanges } from "./permitted-ranges.js";
 
 const range = (key: string, rangeEnd = ""): KeyRange => ({
   key: bytesFromLatin1(key),

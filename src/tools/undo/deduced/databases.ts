@@ -10,7 +10,7 @@ import { pairAt, type Doubt, type Steps } from "../timeline.js";
 import { MISSING, recordOf, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
 import type { LogPass } from "./log-pass.js";
 import type { RevisionBounds } from "./revision-bounds.js";
-import { hasKey } from "./span-set.js";
+import { hasKey } from "./spans.js";
 
 interface Row {
   readonly revision: number;
@@ -62,8 +62,7 @@ export async function seed(d: FileDependencies, keys: KnownKeys, options: SeedOp
 
 /** For a key that the backup has and the database has not: whether that happened before the log. */
 function wasDeleted({ key, lease }: StoredRecord, { unseeded, bounds }: SeedOptions): boolean {
-  if (unseeded.deleted.covers({ key: latin1FromBytes(key), end: undefined }) || unseeded.hasRevoked(lease))
-    return false;
+  if (unseeded.deleted.has(latin1FromBytes(key)) || unseeded.hasRevoked(lease)) return false;
   const step = unseeded.keys.get(key)?.firstStep;
   if (step === undefined) return true;
   const isCreation = recordOf(pairAt(unseeded.keys.store, key, step)!).previous === "missing";

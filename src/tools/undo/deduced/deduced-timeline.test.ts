@@ -6,7 +6,6 @@ import { textOf } from "../../../server/member/testing/fixture.js";
 import { op, txnRequest } from "../../../storage/mvcc/testing/requests.js";
 import { BACKUP, UndoFixture } from "../testing/fixture.js";
 import { changesIn } from "../timeline.js";
-import { SpanSet } from "./span-set.js";
 
 const SEEDS = process.env["WALNUT_CASES"] === "all" ? 300 : 10;
 const KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
@@ -108,19 +107,4 @@ test("the put of a transaction that failed for a read at a future revision is no
     const { before } = [...changesIn(timeline, steps, () => true)][0]!;
     assert.ok(typeof before === "object" && (before.doubt !== undefined || textOf(before.value) === "old"));
   });
-});
-
-test("a set of spans joins those that overlap or touch", () => {
-  const spans = new SpanSet();
-  for (const [key, end] of [
-    ["d", "f"],
-    ["a", "b"],
-    ["x", ""],
-    ["b", "c"],
-    ["e", "g"],
-  ] as const)
-    spans.add({ key, end });
-  const covers = (key: string, end?: string): boolean => spans.covers({ key, end });
-  assert.deepEqual([covers("a", "c"), covers("d", "g"), covers("ab"), covers("y", "")], [true, true, true, true]);
-  assert.deepEqual([covers("c"), covers("b", "e"), covers("g"), covers("w", "")], [false, false, false, false]);
 });

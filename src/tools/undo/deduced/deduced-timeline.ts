@@ -22,7 +22,7 @@ import { KnownKeys, recordOf } from "./known-keys.js";
 import { LogPass, type PassOptions } from "./log-pass.js";
 import { requestsOf, stretchesOf, type Stretch } from "./log-stretch.js";
 import { Evidence, type RevisionBounds } from "./revision-bounds.js";
-import { overlapsPrefix } from "./span-set.js";
+import { overlapsPrefix } from "./spans.js";
 
 /** Passes after the first one. They end earlier when one finds no further revision. */
 const SEEDED_PASSES_MAX = 3;

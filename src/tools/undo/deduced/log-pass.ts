@@ -2,6 +2,7 @@
  * One pass through a log without its beginning: works out what each request did to the keys, from what is known about them so far and from the
  * revisions that the pass before has found.
  */
+import { KeySet } from "../../../base/collections/key-set.js";
 import { equalBytes } from "../../../base/binary/bytes.js";
 import type { Compare, PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import {
@@ -16,7 +17,6 @@ import { isGeneratedLease, isPut, MISSING_KEY, requiredBy, type Bounds } from ".
 import { likelyPath, writingBranches, type Action, type LikelyFacts, type LikelyPath } from "./conditions.js";
 import { MISSING, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
 import { Evidence, type RevisionBounds } from "./revision-bounds.js";
-import { SpanSet } from "./span-set.js";
 
 export interface PassOptions {
   readonly entries: number;
@@ -50,7 +50,7 @@ export class LogPass {
   readonly keys: KnownKeys;
   readonly evidence: Evidence;
   /** The spans that requests have deleted. */
-  readonly deleted = new SpanSet();
+  readonly deleted = new KeySet();
   readonly blindDeletions: BlindDeletion[] = [];
   readonly #options: PassOptions;
   /** The last step before the log's, and the position of each later one. */
@@ -180,7 +180,8 @@ export class LogPass {
     if (this.#isComplete) return false;
     if ("ID" in write) return !this.#leases.has(write.ID) || this.#mayBeOlder.has(write.ID);
     const { key, rangeEnd } = write;
-    return rangeEnd.length === 0 ? this.#stateOf(key) === "unknown" : !this.deleted.covers(spanOf(key, rangeEnd));
+    const span = spanOf(key, rangeEnd);
+    return span.end === undefined ? this.#stateOf(key) === "unknown" : !this.deleted.covers(span.key, span.end);
   }
 
   get #isComplete(): boolean {
@@ -195,9 +196,7 @@ export class LogPass {
   #stateOf(key: Uint8Array): StoredRecord | "missing" | "unknown" {
     const record = this.#recordOf(key);
     if (record !== undefined) return record.exists && !this.#exists(record) ? "missing" : record;
-    return this.#isComplete || this.deleted.covers({ key: latin1FromBytes(key), end: undefined })
-      ? "missing"
-      : "unknown";
+    return this.#isComplete || this.deleted.has(latin1FromBytes(key)) ? "missing" : "unknown";
   }
 
   #factsOf(key: Uint8Array): LikelyFacts {
@@ -252,7 +251,7 @@ export class LogPass {
       } else if (span!.end === undefined) {
         if (isBlind) await this.#set(write.key, { ...MISSING, doubt });
         continue;
-      } else if (isProven) this.deleted.add(span!);
+      } else if (isProven) this.deleted.add(span!.key, span!.end);
       if (isBlind) this.blindDeletions.push({ position: this.#position, span });
     }
   }

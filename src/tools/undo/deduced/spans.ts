@@ -1,0 +1,13 @@
+/** Questions about one span of keys. */
+import { isBefore } from "../../../base/collections/key-set.js";
+import type { KeySpan } from "../../../storage/mvcc/index.js";
+
+export function hasKey({ key: low, end }: KeySpan, key: string): boolean {
+  return end === undefined ? key === low : low <= key && isBefore(key, end);
+}
+
+/** Whether a key of the span begins with the prefix. */
+export function overlapsPrefix({ key, end }: KeySpan, prefix: string): boolean {
+  if (end === undefined) return key.startsWith(prefix);
+  return (key < prefix || key.startsWith(prefix)) && isBefore(prefix, end);
+}

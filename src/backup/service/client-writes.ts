@@ -1,26 +1,11 @@
 /** Distinguishes the writes of clients from a cluster's own entries. Two histories are compared by these writes since their fork. */
+import { AUTH_CHANGES } from "../../base/proto/auth-changes.js";
 import { WireError } from "../../base/binary/bytes.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 
 /** The revocation of a lease does not count, because a leader proposes the same entry when the lease expires. */
-const WRITES = [
-  "put",
-  "deleteRange",
-  "txn",
-  "leaseGrant",
-  "authEnable",
-  "authDisable",
-  "authUserAdd",
-  "authUserDelete",
-  "authUserChangePassword",
-  "authUserGrantRole",
-  "authUserRevokeRole",
-  "authRoleAdd",
-  "authRoleDelete",
-  "authRoleGrantPermission",
-  "authRoleRevokePermission",
-] as const;
+const WRITES = ["put", "deleteRange", "txn", "leaseGrant", ...AUTH_CHANGES] as const;
 
 /** Elections, changes of the members, compactions, alarms and logins are not writes. An entry that cannot be decoded counts as one. */
 export function isClientWrite({ type, data }: Pick<Entry, "type" | "data">): boolean {

@@ -8,6 +8,7 @@
  * Difference to etcd 3.5: it skips all permission checks while an alarm is active, because its NOSPACE and CORRUPT appliers replace the one with
  * the checks.
  */
+import { AUTH_CHANGES } from "../../../base/proto/auth-changes.js";
 import {
   AuthError,
   type AuthTables,
@@ -22,22 +23,7 @@ import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserv
 import type { AuthRequestKind } from "../contract.js";
 
 /** Requests for root only. Two others, which read a user or a role, are also allowed to that user. */
-const FOR_ADMINS: readonly AuthRequestKind[] = [
-  "authEnable",
-  "authDisable",
-  "authStatus",
-  "authUserAdd",
-  "authUserDelete",
-  "authUserChangePassword",
-  "authUserGrantRole",
-  "authUserRevokeRole",
-  "authUserList",
-  "authRoleAdd",
-  "authRoleDelete",
-  "authRoleGrantPermission",
-  "authRoleRevokePermission",
-  "authRoleList",
-];
+const FOR_ADMINS: readonly AuthRequestKind[] = [...AUTH_CHANGES, "authStatus", "authUserList", "authRoleList"];
 
 const KINDS: readonly AuthRequestKind[] = [...FOR_ADMINS, "authUserGet", "authRoleGet"];
 

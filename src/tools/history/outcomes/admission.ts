@@ -4,6 +4,7 @@
  * The tables are exact from entry 1 or from the entry of a database on. Before that entry, those of the database are presumed: they are right if
  * no entry in between changes them. An entry that may have changed them withdraws the marks before it, and so does a log that ends before the database.
  */
+import { AUTH_CHANGES } from "../../../base/proto/auth-changes.js";
 import { CodedError } from "../../../base/errors.js";
 import { EntryParts, RequestField } from "../../../base/proto/entry-parts.js";
 import { decodePutEntry } from "../../../base/proto/fast/put.js";
@@ -29,19 +30,6 @@ import { isRejected, Marks, outcomeOf, type Mark } from "./marks.js";
 
 /** The fields of `InternalRaftRequest` for authentication begin here, and end before those for the cluster. */
 const FIRST_AUTH_FIELD = 1000;
-const AUTH_CHANGES = [
-  "authEnable",
-  "authDisable",
-  "authUserAdd",
-  "authUserDelete",
-  "authUserChangePassword",
-  "authUserGrantRole",
-  "authUserRevokeRole",
-  "authRoleAdd",
-  "authRoleDelete",
-  "authRoleGrantPermission",
-  "authRoleRevokePermission",
-] as const;
 
 export class Admission {
   readonly marks: Marks = new Marks();

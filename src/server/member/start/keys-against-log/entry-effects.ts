@@ -1,4 +1,5 @@
 /** What the entries around an index of the log can change, as far as that follows from their requests alone. */
+import { isPut, pathOf } from "../../../../base/proto/txn-walk.js";
 import { crc32c } from "../../../../base/binary/crc32c.js";
 import type { Platform } from "../../../../base/platform/index.js";
 import {
@@ -6,7 +7,6 @@ import {
   Compare_CompareTarget as CompareTarget,
   type DeleteRangeRequest,
   type PutRequest,
-  type RequestOp,
   type TxnRequest,
 } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import { AlarmRequest_AlarmAction as AlarmAction } from "../../../../base/proto/generated/etcdserverpb/maintenance.js";
@@ -103,9 +103,10 @@ function requestEffects(request: InternalRaftRequest): EntryEffects | undefined 
 }
 
 function txnEffects(txn: TxnRequest): EntryEffects {
-  const requests = requestsIn(txn);
-  const puts = requests.flatMap((each) => (each.$case === "requestPut" ? [putEffect(each.value)] : []));
-  const deletes = requests.flatMap((each) => (each.$case === "requestDeleteRange" ? [rangeOf(each.value)] : []));
+  // No compare is judged, so these are the writes of all branches.
+  const { writes } = pathOf({ txn });
+  const puts = writes.flatMap((write) => (isPut(write) ? [putEffect(write)] : []));
+  const deletes = writes.flatMap((write) => (isPut(write) ? [] : [rangeOf(write)]));
   const isSimple = txn.success.every(({ request }) => request?.$case === "requestPut" && isPlain(request.value));
   const [compare, ...more] = txn.compare;
   if (!isSimple || txn.success.length === 0 || more.length > 0) return { puts, deletes };
@@ -120,12 +121,6 @@ function txnEffects(txn: TxnRequest): EntryEffects {
     return { puts, deletes };
   }
   return { puts, deletes, writes: { key: latin1FromBytes(key), modRevision: targetUnion.value } };
-}
-
-function requestsIn({ success, failure }: TxnRequest): NonNullable<RequestOp["request"]>[] {
-  return [...success, ...failure].flatMap(({ request }) =>
-    request?.$case === "requestTxn" ? requestsIn(request.value) : (request ?? []),
-  );
 }
 
 /** Whether it depends on neither a lease nor an existing key. */

@@ -2,7 +2,13 @@
 import { type ClientOptions, type Member } from "../../client/index.js";
 import { reasonOf, singleClient } from "../doctor/cluster/gather/endpoint-probe.js";
 import { isDowngrade } from "../doctor/cluster/gather/log-in.js";
-import { isSameAddress, ownUrls } from "../doctor/cluster/gather/own-urls.js";
+import {
+  type Advertised,
+  advertisedOf,
+  type Contact,
+  locate,
+  urlsOfMissing,
+} from "../doctor/cluster/gather/discovery.js";
 
 /** Which members are asked for their load. */
 export interface Coverage {
@@ -13,30 +19,27 @@ export interface Coverage {
   readonly notes: readonly string[];
 }
 
-type Answer = { readonly endpoint: string } & (
-  | { readonly memberId: bigint | undefined; readonly members: readonly Member[] }
-  | { readonly problem: string }
-);
+type Answer = Contact & ({ readonly members: readonly Member[] } | { readonly problem: string });
 
 /** Never rejects, and needs no quorum. @param wholeCluster whether to add an endpoint for each member that has none */
 export async function findCoverage(options: ClientOptions, wholeCluster: boolean): Promise<Coverage> {
   const endpoints = [...new Set(options.endpoints)];
   const answers = await askAll(endpoints, options);
-  const members = answers.find((answer) => "members" in answer)?.members;
-  if (members === undefined) {
+  const list = answers.find((answer) => "members" in answer)?.members;
+  if (list === undefined) {
     const { problem } = answers.find((answer) => "problem" in answer)!;
     const note = `The member list cannot be read (${problem}), so the clients of other members may be left out.`;
     return { endpoints, leftOut: null, notes: [note] };
   }
-  const endpointOf = (member: Member, some: readonly Answer[]): string | undefined =>
+  const members = list.map((member) => ({ ...advertisedOf(member), name: member.name }));
+  const endpointOf = (member: Advertised, some: readonly Answer[]): string | undefined =>
     maybeEndpoint(member, members, some);
   // A member without client URLs has never started.
-  const others = members.filter((member) => member.clientURLs.length > 0 && endpointOf(member, answers) === undefined);
-  const urls = others.flatMap(({ clientURLs }) => clientURLs).filter((url) => !isDowngrade(url, options));
-  const further = wholeCluster ? await askAll([...new Set(urls)], options) : [];
+  const others = members.filter((member) => member.clientUrls.length > 0 && endpointOf(member, answers) === undefined);
+  const urls = urlsOfMissing(others, answers).filter((url) => !isDowngrade(url, options));
+  const further = wholeCluster ? await askAll(urls, options) : [];
   const leftOut = others.flatMap((member) => (endpointOf(member, further) === undefined ? [member.name] : [])).sort();
-  const allUrls = members.map(({ clientURLs }) => clientURLs);
-  const hasSharedUrls = others.some(({ clientURLs }) => ownUrls(clientURLs, allUrls).length === 0);
+  const hasSharedUrls = others.some((member) => locate(member, members, answers).kind === "shared");
   const advice =
     wholeCluster || hasSharedUrls
       ? "The advertised client URLs lack TLS or lead to another member: add the right URLs to --endpoints."
@@ -49,20 +52,10 @@ export async function findCoverage(options: ClientOptions, wholeCluster: boolean
 }
 
 /** The endpoint at which a member has answered, or else one of its own URLs at which nobody has: the member may come back. */
-function maybeEndpoint(
-  { ID, clientURLs }: Member,
-  all: readonly Member[],
-  answers: readonly Answer[],
-): string | undefined {
-  const urls = ownUrls(
-    clientURLs,
-    all.map((each) => each.clientURLs),
-  );
-  const own = answers.find((answer) => "memberId" in answer && answer.memberId === ID);
-  const silent = answers.find(
-    (answer) => "problem" in answer && urls.some((url) => isSameAddress(url, answer.endpoint)),
-  );
-  return (own ?? silent)?.endpoint;
+function maybeEndpoint(member: Advertised, all: readonly Advertised[], answers: readonly Answer[]): string | undefined {
+  const place = locate(member, all, answers);
+  if (place.kind === "answers") return place.contact.url;
+  return place.kind === "silent" ? place.tried.find((answer) => "problem" in answer)?.url : undefined;
 }
 
 function askAll(endpoints: readonly string[], options: ClientOptions): Promise<Answer[]> {
@@ -73,9 +66,9 @@ async function ask(endpoint: string, options: ClientOptions): Promise<Answer> {
   const client = singleClient(endpoint, options);
   try {
     const { header, members } = await client.memberList(false);
-    return { endpoint, memberId: header?.memberId, members };
+    return { url: endpoint, memberId: header?.memberId.toString(16), members };
   } catch (error) {
-    return { endpoint, problem: reasonOf(error) };
+    return { url: endpoint, memberId: undefined, problem: reasonOf(error) };
   } finally {
     client.close();
   }

@@ -2,7 +2,7 @@
 import { parseEndpoint } from "../../../../client/index.js";
 import { isKnown, type MemberFacts, type PilotFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import type { Visit } from "./endpoint-probe.js";
-import { isSameAddress, ownUrls } from "./own-urls.js";
+import { advertisersOf, type Contact, isSameAddress, locate, urlsOfMissing } from "./discovery.js";
 
 /** What each endpoint has answered. */
 export type Visits = ReadonlyMap<string, Visit | Unknown>;
@@ -51,33 +51,32 @@ export function rosterOf(visits: Visits): Roster {
 
 /** The client URLs of the members that have not answered yet, without those that were tried. */
 export function urlsToVisit(roster: Roster, visits: Visits): string[] {
-  const urls = roster.members.flatMap((member) => (isKnown(visitOf(member, roster, visits)) ? [] : member.clientUrls));
-  return [...new Set(urls)].filter((url) => ![...visits.keys()].some((tried) => isSameAddress(tried, url)));
+  return urlsOfMissing(roster.members, contactsOf(roster, visits)).filter(
+    (url) => ![...visits.keys()].some((tried) => isSameAddress(tried, url)),
+  );
 }
 
 /** The first endpoint at which the member has answered, or why it has not. */
 export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit | Unknown {
-  const found = [...visits.values()].find((visit) => isKnown(visit) && isVisitOf(member, roster, visit));
-  if (found !== undefined) return found;
-  const urls = ownUrls(
-    member.clientUrls,
-    roster.members.map(({ clientUrls }) => clientUrls),
-  );
-  if (urls.length === 0 && member.clientUrls.length > 0)
-    return unasked(`several members advertise ${member.clientUrls.join(", ")}`);
-  const tried = [...visits].filter(([endpoint]) => urls.some((url) => isSameAddress(url, endpoint)));
-  const isFellow = (visit: Visit | Unknown): boolean =>
-    isKnown(visit) && roster.members.some((other) => isVisitOf(other, roster, visit));
-  if (tried.length > 0 && tried.every(([, visit]) => isFellow(visit)))
-    return unasked(`another member of the cluster answers at ${urls.join(", ")}`);
-  const reasons = tried.map(([endpoint, visit]): Unknown =>
-    isKnown(visit) ? { unknown: `${endpoint}: another member answers, ${visit.sample.id}` } : visit,
+  const place = locate(member, roster.members, contactsOf(roster, visits));
+  if (place.kind === "answers") return place.contact.visit;
+  if (place.kind === "shared") return unasked(`several members advertise ${member.clientUrls.join(", ")}`);
+  if (place.kind === "displaced") return unasked(`another member of the cluster answers at ${place.urls.join(", ")}`);
+  const reasons = place.tried.map(({ url, visit }): Unknown =>
+    isKnown(visit) ? { unknown: `${url}: another member answers, ${visit.sample.id}` } : visit,
   );
   const faults = reasons.flatMap(({ connection }) => connection ?? []);
   return {
     unknown: reasons.map(({ unknown }) => unknown).join("; ") || "it has no client URL",
     connection: faults.find((fault) => fault !== "refused") ?? faults[0],
   };
+}
+
+function contactsOf({ clusterId }: Roster, visits: Visits): (Contact & { readonly visit: Visit | Unknown })[] {
+  return [...visits].map(([url, visit]) => {
+    const memberId = isKnown(visit) && belongsTo(clusterId, visit) ? visit.sample.id : undefined;
+    return { url, memberId, visit };
+  });
 }
 
 function unasked(why: string): Unknown {
@@ -121,7 +120,7 @@ export function memberAt(
   const visit = visits.get(endpoint)!;
   if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
   const isSilent = (member: Listed): boolean => !isKnown(visitOf(member, roster, visits));
-  const advertising = roster.members.filter(({ clientUrls }) => clientUrls.some((url) => isSameAddress(url, endpoint)));
+  const advertising = advertisersOf(endpoint, roster.members);
   if (advertising.length === 1) return advertising.find(isSilent);
   if (advertising.length > 1) return advertising.find((member) => member.name === pilotName && isSilent(member));
   const meant = roster.members.filter(({ name, clientUrls }) =>

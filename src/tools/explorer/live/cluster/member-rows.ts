@@ -2,7 +2,7 @@
 import { versionText } from "../../../doctor/cluster/facts.js";
 import { escapeLine } from "../../../../base/display/control-characters.js";
 import type { Member } from "../../../../client/index.js";
-import { ownUrls } from "../../../doctor/cluster/gather/own-urls.js";
+import { advertisedOf, type Contact, locate, urlsOfMissing } from "../../../doctor/cluster/gather/discovery.js";
 import type { Sample } from "../../../doctor/cluster/gather/sample.js";
 import { type Histogram, usualMs } from "../../../doctor/cluster/index.js";
 import { isSameUrl } from "../access.js";
@@ -40,6 +40,8 @@ export const answers = (seen: Seen): seen is Answering => seen.state === "answer
 
 const isAnswerOf = (member: Member, seen: Seen): boolean => answers(seen) && seen.sample.id === member.ID.toString(16);
 
+const contactOf = (seen: Seen): Seen & Contact => ({ ...seen, memberId: answers(seen) ? seen.sample.id : undefined });
+
 /** The list of the member that has applied the most. Only a named endpoint decides which cluster is meant. */
 export function newestList(
   named: readonly string[],
@@ -55,8 +57,7 @@ export function newestList(
 /** The named endpoints, and the client URLs of the members that do not answer at one of them. */
 export function urlsToAsk(named: readonly string[], all: readonly Seen[], list: MemberList | undefined): string[] {
   const atNamed = all.filter(({ url }) => named.includes(url));
-  const others = (list?.members ?? []).filter((member) => !atNamed.some((seen) => isAnswerOf(member, seen)));
-  const urls = [...named, ...others.flatMap(({ clientURLs }) => clientURLs)];
+  const urls = [...named, ...urlsOfMissing((list?.members ?? []).map(advertisedOf), atNamed.map(contactOf))];
   return urls.filter((url, i) => urls.findIndex((each) => isSameUrl(each, url)) === i);
 }
 
@@ -70,25 +71,23 @@ export function answeringMembers(all: readonly Seen[], list: MemberList | undefi
 /** By name. Without a list, there is a row for each URL. */
 export function memberRows(all: readonly Seen[], list: MemberList | undefined): MemberView[] {
   if (list === undefined) return all.map((seen) => rowOf(seen.sample?.id ?? seen.url, seen.url, seen));
-  const answering = answeringMembers(all, list);
-  const rows = list.members.map((member) => {
-    const id = member.ID.toString(16);
-    const urls = ownUrls(
-      member.clientURLs,
-      list.members.map(({ clientURLs }) => clientURLs),
-    );
-    const seen =
-      answering.find((each) => each.sample.id === id) ??
-      all.find((each) => each.sample?.id === id) ??
-      all.find(({ url }) => urls.some((own) => isSameUrl(own, url)));
-    const row = rowOf(id, member.name || id, seen);
-    if (member.clientURLs.length === 0 && seen === undefined) return down(row, "added, but not started yet");
-    if (urls.length === 0 && seen === undefined)
-      return unasked(row, `several members advertise ${member.clientURLs.join(", ")}`);
-    if (seen === undefined || !answers(seen) || seen.sample.id === id) return row;
+  const listed = list.members.map(advertisedOf);
+  // Those come first through which the members are read.
+  const contacts = [...new Set([...answeringMembers(all, list), ...all])].map(contactOf);
+  const rows = listed.map((member, at) => {
+    const { id, clientUrls } = member;
+    const rowAt = (seen?: Seen): MemberView => rowOf(id, list.members[at]!.name || id, seen);
+    const place = locate(member, listed, contacts);
+    if (place.kind === "answers") return rowAt(place.contact);
+    const former = all.find(({ sample }) => sample?.id === id);
+    if (former !== undefined) return rowAt(former);
+    if (clientUrls.length === 0) return down(rowAt(), "added, but not started yet");
+    if (place.kind === "shared") return unasked(rowAt(), `several members advertise ${clientUrls.join(", ")}`);
+    const seen = place.tried.find(({ url }) => clientUrls.some((own) => isSameUrl(own, url)));
+    if (seen === undefined || !answers(seen)) return rowAt(seen);
     const problem = `${seen.url}: another member answers, ${seen.sample.id}`;
-    const isFellow = list.members.some((other) => isAnswerOf(other, seen));
-    return { ...(isFellow ? unasked(row, problem) : down(row, problem)), answeredAt: null };
+    const row = place.kind === "displaced" ? unasked(rowAt(seen), problem) : down(rowAt(seen), problem);
+    return { ...row, answeredAt: null };
   });
   return rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }

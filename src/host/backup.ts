@@ -3,6 +3,7 @@
  *
  * Invariant: the URL and the reasons of problems go only to root.
  */
+import { DAY_MS } from "../base/units.js";
 import { withoutUndefined } from "../base/input/optional.js";
 import { ThreadBackup } from "../backup/continuous/thread/index.js";
 import type { Clock, Platform } from "../base/platform/index.js";
@@ -24,7 +25,7 @@ import { throwInvalidOptions } from "./tls.js";
 
 const BACKUP_PATH = "/walnut/backup";
 /** How long the page shows an automatic restore. */
-const RESTORE_SHOWN_MS = 24 * 3600 * 1000;
+const RESTORE_SHOWN_MS = DAY_MS;
 
 /** The backup of a member, and what its ports show of it. */
 export interface HostedBackup {

@@ -2,6 +2,7 @@
  * Switches, sizes and times as people type them, for the settings that only Walnut has. etcd's settings keep Go's rules. Each parser returns
  * undefined for a text that it does not understand.
  */
+import { DAY_MS } from "../units.js";
 import { parseDuration } from "../go/go-values.js";
 
 /** The booleans of Go and of YAML, in any letter case. */
@@ -19,8 +20,6 @@ export function parseSize(text: string): number | undefined {
   const bytes = Math.floor(Number(count) * (suffix === "b" ? 1000 : 1024) ** power);
   return Number.isSafeInteger(bytes) ? bytes : undefined;
 }
-
-const DAY_MS = 24 * 3_600_000;
 
 /** A capital `M` is missing, because it may mean months: a retention of `6M` must not keep six minutes. */
 const TIME_UNITS: readonly (readonly [RegExp, number])[] = [

@@ -1,4 +1,5 @@
 /** The page on which a member tells root how its ports are protected, for `walnut doctor` and `walnut authority`. Times are in ISO 8601 unless noted. */
+import { DAY_MS } from "../units.js";
 import type { DeniedCall } from "./denied-call.js";
 
 export const SECURITY_PATH = "/walnut/security";
@@ -7,7 +8,7 @@ export const SECURITY_PATH = "/walnut/security";
 export const COMMAND_ORGANIZATION = "walnut command";
 
 /** The lifetime of the certificate that a member issues for itself. */
-export const MEMBER_CERTIFICATE_MS: number = 365.25 * 24 * 3_600_000;
+export const MEMBER_CERTIFICATE_MS: number = 365.25 * DAY_MS;
 
 /** The revocation list of a cluster directory. A member reads it, if it exists, from the folder of `--trusted-ca-file`. */
 export const REVOKED_CLIENTS_FILE = "revoked-clients.crl";

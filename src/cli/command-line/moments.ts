@@ -1,5 +1,6 @@
 /** Moments as people type them, or copy them from a log. A text that can mean two moments, or none, is refused. */
 import { InvalidArgumentError } from "commander";
+import { DAY_MS, MINUTE_MS } from "../../base/units.js";
 import { zoneText } from "../../base/display/utc-time.js";
 import { parseTime } from "../../base/input/typed-values.js";
 import { LOCAL_TIME, zoneFault } from "../print/local-time.js";
@@ -10,8 +11,6 @@ export interface Moment {
   readonly last: number;
 }
 
-const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 const WEEKDAY = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun),? /;

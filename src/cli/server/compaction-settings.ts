@@ -1,11 +1,11 @@
 /** Interprets the flags of the automatic compaction. etcd accepts more values than make sense; the others cause a warning. */
+import { HOUR_MS } from "../../base/units.js";
 import { formatDuration, parseDuration } from "../../base/go/go-values.js";
 import type { AutoCompaction } from "../../server/member/options.js";
 import { type GivenFlags, type Warning, valuesOf, rejectFlag } from "./arguments.js";
 import { type FlagName } from "./flags.js";
 import { nameAsGiven } from "./former-names.js";
 
-const HOUR_MS = 3_600_000;
 const NANOSECONDS_PER_MS = 1_000_000;
 const INTEGER_MAX = 2n ** 63n - 1n;
 

@@ -1,11 +1,11 @@
 /** Interprets the flags of the log: its outputs and the rotation of its file. Invalid values are rejected as in etcd. */
+import { DAY_MS } from "../../base/units.js";
 import { isObject, maybeJson } from "../../base/input/json.js";
 import type { LogRotation } from "../../base/platform/node/index.js";
 import { JOURNAL_OUTPUT } from "../../base/platform/node/journal.js";
 import { ArgumentError, rejectFlag } from "./arguments.js";
 
 const MEBIBYTE = 1024 * 1024;
-const DAY_MS = 86_400_000;
 /** Used where `maxsize` is 0, as by etcd's logger. */
 const MEBIBYTES_DEFAULT = 100;
 

@@ -1,5 +1,6 @@
 /** The client's timers, which keep working when a test replaces the global ones. */
 import process from "node:process";
+import { TIMER_MS_MAX } from "../../base/units.js";
 import type { Clock, Timer } from "../../base/platform/clock.js";
 import {
   clearInterval,
@@ -14,9 +15,6 @@ import {
 export { monotonicNow };
 
 const nextTick = currentNextTick();
-
-/** The longest delay that `setTimeout` accepts. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Calls `run` after the current turn of the event loop. */
 export const afterTurn: (run: () => void) => void = setImmediate;

@@ -1,6 +1,7 @@
 /** An authority whose key is available, and the certificates that it issues for members and clients (docs/start/secure-cluster.md). No I/O. */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
+import { DAY_MS } from "../../base/units.js";
 import { addressBytes, type CertificateOptions, makeCertificate } from "./certificates.js";
 import { sequence } from "./der.js";
 import { invalid } from "./errors.js";
@@ -10,7 +11,6 @@ import type { Pair } from "./x509/pair.js";
 import type { GeneralName, NameConstraints, ParsedCertificate } from "./x509/parsed-certificate.js";
 import { cleanPem, pemBlocks } from "./x509/pem.js";
 
-export const DAY_MS = 24 * 3_600_000;
 export const YEAR_MS = 365.25 * DAY_MS;
 const AUTHORITY_LIFE_MS = 50 * YEAR_MS;
 /** A machine whose clock is behind, or in the wrong time zone, must accept a new certificate at once. */

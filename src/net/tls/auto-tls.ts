@@ -6,13 +6,14 @@
  * Connections are encrypted, but no certificate is verified, so every client is accepted.
  */
 import { isIP } from "node:net";
+import { DAY_MS } from "../../base/units.js";
 import { utf8FromText } from "../../base/binary/text.js";
 import { type Clock, type Disk, joinPath, publishFile } from "../../base/platform/index.js";
 import { makeCertificate } from "./certificates.js";
 import { invalid } from "./errors.js";
 import type { TlsSettings } from "./settings.js";
 
-const YEAR_MS = 365 * 24 * 3_600_000;
+const YEAR_MS = 365 * DAY_MS;
 
 export interface AutoTlsOptions {
   /** The existing data directory. */

@@ -1,9 +1,10 @@
 /** The certificates of a port: loaded from files that may change, or issued with the key of an authority. */
+import { DAY_MS } from "../../base/units.js";
 import { type CertificateSummary, MEMBER_CERTIFICATE_MS } from "../../base/reports/security-page.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities } from "./authority.js";
+import { issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities } from "./authority.js";
 import { summaryOf, summaryOfPem, validityProblem } from "./certificate-summary.js";
 import { invalid } from "./errors.js";
 import type { Authorities, LoadedCertificates } from "./loaded-certificates.js";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import test from "node:test";
+import { DAY_MS } from "../../base/units.js";
 import { silentLog } from "../../base/platform/log.js";
-import { createAuthority, DAY_MS, issue, readAuthorities, YEAR_MS } from "./authority.js";
+import { createAuthority, issue, readAuthorities, YEAR_MS } from "./authority.js";
 import { CertificateFiles } from "./certificate-files.js";
 import type { TlsSettings } from "./settings.js";
 import { TestAuthority } from "./testing/authority.js";

@@ -5,11 +5,11 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
+import { DAY_MS } from "../../base/units.js";
 import { remoteHost } from "../../base/addresses/addresses.js";
 import type { Log } from "../../base/platform/index.js";
 import { clearInterval, setInterval, wallNow } from "../../base/platform/node/real-time.js";
 import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/reports/security-page.js";
-import { DAY_MS } from "./authority.js";
 import type { CertificateFiles } from "./certificate-files.js";
 import { summaryOf } from "./certificate-summary.js";
 import { Revocations } from "./revocations.js";

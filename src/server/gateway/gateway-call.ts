@@ -2,6 +2,7 @@
  * A call from the JSON gateway, as the handler sees it. Metadata are derived from the HTTP headers like in etcd's
  * gateway (grpc-gateway).
  */
+import { TIMER_MS_MAX } from "../../base/units.js";
 import type { CallMeter, ClientSecurity, MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
 import type { HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
@@ -15,9 +16,6 @@ const TIMEOUT_UNITS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_00
 
 /** Shorter timeouts fail immediately; etcd fails them too, because they expire before the call starts. */
 const TIMEOUT_MS_MIN = 0.01;
-
-/** The longest delay of Node's timers. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const CALL_ENDED = new Error("the call has ended");
 const DEADLINE_EXCEEDED = new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded");

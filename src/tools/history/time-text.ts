@@ -1,4 +1,5 @@
 /** Times and bounds as text. A time that is known only within bounds is never shown as an exact one. */
+import { MINUTE_MS, SECOND_MS } from "../../base/units.js";
 
 /** Writes times in the zone of this machine. */
 export interface TimeText {
@@ -13,9 +14,6 @@ export interface TimeBounds {
   readonly after: number;
   readonly before: number;
 }
-
-const SECOND_MS = 1000;
-const MINUTE_MS = 60 * SECOND_MS;
 
 /** Returns `2026-12-21 14:02:11` or `2026-12-21 between 14:02 and 14:07`; bounds are rounded outwards. */
 export function describeTime({ after, before }: TimeBounds, { local }: TimeText): string {

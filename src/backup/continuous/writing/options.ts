@@ -1,8 +1,5 @@
 /** The settings of a backup's writer. */
-import { mebibytes, seconds } from "../../../base/units.js";
-
-const MINUTE_MS = seconds(60);
-const DAY_MS = 24 * 60 * MINUTE_MS;
+import { mebibytes, seconds, DAY_MS, MINUTE_MS } from "../../../base/units.js";
 
 export interface BackupTiming {
   /** Least time between two frames. The member is asked for its status eight times as often. */

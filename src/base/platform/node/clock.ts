@@ -1,9 +1,8 @@
 /** The real clock: monotonic time, and timers that keep the process alive only on request. */
+import { TIMER_MS_MAX } from "../../units.js";
 import type { Clock, Timer } from "../clock.js";
 import { clearTimeout, monotonicNow, nextTurn, setTimeout, wallNow } from "./real-time.js";
 
-/** Node's timers have 32 bits; longer delays are split. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Timers whose interval is a multiple of this are due together, because waking the thread costs more than most of them do. */
 const BEAT_MS = 100;
 

@@ -1,8 +1,6 @@
 /** A timer that the fake timers of a test can fire, as they fire those of `etcd3`, and that also fires if they never do. */
+import { TIMER_MS_MAX } from "../../../base/units.js";
 import { startTimer, stopTimer } from "../../timers.js";
-
-/** The longest delay that `setTimeout` accepts. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /** Calls `run` once, after the delay in real time or on the program's clock. @returns a function that stops the timer */
 export function startProgramTimer(delayMs: number, run: () => void): () => void {
@@ -26,7 +24,7 @@ export function startProgramTimer(delayMs: number, run: () => void): () => void 
       stopTimer(real);
       run();
     },
-    Math.min(delayMs, DELAY_MS_MAX),
+    Math.min(delayMs, TIMER_MS_MAX),
   );
   return stop;
 }

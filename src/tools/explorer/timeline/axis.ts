@@ -1,20 +1,17 @@
 /** Divides a span of times or numbers into bars, and labels it. Bars and labels begin at round values. */
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../base/units.js";
 import type { TimeText } from "../../history/index.js";
 import type { TickView } from "./views.js";
 
 const BARS_MAX = 100;
 const TICKS_MAX = 7;
 
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
 const times = (unit: number, counts: readonly number[]): number[] => counts.map((count) => count * unit);
 const TIME_STEPS = [
   ...times(1, [1, 2, 5, 10, 20, 50, 100, 200, 500]),
-  ...times(SECOND, [1, 2, 3, 5, 10, 15, 20, 30]),
-  ...times(MINUTE, [1, 2, 3, 5, 10, 15, 20, 30]),
-  ...times(HOUR, [1, 2, 3, 6, 12]),
+  ...times(SECOND_MS, [1, 2, 3, 5, 10, 15, 20, 30]),
+  ...times(MINUTE_MS, [1, 2, 3, 5, 10, 15, 20, 30]),
+  ...times(HOUR_MS, [1, 2, 3, 6, 12]),
 ];
 
 /** Bar `i` has the values from `start + i * step` to before the next. */
@@ -58,24 +55,24 @@ export function timeAxis(first: number, last: number, stepMin: number, text: Tim
 /** A time with as many digits as tell it from one that is `step` later. */
 export function timeLabel(ms: number, step: number, { local }: TimeText): string {
   const text = local(ms);
-  if (step < SECOND) return `${text}.${String(ms % SECOND).padStart(3, "0")}`;
-  return text.slice(0, step < MINUTE ? 19 : step < DAY ? 16 : 10);
+  if (step < SECOND_MS) return `${text}.${String(ms % SECOND_MS).padStart(3, "0")}`;
+  return text.slice(0, step < MINUTE_MS ? 19 : step < DAY_MS ? 16 : 10);
 }
 
 /** Such as `5 minutes`, for a round number of milliseconds. */
 export function durationText(ms: number): string {
-  const units = { day: DAY, hour: HOUR, minute: MINUTE, second: SECOND, millisecond: 1 };
+  const units = { day: DAY_MS, hour: HOUR_MS, minute: MINUTE_MS, second: SECOND_MS, millisecond: 1 };
   const [name, unit] = Object.entries(units).find(([, each]) => ms % each === 0)!;
   return `${ms / unit} ${name}${ms === unit ? "" : "s"}`;
 }
 
 /** Milliseconds by which the zone of the texts is ahead of UTC at this time. */
 export function zoneOffset(ms: number, { local }: TimeText): number {
-  return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND) * SECOND;
+  return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND_MS) * SECOND_MS;
 }
 
 function timeStep(least: number): number {
-  return TIME_STEPS.find((step) => step >= least) ?? roundUp(least / DAY) * DAY;
+  return TIME_STEPS.find((step) => step >= least) ?? roundUp(least / DAY_MS) * DAY_MS;
 }
 
 /** The next of 1, 2, 5, 10, 20 and so on. */

@@ -1,10 +1,11 @@
 /** Decides which objects of a timeline are merged, and which are removed. */
+import { DAY_MS } from "../../../../base/units.js";
 import type { MergedName, SnapshotName } from "../../format/keys.js";
 import type { BackupTiming } from "../options.js";
 import { completeSnapshots, stemOf, type Listing, type Named } from "./listing.js";
 
 /** An upload that was not committed after this time never will be. */
-export const ABANDONED_MS = 24 * 3600 * 1000;
+export const ABANDONED_MS = DAY_MS;
 /** The number of snapshots that are always kept, so that one that turns out to be damaged is never the only one. */
 const SNAPSHOTS_MIN = 2;
 

@@ -1,4 +1,5 @@
 /** Whether certificates are valid now and for long enough, whether they can sign others, and which ports have no protection. */
+import { DAY_MS } from "../../../../base/units.js";
 import { type ClusterView, counted, nameOf } from "../cluster-view.js";
 import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
@@ -6,7 +7,6 @@ import { clientsInUse } from "./authorities.js";
 import { unfinishedMoveProblems, openPortProblems } from "./open-ports.js";
 import { revocationProblems } from "./revocations.js";
 
-const DAY_MS = 24 * 3_600_000;
 const NOTICE_MS = 30 * DAY_MS;
 /** A short-lived certificate is reported only in this last part of its life: a program renews it before. */
 const NOTICE_SHARE = 0.2;

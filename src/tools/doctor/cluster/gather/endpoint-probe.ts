@@ -3,6 +3,7 @@
  *
  * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
  */
+import { TIMER_MS_MAX } from "../../../../base/units.js";
 import { describeError } from "../../../../base/errors.js";
 import { HOST_PATH, parseHostPage } from "../../../../base/reports/host-page.js";
 import { byClock, EVENTS_PATH, parseEventRecord } from "../../../../base/incidents/events.js";
@@ -224,7 +225,7 @@ export function singleClient(endpoint: string, options: ClientOptions): Client {
 
 /** A signal that aborts after a time in milliseconds, which may be any number. */
 export function timeout(ms: number): AbortSignal {
-  return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), 2 ** 31 - 1));
+  return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), TIMER_MS_MAX));
 }
 
 function connectionFaultOf(error: unknown): Unknown["connection"] {

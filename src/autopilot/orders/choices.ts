@@ -4,6 +4,7 @@
  *
  * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of its log, and has no effect in any other state.
  */
+import { counted } from "../../base/display/counted.js";
 import { shellPath } from "../../base/display/shell-word.js";
 import type { WaitBrief } from "../../base/wait-brief.js";
 import { sideText } from "../history/sides.js";
@@ -69,8 +70,7 @@ export function byLoss(proposals: readonly Proposal[]): readonly Proposal[] {
   return ordered;
 }
 
-export const writesText = (count: number): string =>
-  count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
+export const writesText = (count: number): string => (count === 0 ? "no client write" : counted(count, "client write"));
 
 /** The `loses` of a proposal that gives up no write of a client. */
 const NO_LOSS = writesText(0);

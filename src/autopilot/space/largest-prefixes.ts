@@ -1,4 +1,5 @@
 /** Finds the prefixes under which most of the data lies, from keys in any order and with bounded memory. */
+import { counted } from "../../base/display/counted.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { humanBytes } from "../../base/display/human-bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
@@ -51,7 +52,7 @@ export class LargestPrefixes {
       .slice(0, NAMED_MAX)
       .map(([prefix, { keys, bytes }]) => {
         const name = prefix === "" ? "others" : quoteBytes(bytesFromLatin1(prefix));
-        return `${name}: ${humanBytes(bytes)} in ${keys} ${keys === 1 ? "key" : "keys"}`;
+        return `${name}: ${humanBytes(bytes)} in ${counted(keys, "key")}`;
       });
   }
 

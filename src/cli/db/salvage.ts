@@ -5,6 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { counted } from "../../base/display/counted.js";
 import { parentPath } from "../../base/platform/disk.js";
 import { maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import {
@@ -89,7 +90,7 @@ const NOTHING_LOST = [
 const NOT_WRITTEN = ["Nothing was written. Add --from with a backup or another member to lose less, or --accept-loss."];
 
 function otherLine({ basis, keyCount }: SalvageReport): string {
-  const keys = keyCount === null ? "its keys" : `${keyCount} ${keyCount === 1 ? "key" : "keys"}`;
+  const keys = keyCount === null ? "its keys" : counted(keyCount, "key");
   return `With ${BASIS_FLAGS[basis!]}, a salvage takes ${keys} ${BASIS_TEXTS[basis!]}.`;
 }
 

@@ -3,6 +3,7 @@
  *
  * Exit codes, as those of `diff`: 0 no difference, 1 differences, 2 the command failed.
  */
+import { counted } from "../../base/display/counted.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import {
   type DatabaseFile,
@@ -19,7 +20,7 @@ import { databaseLocation, sourceOrServerAt } from "../sources/source.js";
 import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.js";
 import { type Clients, clientsOf } from "../connection/client-flags.js";
 import { type MemberDifference, compareAsMembers } from "./members.js";
-import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
+import { note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";

@@ -1,4 +1,5 @@
 /** The report on a running cluster as text and as JSON. Pure. */
+import { counted } from "../../base/display/counted.js";
 import { isUnasked, versionText } from "../../tools/doctor/cluster/facts.js";
 import { columnsTable } from "../../base/display/columns.js";
 import { escapeLine } from "../../base/display/control-characters.js";
@@ -25,7 +26,6 @@ import {
 } from "../../tools/doctor/cluster/index.js";
 import { isAlternative, type Problem, type Step } from "../../tools/doctor/cluster/finding.js";
 import { choiceLines, factParts } from "../autopilot/wait-text.js";
-import { counted } from "../print/print.js";
 import { paragraph } from "../wrapped-text.js";
 
 /** How to print a report. */

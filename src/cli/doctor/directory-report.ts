@@ -1,4 +1,5 @@
 /** The verdict on a directory as text and as JSON (docs/recover/doctor.md). Pure. */
+import { counted } from "../../base/display/counted.js";
 import type { Condition } from "../../recovery/verdict/conditions.js";
 import type { IndexRange } from "../../storage/wal/index.js";
 import {
@@ -22,7 +23,6 @@ import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/i
 import { describeSign } from "../../recovery/restore/findings.js";
 import { shellPath } from "../../base/display/shell-word.js";
 import { humanBytes } from "../command-line/go-text.js";
-import { counted } from "../print/print.js";
 
 /** One object for each directory. */
 export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: readonly WayOut[]): object {

@@ -1,5 +1,5 @@
 /** Says in words how old a backup is. A backup that has stopped still verifies and restores, and a date is easily overlooked. */
-import { counted } from "./print.js";
+import { counted } from "../../base/display/counted.js";
 
 const UNITS = [
   ["day", 86_400_000],

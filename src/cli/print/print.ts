@@ -5,8 +5,7 @@ import { latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
 import { writeOutput, writeError, writePacedOutput } from "../output.js";
 
-/** A number with its noun: `1 byte`, `2 bytes`. */
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
+export { counted } from "../../base/display/counted.js";
 
 /** Prints lines. For a few of them; `writeSlowly` is for output of any size. */
 export function print(...lines: readonly string[]): void {

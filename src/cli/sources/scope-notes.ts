@@ -1,10 +1,11 @@
 /** Notes for an answer that covers more or less than the path that was given suggests. */
+import { counted } from "../../base/display/counted.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import type { Disk } from "../../base/platform/disk.js";
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { maybeDatabaseFile, maybeLogOf, maybePartText, snapshotAdvice } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
-import { counted, note } from "../print/print.js";
+import { note } from "../print/print.js";
 
 /** For a command that reads a whole log, whichever of its files was named. */
 export function noteWholeLog(source: Source): void {

@@ -1,8 +1,9 @@
 /** Decides whether a member is ready for the switch (docs/migrating.md). No I/O. */
+import { counted } from "../../base/display/counted.js";
 import { mebibytes } from "../../base/units.js";
 import { maybeTooOld, SWITCH_WARNINGS } from "../../base/versions/index.js";
 import { applyProblems, clientProblems } from "../../tools/doctor/cluster/checks/beside-etcd.js";
-import { type Answering, type ClusterView, counted, nameOf, namesOf } from "../../tools/doctor/cluster/cluster-view.js";
+import { type Answering, type ClusterView, nameOf, namesOf } from "../../tools/doctor/cluster/cluster-view.js";
 import { isKnown, type Unknown } from "../../tools/doctor/cluster/facts.js";
 import { type Outcome, type Problem, type Severity, step } from "../../tools/doctor/cluster/finding.js";
 import { type ClusterReport, reportOf } from "../../tools/doctor/cluster/judge-cluster.js";

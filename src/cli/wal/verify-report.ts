@@ -1,4 +1,5 @@
 /** The output of `walnut wal verify`, as text and as JSON. */
+import { counted } from "../../base/display/counted.js";
 import { columnsTable } from "../../base/display/columns.js";
 import { humanBytes } from "../../base/display/human-bytes.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
@@ -15,7 +16,6 @@ import {
   type SnapshotRole,
 } from "../../tools/doctor/directory/file-roles.js";
 import type { LogVerdict, PlannedStart } from "../../tools/doctor/directory/log-verdict.js";
-import { counted } from "../print/print.js";
 
 export interface LogReport extends RoleFacts {
   readonly walDir: string;

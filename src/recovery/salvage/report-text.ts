@@ -1,4 +1,5 @@
 /** A salvage's report for people and for programs. */
+import { counted } from "../../base/display/counted.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { hexText, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
@@ -35,8 +36,6 @@ export const BASIS_TEXTS: Readonly<Record<Basis, string>> = {
 
 const OPEN_ACCESS =
   "AUTHENTICATION IS OFF in the salvaged database: whoever reaches the client port can read and change every key";
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 /** Names the three newest ranges. The oldest are often only the gaps that a compaction has left, and would push a real loss out of the text. */
 function revisionsText(revisions: readonly LostRevisions[]): string {

@@ -1,4 +1,5 @@
 /** The state of an object in a few words, for a list. It comes from the status and a few other fields, never from the data of the object. */
+import { counted } from "../../base/display/counted.js";
 import { isJsonObject, type Json, type JsonObject } from "./json.js";
 
 /** The conditions that sum an object up, the most telling first. */
@@ -10,7 +11,6 @@ const items = (json: Json | undefined): JsonObject[] => (Array.isArray(json) ? j
 const text = (json: Json | undefined): string => (typeof json === "string" ? json : "");
 const number = (json: Json | undefined): number => (typeof json === "number" ? json : 0);
 const joined = (...parts: string[]): string => parts.filter((part) => part !== "").join(", ");
-const counted = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`;
 const ready = (count: Json | undefined, all: Json | undefined): string => `${number(count)} of ${number(all)} ready`;
 
 /** For example `Running, 1 of 2 ready`; empty for an object without a state. */

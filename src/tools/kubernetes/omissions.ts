@@ -1,4 +1,5 @@
 /** What an export does not contain, so that it can say so: masked credentials, and objects that cannot be read. */
+import { counted } from "../../base/display/counted.js";
 import { escapeLine } from "../../base/display/control-characters.js";
 import { MASK } from "../../base/display/mask.js";
 
@@ -45,7 +46,7 @@ export class Omissions {
 
   /** Texts of several lines; none if the export is complete. */
   notes(): string[] {
-    const keys = ({ count }: KeyList): string => `${count} ${count === 1 ? "key" : "keys"}`;
+    const keys = ({ count }: KeyList): string => counted(count, "key");
     const guard = this.#hasMaskedObjects ? "Masked objects are marked so that kubectl refuses them. " : "";
     const masked = [
       `credentials were replaced by ${MASK} in ${keys(this.#masked)}:`,

@@ -3,6 +3,7 @@
  *
  * Invariants: the new file and the list of keys are durable before the old file is renamed; an interrupted replacement is completed by the next.
  */
+import { counted } from "../../../base/display/counted.js";
 import { joinPath, type Disk } from "../../../base/platform/index.js";
 import type { Layout } from "../../../storage/data-directory/index.js";
 import { lossLines, withSalvage, type OnSalvageProgress, type SalvageDependencies } from "../../salvage/index.js";
@@ -39,7 +40,7 @@ export async function installSalvage(
       return [
         moved,
         base === null
-          ? `Wrote a new db with ${keyCount} ${keyCount === 1 ? "key" : "keys"}.`
+          ? `Wrote a new db with ${counted(keyCount!, "key")}.`
           : `Wrote a new db from ${base} and the log.`,
         ...(loss === null ? [] : lossLines(loss)),
         ...(keyList === null ? [] : [`All these keys are listed in ${keyList}.`]),

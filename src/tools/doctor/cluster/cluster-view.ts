@@ -272,8 +272,3 @@ export function namesOf(members: readonly MemberFacts[]): string {
 export function idsOf(members: readonly MemberFacts[]): string[] {
   return members.map(({ id }) => id);
 }
-
-/** A number with its noun: `1 entry`, `2 entries`. */
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}

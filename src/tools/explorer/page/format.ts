@@ -1,4 +1,5 @@
 /** Numbers for people. */
+import { nounFor } from "../../../base/display/counted.js";
 import { zoneText } from "../../../base/display/utc-time.js";
 import { now } from "./real-time.js";
 
@@ -15,8 +16,8 @@ export function sizeText(bytes: number): string {
   return `${unit > 0 && value < 9.95 ? value.toFixed(1) : Math.round(value)} ${UNITS[unit]}`;
 }
 
-export function countText(number: number, one: string, many = `${one}s`): string {
-  return `${number.toLocaleString("en")} ${number === 1 ? one : many}`;
+export function countText(number: number, one: string, many?: string): string {
+  return `${number.toLocaleString("en")} ${nounFor(number, one, many)}`;
 }
 
 /** `14:02:11 UTC+01:00` in the zone of the browser, with the date unless it is today. */

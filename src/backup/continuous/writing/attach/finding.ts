@@ -1,4 +1,5 @@
 /** Says what the newest timeline means for a member. `step` then decides whether the member may write. */
+import { counted } from "../../../../base/display/counted.js";
 import { shellWord } from "../../../../base/display/shell-word.js";
 import { BackupRejection, isConflict, relate, restoreCommand } from "../../../service/index.js";
 import type {
@@ -204,7 +205,7 @@ export function explainRejection(
       { cause: "other-owner", finding: fault(describeOwner(facts)) },
       `Give it a URL of its own. ${others}`,
     );
-  const writes = `${counts.backup} client write${counts.backup === 1 ? "" : "s"}`;
+  const writes = counted(counts.backup, "client write");
   const finding = fault(
     `${describeOwner(facts)}. It has ${writes} that this cluster lacks (it has none of its own up to revision ${revision})`,
   );

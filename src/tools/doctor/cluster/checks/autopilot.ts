@@ -1,6 +1,7 @@
 /** What autopilot cannot settle without a person. */
+import { counted } from "../../../../base/display/counted.js";
 import { groupsOf } from "../../../../base/majority.js";
-import { type ClusterView, counted, pilotName } from "../cluster-view.js";
+import { type ClusterView, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
 import { or, type Outcome, type Problem, type Step, step } from "../finding.js";
 import { waitSentence } from "../pilot-sentences.js";

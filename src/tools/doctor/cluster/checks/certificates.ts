@@ -1,6 +1,7 @@
 /** Whether certificates are valid now and for long enough, whether they can sign others, and which ports have no protection. */
+import { counted } from "../../../../base/display/counted.js";
 import { DAY_MS } from "../../../../base/units.js";
-import { type ClusterView, counted, nameOf } from "../cluster-view.js";
+import { type ClusterView, nameOf } from "../cluster-view.js";
 import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
 import { clientsInUse } from "./authorities.js";

@@ -1,6 +1,7 @@
 /** Whether the voters have the same keys. A learner does not serve its hash. */
+import { counted } from "../../../../base/display/counted.js";
 import { groupsOf, maybeMajority } from "../../../../base/majority.js";
-import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type KeysHash } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";

@@ -1,10 +1,11 @@
 /** What has happened lately, from the events of Walnut's members and the metrics of etcd's (docs/operate/incidents.md). */
+import { counted } from "../../../../base/display/counted.js";
 import { isOrderly, reasonOfEnd, reasonOfStall, secondsText } from "../../../../base/incidents/causes.js";
 import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/incidents/events.js";
 import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.js";
 import { Records, type Span } from "../../../../base/incidents/records.js";
 import { groupsOf } from "../../../../base/majority.js";
-import { type Answering, type ClusterView, counted, idsOf, nameOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.js";
 import { isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 

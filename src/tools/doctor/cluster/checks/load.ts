@@ -1,6 +1,7 @@
 /** Whether the members cope with their load: writes that keep failing, too little CPU time, and too many open files. */
+import { counted } from "../../../../base/display/counted.js";
 import { RECENT_MINUTES } from "../../../../base/limits.js";
-import { type Answering, type ClusterView, counted, nameOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, nameOf } from "../cluster-view.js";
 import { isKnown, type Load, type MemberFacts } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 

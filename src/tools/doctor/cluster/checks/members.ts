@@ -1,5 +1,6 @@
 /** Whether every member of the list runs, and whether learners wait for their promotion. */
-import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName } from "../cluster-view.js";
+import { counted } from "../../../../base/display/counted.js";
+import { type Answering, type ClusterView, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { isKnown, isUnasked, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 import { READ_WAIT } from "./autopilot.js";

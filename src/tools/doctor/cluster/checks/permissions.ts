@@ -1,8 +1,9 @@
 /** The calls that the members have denied. They are notes: a denial may be right, and no client must be able to fail the check. */
+import { counted } from "../../../../base/display/counted.js";
 import { type DeniedCall, type Grant, grantCommands } from "../../../../base/reports/denied-call.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { utcText } from "../../../../base/display/utc-time.js";
-import { type ClusterView, counted, idsOf } from "../cluster-view.js";
+import { type ClusterView, idsOf } from "../cluster-view.js";
 import { type MemberFacts, securityOf } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 

@@ -1,6 +1,7 @@
 /** Whether a majority of the voters works together, and the way back if it does not. */
+import { counted } from "../../../../base/display/counted.js";
 import { BLOCKING_WAITS, isAmong } from "../causes.js";
-import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf, pilotName } from "../cluster-view.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, isUnasked, type MemberFacts, type PilotChoice, type PilotFacts, type Unknown } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";

@@ -1,5 +1,6 @@
 /** Whether every member follows one leader, and keeps up with it. */
-import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { counted } from "../../../../base/display/counted.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { isKnown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 

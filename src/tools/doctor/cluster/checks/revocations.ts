@@ -1,7 +1,8 @@
 /** Whether each member, and the user's cluster directory, has all the revocations that any of them has. */
+import { counted } from "../../../../base/display/counted.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { REVOKED_CLIENTS_FILE } from "../../../../base/reports/security-page.js";
-import { type ClusterView, counted, idsOf, namesOf } from "../cluster-view.js";
+import { type ClusterView, idsOf, namesOf } from "../cluster-view.js";
 import { type MemberFacts, securityOf } from "../facts.js";
 import { type Problem, step } from "../finding.js";
 

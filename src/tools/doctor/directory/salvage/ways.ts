@@ -1,4 +1,5 @@
 /** The ways out that salvage a damaged `db`. Pure. */
+import { counted } from "../../../../base/display/counted.js";
 import { shellPath } from "../../../../base/display/shell-word.js";
 import { joinPath } from "../../../../base/platform/index.js";
 import { BASIS_FLAGS, BASIS_TEXTS, lossSummary, type SalvageLoss } from "../../../../recovery/salvage/index.js";
@@ -22,7 +23,7 @@ export function basisFlag({ salvage }: DirectoryFacts): string {
 export function basisClause({ salvage }: DirectoryFacts): string {
   const { basis, keyCount = null } = salvage?.report ?? {};
   if (basis === undefined || keyCount === null) return "";
-  return `. This takes ${keyCount} ${keyCount === 1 ? "key" : "keys"} ${BASIS_TEXTS[basis]}`;
+  return `. This takes ${counted(keyCount, "key")} ${BASIS_TEXTS[basis]}`;
 }
 
 /** What a cluster of one loses by a salvage: keys, and entries if the log is damaged, too. */

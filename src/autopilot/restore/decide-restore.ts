@@ -2,8 +2,8 @@
  * Decides what a member does about the backup once all listed members have answered that they are empty. A restore takes the backup away from
  * the cluster that wrote it, so that cluster must be known to be gone. Equal peer URLs do not show that: `localhost` is the same everywhere.
  */
+import { wholeSecondsText } from "../../base/display/durations.js";
 import { majorityOf } from "../../base/majority.js";
-import { formatDuration } from "../../base/go/go-values.js";
 import { utcText } from "../../base/display/utc-time.js";
 import { restoreCommand, type BackupFinding, type Ownership } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
@@ -94,7 +94,7 @@ export function maybeBarred(
 /** The date and the age of a backup's last entry. Both times are in milliseconds since 1970. */
 export function describeAge(at: number, now: number): string {
   const seconds = Math.round((now - at) / 1000);
-  const age = seconds < 0 ? "later than this machine's clock" : `${formatDuration(seconds * 1000)} ago`;
+  const age = seconds < 0 ? "later than this machine's clock" : `${wholeSecondsText(seconds)} ago`;
   return `${utcText(Math.floor(at / 1000))}Z (${age})`;
 }
 

@@ -1,4 +1,5 @@
 /** The causes of stalls and elections, and their words. */
+import { secondsText } from "../display/durations.js";
 import { type MemberEvent, STALL_CAUSES, type StallCause } from "./events.js";
 
 export type Cause = StallCause | "network" | "dns" | "crash" | "stop" | "transfer";
@@ -71,9 +72,4 @@ export function reasonOfPartition(member: string, others: readonly string[], ms:
   return isDns
     ? { cause: "dns", member, ms, text: `${lost}, because DNS gave no address for a peer URL. Check the name server.` }
     : { cause: "network", member, ms, text: `${lost}, while both sides were running. Check the network between them.` };
-}
-
-/** For example `1.4 s` or `95 s`. */
-export function secondsText(ms: number): string {
-  return `${(ms / 1000).toFixed(ms < 9_950 ? 1 : 0)} s`;
 }

@@ -1,6 +1,7 @@
 /** Merges the records of members into one list of sentences, for `walnut doctor`, the page and a member's log. */
+import { secondsText } from "../display/durations.js";
 import { AUTOPILOT_ACTIONS, type AutopilotAction } from "../reports/autopilot-codes.js";
-import { type Cause, type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall, secondsText } from "./causes.js";
+import { type Cause, type Reason, reasonOfEnd, reasonOfPartition, reasonOfStall } from "./causes.js";
 import { changeText, type Election, electionsOf, reasonOfElection } from "./elections.js";
 import type { EventRecord, MemberEvent } from "./events.js";
 import { overlapMs, Records, type Remark } from "./records.js";

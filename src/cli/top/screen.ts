@@ -1,4 +1,5 @@
 /** The screen of `walnut top` as lines of text, none wider than the terminal and none with a control character. No I/O. */
+import { secondsText } from "../../base/display/durations.js";
 import { escapeLine } from "../../base/display/control-characters.js";
 import { humanBytes } from "../../base/display/human-bytes.js";
 import { type RateRow, type Rates, type TableName, TABLES, type Top } from "../../tools/top/index.js";
@@ -20,8 +21,7 @@ const TITLES: Readonly<Record<TableName, string>> = {
 const known = (value: number | null, text: (value: number) => string): string => (value === null ? "-" : text(value));
 const bytes = (value: number): string => humanBytes(Math.round(value));
 const count = (value: number): string => (value > 0 && value < 10 ? value.toFixed(1) : value.toFixed(0));
-const duration = (ms: number): string =>
-  ms < 1000 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : `${(ms / 1000).toFixed(1)} s`;
+const duration = (ms: number): string => (ms < 1000 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : secondsText(ms));
 
 const COLUMNS: readonly (readonly [title: string, width: number, cell: (rates: Rates) => string])[] = [
   ["LOAD", 5, ({ load }) => known(load, (share) => `${(share * 100).toFixed(0)}%`)],

@@ -1,4 +1,5 @@
 /** Numbers for people. */
+import { durationText } from "../../../base/display/durations.js";
 import { nounFor } from "../../../base/display/counted.js";
 import { zoneText } from "../../../base/display/utc-time.js";
 import { now } from "./real-time.js";
@@ -28,24 +29,6 @@ export function timeText(time: number): string {
   const clock = `${two(date.getHours(), date.getMinutes(), date.getSeconds()).join(":")} ${zone}`;
   if (date.toDateString() === new Date(now()).toDateString()) return clock;
   return `${two(date.getFullYear(), date.getMonth() + 1, date.getDate()).join("-")} ${clock}`;
-}
-
-const TIME_UNITS = [
-  ["d", 86_400],
-  ["h", 3_600],
-  ["min", 60],
-  ["s", 1],
-] as const;
-
-/** `45 s`, `3 min 20 s`, `2 h 5 min`. @param units how many units at most */
-export function durationText(ms: number, units = 2): string {
-  const seconds = Math.max(0, Math.floor(ms / 1000));
-  const first = TIME_UNITS.findIndex(([, size]) => seconds >= size || size === 1);
-  const parts = TIME_UNITS.slice(first, first + units).map(([name, size], i) => {
-    const rest = i === 0 ? seconds : seconds % TIME_UNITS[first + i - 1]![1];
-    return [Math.floor(rest / size), name] as const;
-  });
-  return parts.flatMap(([count, name], i) => (i > 0 && count === 0 ? [] : `${count} ${name}`)).join(" ");
 }
 
 /** `3 min ago`. */

@@ -1,9 +1,10 @@
 /** The chart of a timeline: how many keys were created, updated and deleted when, and where many vanished at once. */
+import { durationInWords } from "../../../base/display/durations.js";
 import { zoneText } from "../../../base/display/utc-time.js";
 import { zonedBounds } from "../zoned-time.js";
 import type { Wording } from "../dependencies.js";
 import { nameOf } from "../name.js";
-import { type Axis, durationText, numberAxis, timeAxis, timeLabel, zoneOffset } from "./axis.js";
+import { type Axis, numberAxis, timeAxis, timeLabel, zoneOffset } from "./axis.js";
 import type { Column } from "./read/change-table.js";
 import type { MassDeletion } from "./read/mass-deletions.js";
 import type { Reading } from "./read/reading.js";
@@ -89,7 +90,7 @@ class Chart {
   caption(): string {
     const { start, step } = this.axis;
     if (this.kind === "time") {
-      return `Keys per ${durationText(step).replace(/^1 /, "")}, ${zoneText(zoneOffset(start, this.#wording.time))}`;
+      return `Keys per ${durationInWords(step).replace(/^1 /, "")}, ${zoneText(zoneOffset(start, this.#wording.time))}`;
     }
     const units = this.kind === "entry" ? "entries of the log" : "revisions";
     return `Keys per ${step === 1 ? this.kind : `${step.toLocaleString("en")} ${units}`}`;
@@ -134,7 +135,7 @@ class Chart {
       return "Times are exact, except for the requests that are shown with bounds.";
     if (usual === 0 && this.hasTimes)
       return "Times are exact, except for requests that etcd received: these have bounds.";
-    const within = usual === 0 || usual === Infinity ? " roughly" : ` to within ${durationText(usual)}`;
+    const within = usual === 0 || usual === Infinity ? " roughly" : ` to within ${durationInWords(usual)}`;
     return this.hasTimes
       ? `etcd logs no times. These come from objects and files: nine of ten are known${within}.`
       : `etcd logs no times, and what the files say is too rough here, so ${instead}.`;

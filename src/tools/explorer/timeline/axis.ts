@@ -59,13 +59,6 @@ export function timeLabel(ms: number, step: number, { local }: TimeText): string
   return text.slice(0, step < MINUTE_MS ? 19 : step < DAY_MS ? 16 : 10);
 }
 
-/** Such as `5 minutes`, for a round number of milliseconds. */
-export function durationText(ms: number): string {
-  const units = { day: DAY_MS, hour: HOUR_MS, minute: MINUTE_MS, second: SECOND_MS, millisecond: 1 };
-  const [name, unit] = Object.entries(units).find(([, each]) => ms % each === 0)!;
-  return `${ms / unit} ${name}${ms === unit ? "" : "s"}`;
-}
-
 /** Milliseconds by which the zone of the texts is ahead of UTC at this time. */
 export function zoneOffset(ms: number, { local }: TimeText): number {
   return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND_MS) * SECOND_MS;

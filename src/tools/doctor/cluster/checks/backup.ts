@@ -1,6 +1,6 @@
 /** Whether the continuous backup is current, and can be restored. */
+import { wholeSecondsText } from "../../../../base/display/durations.js";
 import { isKnownCause, type Rejection } from "../../../../base/reports/backup-rejection.js";
-import { formatDuration } from "../../../../base/go/go-values.js";
 import { groupsOf } from "../../../../base/majority.js";
 import { shellWord } from "../../../../base/display/shell-word.js";
 import { utcText } from "../../../../base/display/utc-time.js";
@@ -117,12 +117,10 @@ export function whyOldKeyIsNeeded({ members, listProblem }: ClusterFacts, recipi
   return "The backup has no snapshot for the new key yet, or has a problem. Wait until `walnut doctor` shows it as ok";
 }
 
-const timeText = (seconds: number): string => formatDuration(Math.round(seconds) * 1000);
-
 function seenOf({ uploadAgeSeconds, rehearsalAgeSeconds, rehearsalOutcome }: BackupPage): string {
-  const upload = uploadAgeSeconds === null ? "no upload yet" : `last upload ${timeText(uploadAgeSeconds)} ago`;
+  const upload = uploadAgeSeconds === null ? "no upload yet" : `last upload ${wholeSecondsText(uploadAgeSeconds)} ago`;
   if (rehearsalAgeSeconds === null) return `${upload}, no rehearsal yet`;
-  return `${upload}, last rehearsal ${timeText(rehearsalAgeSeconds)} ago (${rehearsalOutcome ?? "unknown"})`;
+  return `${upload}, last rehearsal ${wholeSecondsText(rehearsalAgeSeconds)} ago (${rehearsalOutcome ?? "unknown"})`;
 }
 
 function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[] {
@@ -192,7 +190,7 @@ function lag(cluster: ClusterView, { member, page: { lagSeconds } }: BackedUp): 
   const options = { ...LONG_COMMAND, withoutUser: cluster.facts.loginProblem !== null };
   const save = cluster.command(["snapshot", "save", "backup.db"], [newest], options);
   const severity = lagSeconds > LAG_CRITICAL_SECONDS ? "critical" : "warning";
-  const summary = `The backup of ${nameOf(member)} lacks the writes of the last ${timeText(lagSeconds)}.`;
+  const summary = `The backup of ${nameOf(member)} lacks the writes of the last ${wholeSecondsText(lagSeconds)}.`;
   const steps = [step("Until it has caught up, keep a snapshot on another machine", save)];
   return [{ code: "backup-lags", severity, members: [member.id], summary, steps }];
 }
@@ -286,7 +284,7 @@ function rehearsal({ member, page }: BackedUp): Problem[] {
     return [{ code: "backup-rehearsal-failed", severity: "critical", members, summary, steps: [verify(url)] }];
   }
   if (overdue <= OVERDUE_SECONDS) return [];
-  const summary = `A rehearsal of a restore has been due for ${timeText(overdue)}.`;
+  const summary = `A rehearsal of a restore has been due for ${wholeSecondsText(overdue)}.`;
   const steps = [step(`Read the log of ${nameOf(member)}`), verify(url)];
   return [{ code: "backup-rehearsal-overdue", severity: "warning", members, summary, steps }];
 }
@@ -301,7 +299,7 @@ function verify(url: string | null): Step {
 
 function recentGap({ member, page: { gapAgeSeconds: age = null, url } }: BackedUp): Problem[] {
   if (age === null || age > GAP_SHOWN_SECONDS) return [];
-  const summary = `${nameOf(member)} found ${timeText(age)} ago that entries or objects of the backup are lost. Some earlier moments cannot be restored.`;
+  const summary = `${nameOf(member)} found ${wholeSecondsText(age)} ago that entries or objects of the backup are lost. Some earlier moments cannot be restored.`;
   const steps = [verify(url), step(`The log of ${nameOf(member)} has the cause`)];
   return [{ code: "backup-gap", severity: "warning", members: [member.id], summary, steps }];
 }
@@ -354,7 +352,7 @@ function restored(all: readonly BackedUp[]): Problem[] {
   if (restore === undefined) return [];
   const date = (at: number): string => `${utcText(Math.floor(at / 1000))}Z`;
   const ageSeconds = (restore.at - restore.stateAt) / 1000;
-  const age = ageSeconds < 0 ? "a later time, so a clock was wrong" : `then ${timeText(ageSeconds)} old`;
+  const age = ageSeconds < 0 ? "a later time, so a clock was wrong" : `then ${wholeSecondsText(ageSeconds)} old`;
   return [
     {
       code: "backup-restored",

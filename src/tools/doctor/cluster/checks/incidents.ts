@@ -1,6 +1,7 @@
 /** What has happened lately, from the events of Walnut's members and the metrics of etcd's (docs/operate/incidents.md). */
+import { secondsText } from "../../../../base/display/durations.js";
 import { counted } from "../../../../base/display/counted.js";
-import { isOrderly, reasonOfEnd, reasonOfStall, secondsText } from "../../../../base/incidents/causes.js";
+import { isOrderly, reasonOfEnd, reasonOfStall } from "../../../../base/incidents/causes.js";
 import { type EventRecord, eventsOf, type MemberEvent } from "../../../../base/incidents/events.js";
 import { type Incident, incidentsOf, REPORTED_MS } from "../../../../base/incidents/incidents.js";
 import { Records, type Span } from "../../../../base/incidents/records.js";

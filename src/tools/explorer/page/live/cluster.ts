@@ -1,8 +1,9 @@
 /** The view of a running cluster: its state in a few words and figures, what to do, and the members. */
+import { durationText } from "../../../../base/display/durations.js";
 import type { CheckupView, ClusterView, FindingView, MemberStateView, MemberView } from "../../live/views.js";
 import { commandsOf } from "../commands.js";
 import { type Child, element, place, prose } from "../dom.js";
-import { agoText, countText, durationText, sizeText, timeText } from "../format.js";
+import { agoText, countText, sizeText, timeText } from "../format.js";
 import { clientsCard } from "./clients.js";
 import { follow, type Shown } from "./follow.js";
 import { badge, card, meter, nothing, rowsTable, type Tone } from "./parts.js";

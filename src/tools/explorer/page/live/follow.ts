@@ -1,9 +1,9 @@
 /** Keeps a live view current. It asks `walnut open`, which answers from memory; a hidden page asks nothing. */
+import { durationText } from "../../../../base/display/durations.js";
 import type { FollowingView, LeaseView } from "../../live/views.js";
 import { fetchQuietly, textOf } from "../answers.js";
 import { showFollowing } from "../currency.js";
 import { byId, element } from "../dom.js";
-import { durationText } from "../format.js";
 import { now } from "../real-time.js";
 import { morph } from "./morph.js";
 

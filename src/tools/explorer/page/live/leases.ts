@@ -1,8 +1,9 @@
 /** The live view of the leases: the time that each has left, and its keys. */
+import { durationText } from "../../../../base/display/durations.js";
 import type { LeasesView } from "../../live/views.js";
 import { linkTo } from "../address.js";
 import { type Child, element } from "../dom.js";
-import { countText, durationText } from "../format.js";
+import { countText } from "../format.js";
 import { now } from "../real-time.js";
 import { follow, leaseLeft, type Shown } from "./follow.js";
 import { meter, nothing, rowsTable } from "./parts.js";

@@ -1,9 +1,10 @@
 /** The view of the keys: what takes how much space, by prefix. */
+import { humanBytes } from "../../../base/display/human-bytes.js";
 import type { AmountView, FileView, KeySizeView, KeysView, Name, PartView } from "../views.js";
 import { linkTo } from "./address.js";
 import { commandsOf } from "./commands.js";
 import { element, on, place } from "./dom.js";
-import { countText, sizeText } from "./format.js";
+import { countText } from "./format.js";
 import { shorten, trail } from "./trail.js";
 import { type Tile, treemap } from "./treemap.js";
 import { previewLine, valueLink, withValuePanel } from "./value-panel.js";
@@ -31,14 +32,14 @@ const bytesOf = ({ liveBytes, historyBytes }: AmountView | KeySizeView): number 
 
 function amountText(amount: AmountView): string {
   const { keys, versions } = amount;
-  return `${countText(keys, "key")}, ${countText(versions, "version")}, ${sizeText(bytesOf(amount))}`;
+  return `${countText(keys, "key")}, ${countText(versions, "version")}, ${humanBytes(bytesOf(amount))}`;
 }
 
 function partTile(part: PartView, within: Name): Tile {
   const name = partName(part, within);
   const { keys, historyBytes } = part;
   const bytes = bytesOf(part);
-  const description = `${name}: ${sizeText(bytes)}, ${countText(keys, "key")}`;
+  const description = `${name}: ${humanBytes(bytes)}, ${countText(keys, "key")}`;
   return { label: name, description, bytes, historyBytes, link: partLink(part) };
 }
 
@@ -65,7 +66,7 @@ function keyTiles({ keys, prefix, total }: KeysView): Tile[] {
   const tiles = keys.map((key): Tile => {
     const bytes = bytesOf(key);
     const label = shorten(key.key, prefix);
-    const description = `${key.key.text}: ${sizeText(bytes)}, ${countText(key.versions, "version")}`;
+    const description = `${key.key.text}: ${humanBytes(bytes)}, ${countText(key.versions, "version")}`;
     const link = keyLink(key);
     return { label, description, bytes, historyBytes: key.historyBytes, link };
   });
@@ -120,8 +121,8 @@ function row(
     {},
     element("th", { scope: "row", class: "key" }, name),
     ...cells,
-    element("td", {}, sizeText(bytesOf(amount))),
-    element("td", { class: "wide" }, sizeText(amount.historyBytes)),
+    element("td", {}, humanBytes(bytesOf(amount))),
+    element("td", { class: "wide" }, humanBytes(amount.historyBytes)),
     element("td", { class: "wide" }, figure),
   );
 }
@@ -164,16 +165,16 @@ function moreButton(body: HTMLElement, rows: readonly HTMLElement[]): HTMLElemen
 /** The whole file: what else is in it, and what to do about its size. */
 export function filePart({ bytes, revision, compaction, parts, advice }: FileView): HTMLElement {
   const bar = parts.map(({ name, bytes: part }, i) =>
-    place(element("span", { class: `part${i}`, title: `${name}: ${sizeText(part)}` }), { "flex-grow": String(part) }),
+    place(element("span", { class: `part${i}`, title: `${name}: ${humanBytes(part)}` }), { "flex-grow": String(part) }),
   );
   const items = parts.map(({ name, bytes: part }, i) =>
-    element("li", {}, element("span", { class: `swatch part${i}` }), `${name}: ${sizeText(part)}`),
+    element("li", {}, element("span", { class: `swatch part${i}` }), `${name}: ${humanBytes(part)}`),
   );
   return element(
     "section",
     {},
     element("h2", {}, "The file"),
-    element("p", {}, `${sizeText(bytes)}, revision ${revision}, ${compaction}`),
+    element("p", {}, `${humanBytes(bytes)}, revision ${revision}, ${compaction}`),
     element("div", { class: "parts", "aria-hidden": "true" }, ...bar),
     element("ul", { class: "plain" }, ...items),
     ...advice.map(commandsOf),

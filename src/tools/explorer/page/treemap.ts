@@ -1,6 +1,6 @@
 /** Areas in proportion to sizes, which can be clicked into. One stop of the Tab key; the arrow keys move inside. */
+import { humanBytes } from "../../../base/display/human-bytes.js";
 import { element, place } from "./dom.js";
-import { sizeText } from "./format.js";
 import { divide } from "./treemap-layout.js";
 
 export interface Tile {
@@ -80,7 +80,7 @@ function tileOf({ label, description, bytes, historyBytes, link }: Tile, shared:
     link === undefined ? "div" : "a",
     { class: "tile", href: link, title: description, "aria-label": description },
     element("span", { class: "label" }, ...words),
-    element("span", { class: "size" }, sizeText(bytes)),
+    element("span", { class: "size" }, humanBytes(bytes)),
   );
   return place(tile, { "--old": `${Math.round((historyBytes / bytes) * 100)}%` });
 }

@@ -1,9 +1,10 @@
 /** The view of a key: its versions with their differences, the newest first. */
+import { humanBytes } from "../../../base/display/human-bytes.js";
 import type { Name, RequestView, ShownVersion, VersionsView, VersionView } from "../views.js";
 import { linkTo } from "./address.js";
 import { commandsOf, copyable } from "./commands.js";
 import { element } from "./dom.js";
-import { countText, sizeText } from "./format.js";
+import { countText } from "./format.js";
 import { highlighted } from "./highlight.js";
 import { trail } from "./trail.js";
 
@@ -116,7 +117,7 @@ export function valueOf(
   isOpen: boolean,
 ): HTMLElement {
   const facts = [
-    sizeText(valueBytes),
+    humanBytes(valueBytes),
     ...(isCut ? ["the beginning is shown"] : []),
     ...(isMasked ? ["credentials are masked"] : []),
   ];

@@ -1,9 +1,10 @@
 /** The live view of the keys: what is directly below a prefix, and the changes there as they happen. */
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import type { BrowseView, ChangeView, RowView } from "../../live/views.js";
 import type { Name } from "../../views.js";
 import { linkTo } from "../address.js";
 import { type Child, element } from "../dom.js";
-import { countText, sizeText, timeText } from "../format.js";
+import { countText, timeText } from "../format.js";
 import { now } from "../real-time.js";
 import { shorten, trail } from "../trail.js";
 import { previewLine, valueLink, withValuePanel } from "../value-panel.js";
@@ -97,7 +98,7 @@ function cellsOf(row: RowView, within: Name, view: string, most: number): (Child
   return [
     valueLink(row.name, name),
     previewLine(preview),
-    preview === null || preview.bytes === null ? "" : sizeText(preview.bytes),
+    preview === null || preview.bytes === null ? "" : humanBytes(preview.bytes),
     lease === null
       ? element("span", { class: "note" }, "none")
       : element("span", { class: "badge lease", title: `Lease ${lease.id}` }, leaseLeft(lease)),

@@ -1,7 +1,7 @@
 /** The card of the heaviest clients. */
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import type { ClientsView } from "../../live/views.js";
 import { element, prose } from "../dom.js";
-import { sizeText } from "../format.js";
 import { card, nothing, rowsTable } from "./parts.js";
 
 const TITLE = "Heaviest clients";
@@ -16,7 +16,7 @@ export function clientsCard(clients: ClientsView | null): HTMLElement {
       [element("strong", {}, user || address), element("span", { class: "url" }, user === "" ? "" : address)],
       load < 0.001 ? "< 0.1 %" : `${(load * 100).toFixed(1)} %`,
       callsPerSecond > 0 && callsPerSecond < 1 ? "< 1" : Math.round(callsPerSecond).toLocaleString("en"),
-      sizeText(Math.round(sentBytesPerSecond)),
+      humanBytes(Math.round(sentBytesPerSecond)),
       mostly,
     ],
   }));

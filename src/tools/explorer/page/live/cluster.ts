@@ -1,9 +1,10 @@
 /** The view of a running cluster: its state in a few words and figures, what to do, and the members. */
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import { durationText } from "../../../../base/display/durations.js";
 import type { CheckupView, ClusterView, FindingView, MemberStateView, MemberView } from "../../live/views.js";
 import { commandsOf } from "../commands.js";
 import { type Child, element, place, prose } from "../dom.js";
-import { agoText, countText, sizeText, timeText } from "../format.js";
+import { agoText, countText, timeText } from "../format.js";
 import { clientsCard } from "./clients.js";
 import { follow, type Shown } from "./follow.js";
 import { badge, card, meter, nothing, rowsTable, type Tone } from "./parts.js";
@@ -142,17 +143,17 @@ const toneOfShare = (share: number): Tone =>
   share >= FULL.critical ? "critical" : share >= FULL.warning ? "warning" : "good";
 
 const quotaText = ({ quotaBytes }: MemberStateView): string =>
-  quotaBytes === null ? "quota unknown" : quotaBytes === 0 ? "no quota" : `of ${sizeText(quotaBytes)}`;
+  quotaBytes === null ? "quota unknown" : quotaBytes === 0 ? "no quota" : `of ${humanBytes(quotaBytes)}`;
 
 function sizeFigure(members: readonly MemberView[]): HTMLElement {
   const [largest, other] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.dbBytes - a.dbBytes);
   if (largest === undefined) return figure("Database", "–", "", undefined, "size unknown");
   return figure(
     "Database",
-    sizeText(largest.dbBytes),
+    humanBytes(largest.dbBytes),
     quotaText(largest),
     sizeMeter(largest),
-    `${sizeText(largest.dbBytesInUse)} in use${other === undefined ? "" : ", on the largest member"}`,
+    `${humanBytes(largest.dbBytesInUse)} in use${other === undefined ? "" : ", on the largest member"}`,
   );
 }
 
@@ -223,7 +224,7 @@ function memberCells({ id, name, url, role, problem, answeredAt, state }: Member
     ...first,
     countText(lagEntries, "entry", "entries"),
     [
-      element("span", {}, sizeText(state.dbBytes), " ", element("span", { class: "note" }, quotaText(state))),
+      element("span", {}, humanBytes(state.dbBytes), " ", element("span", { class: "note" }, quotaText(state))),
       sizeMeter(state),
     ],
     sync === null

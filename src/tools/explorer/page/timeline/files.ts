@@ -1,9 +1,9 @@
 /** The files of the log: segments, snapshots and damage. */
+import { humanBytes } from "../../../../base/display/human-bytes.js";
 import type { DamageView, TimelineView } from "../../timeline/views.js";
 import { linkTo } from "../address.js";
 import { fetchView } from "../answers.js";
 import { element } from "../dom.js";
-import { sizeText } from "../format.js";
 import { errorOf } from "./summary.js";
 
 export function damageOf({ index, place, reason }: DamageView): HTMLElement {
@@ -38,7 +38,7 @@ function filesOf({ segments, snapshots, db }: TimelineView): HTMLElement[] {
       {},
       element("th", { scope: "row", class: "key" }, name),
       element("td", {}, element("a", { href: linkTo("timeline", { index: first }) }, String(first))),
-      element("td", {}, sizeText(bytes)),
+      element("td", {}, humanBytes(bytes)),
     ),
   );
   const headings = ["Segment", "First entry", "Size"].map((text) => element("th", { scope: "col" }, text));

@@ -121,7 +121,7 @@ export interface BackupReport {
   readonly url: string;
   /** `BackupService.keyIds`. */
   readonly keyIds: readonly string[];
-  /** The end of the backup that the member finds there, or `none` or `unknown`, and the time of its last entry. Releases before 0.5.0 omit both. */
+  /** The end of the backup that the member finds there, or `none` or `unknown`, and the time of its last entry. Both are missing until it has looked. */
   readonly end?: string | undefined;
   readonly at?: number | undefined;
 }
@@ -148,11 +148,11 @@ export interface Report {
   readonly list: string;
   readonly standing: ProcessState;
   readonly repair?: RepairReport | undefined;
-  /** Set once the member has read its files, unless they are unusable. Walnut 0.1.0 does not send it. */
+  /** Set once the member has read its files, unless they are unusable. Only the part `members` sends it. */
   readonly history?: MemberHistory | undefined;
   /** The peer URLs of current members that this member's list has ever contained. */
   readonly listedUrls?: readonly string[] | undefined;
-  /** Set by a member without data, unless it is of an earlier release. */
+  /** Set by a member without data. */
   readonly backup?: BackupReport | undefined;
   /** Set if the files that it has last moved aside were moved by a person's command. */
   readonly givenUp?: GivenUp | undefined;

@@ -35,7 +35,7 @@ export function hasAnswered({ report, cluster }: Answer): boolean {
 /** Whether the member has said that it has no data. */
 export const isEmpty = ({ report }: Answer): boolean => report?.standing.kind === "empty";
 
-/** The history of a member with autopilot. Of Walnut 0.1.0 only its end is known. */
+/** The history of a member with autopilot. Without the part `members`, it tells only its end. */
 export function maybeHistoryOf(answer: Answer): MemberHistory | undefined {
   const peer = runningOf(answer);
   if (answer.report?.history !== undefined || peer === undefined) return answer.report?.history;

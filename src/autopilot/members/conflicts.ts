@@ -24,7 +24,7 @@ export interface ConflictFacts extends Offerer {
 export interface SideCounts {
   /** The clients' writes since the fork; undefined if unknown. */
   readonly ownWrites: number | undefined;
-  /** `Report.writes` of the other side; undefined if it obeys no decision, like an earlier release. */
+  /** `Report.writes` of the other side; undefined if it obeys no decision. */
   readonly other: { readonly count?: number | undefined } | undefined;
   /** See `Wait.sides`. */
   readonly toldMs: number;

@@ -9,7 +9,7 @@ import type { BackupReport } from "../report.js";
 import { namesOf, type Answer, type MemberAddress } from "../survey.js";
 
 /**
- * Returns a wait if the settings differ. A member of an earlier release does not tell its settings, and objects to nothing.
+ * Returns a wait if the settings differ. Only members without data tell them.
  *
  * @param answers of all listed members, this one included
  */

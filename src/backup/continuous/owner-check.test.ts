@@ -54,7 +54,7 @@ test("an owner of an earlier release is heard, and a failure of the store does n
   assert.equal((await probe.ask(to, false)).silentMs, 0);
   store.objects.set(ANSWER_KEY, store.objects.get(QUESTION_KEY)!);
   store.objects.delete(QUESTION_KEY);
-  assert.equal((await probe.ask(to, false)).answeredBy, "unknown");
+  assert.equal((await probe.ask(to, false)).answeredBy, "leader");
 });
 
 test("a later question does not cost the first to ask its head start", async () => {

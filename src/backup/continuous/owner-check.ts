@@ -49,7 +49,8 @@ export class OwnerProbe {
         const isAnswered = answer !== undefined && (answer.id === asked.id || (isUsable && answer.id === open.id));
         if (isAnswered && !isNew && (!to.needsLeader || answer.by !== "member")) {
           this.forget();
-          return { answeredBy: answer.by ?? "unknown", silentMs: 0 };
+          // An answer that does not say who gave it counts as the strongest, so that a backup in use is never taken.
+          return { answeredBy: answer.by ?? "leader", silentMs: 0 };
         }
         if (isUsable && !isAnswered && (!isNew || open.id === asked.id)) {
           const answerId = answer?.id ?? ""; // while nobody is answered, the first to ask keeps its head start

@@ -189,8 +189,8 @@ export interface Addressee {
 }
 
 export interface OwnerReply {
-  /** Undefined without an answer. `member` has no leader. `unknown` is an earlier release, which answers with or without one. */
-  readonly answeredBy: "leader" | "member" | "unknown" | undefined;
+  /** Undefined without an answer. `member` has no leader. */
+  readonly answeredBy: "leader" | "member" | undefined;
   /** For how long the store has shown the question without an answer. */
   readonly silentMs: number;
 }

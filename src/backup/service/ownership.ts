@@ -125,11 +125,11 @@ function wasAnswered(view: View, state: Ownership): boolean {
 const mayBeColdClone = (view: View, state: Ownership): boolean =>
   view.isElsewhere === true && view.isOrdered !== true && isInDoubt(view, state);
 
-/** Whether to remember the answer. A member without a leader may be left over from a disaster, and an `unknown` answer may come from this cluster. */
+/** Whether to remember the answer. A member without a leader may be left over from a disaster. */
 function isFinal({ answeredBy }: OwnerReply, state: Ownership): boolean {
-  const { to, view } = state.question!;
+  const { view } = state.question!;
   if (view === undefined || isOriginal(view, state)) return false;
-  return answeredBy === "leader" || (answeredBy === "unknown" && !to.needsLeader);
+  return answeredBy === "leader";
 }
 
 /** A deposed leader of the asker's own cluster answers until it notices the election, so one answer is not enough. */

@@ -93,16 +93,3 @@ export const AUTOPILOT_WAITS = {
   "wrong-address": "has found a member that serves, but not at its address on the list",
   "wrong-password": "has a wrong password of root",
 };
-
-/** The causes that only members of earlier releases report. */
-export const FORMER_WAITS = {
-  "asking-owner": "asks whether the cluster that has the backup still runs",
-  "catching-up": "waits for a learner to catch up",
-  comparing: "waits for the other members to compare their keys",
-  corrupt: "waits for the CORRUPT alarm to end",
-  "fetch-failed": "could not fetch the database of another member",
-  listening: "waits to hear from a running cluster",
-  "no-leader": "waits for a leader",
-  "other-alarm": "waits for another member to clear its NOSPACE alarm",
-  "too-few-voters": "cannot remove a voter safely",
-};

@@ -74,7 +74,7 @@ for (const [title, wait] of WAITS) {
 
 for (const [title, other] of [
   ["obeys a decision", { count: 20 }],
-  ["runs an earlier release", undefined],
+  ["obeys no decision", undefined],
 ] as const) {
   test(`the report on another history whose member ${title} names the limit of its counts, and fits 40 lines`, () => {
     const history = (n: number, historyName: string) =>

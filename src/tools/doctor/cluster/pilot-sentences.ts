@@ -1,5 +1,5 @@
 /** Turns the rows of autopilot's journal into sentences. A row has a code, and a reason only for clients that may read the member list. */
-import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS, FORMER_WAITS } from "../../../base/reports/autopilot-codes.js";
+import { AUTOPILOT_ACTIONS, AUTOPILOT_WAITS } from "../../../base/reports/autopilot-codes.js";
 import { type ClusterFacts, isKnown, type JournalRow, type PilotFacts } from "./facts.js";
 
 /** `lead` says what a member did or waits for. With `rest` appended, it is one or more whole sentences. */
@@ -11,7 +11,7 @@ export interface PilotSentence {
 type Row = Pick<JournalRow, "name" | "reason" | "unreached">;
 type Predicates = Readonly<Record<string, string>>;
 
-/** For example `m2 promoted a learner to a voter: m3 keeps up with the log.` A newer member may have a code that is unknown here. */
+/** For example `m2 promoted a learner to a voter: m3 keeps up with the log.` A member of another release may have a code that is unknown here. */
 export function actionSentence(member: string, row: Row): PilotSentence {
   return sentenceOf(member, row, AUTOPILOT_ACTIONS, `took the action "${row.name}"`);
 }
@@ -19,7 +19,7 @@ export function actionSentence(member: string, row: Row): PilotSentence {
 /** For example `m3 cannot reach m1.` */
 export function waitSentence(member: string, row: Row): PilotSentence {
   if (row.unreached) return { lead: `${member} cannot reach ${row.unreached.names}`, rest: `${row.unreached.rest}.` };
-  return sentenceOf(member, row, { ...FORMER_WAITS, ...AUTOPILOT_WAITS }, `waits because of "${row.name}"`);
+  return sentenceOf(member, row, AUTOPILOT_WAITS, `waits because of "${row.name}"`);
 }
 
 function sentenceOf(member: string, { name, reason }: Row, predicates: Predicates, otherwise: string): PilotSentence {

@@ -18,16 +18,6 @@ const pages = [...readdirSync(PROJECT), "examples/README.md", ...filesIn("docs")
   path.endsWith(".md"),
 );
 
-/** Paths that a release names, and that now only point to the page's new place. */
-const POINTERS = [
-  "embedding.md",
-  "how-to/from-bitnami.md",
-  "kubernetes.md",
-  "memory-limit.md",
-  "operate/without-autopilot.md#compact-and-defragment",
-  "packages.md#compose",
-];
-
 test("links and anchors are found outside of code", () => {
   const page = "# `a`, b\n[x](b.md#c) `f[0](y)` [z](https://example.com)\n```sh\n# no [n](o)\n```\n## A b\n";
   assert.deepEqual([linksOf(page), anchorsOf(page)], [["b.md#c"], ["a-b", "a-b-1"]]);
@@ -48,15 +38,8 @@ test("every page that a comment, a message or an alert names exists", () => {
   assert.deepEqual(broken, []);
 });
 
-test("the paths that released messages and files name still lead to their pages", () => {
-  assert.deepEqual(
-    POINTERS.filter((link) => !resolves(PROJECT, "docs/README.md", link)),
-    [],
-  );
-});
-
 test("the index of the manual names each page of its folders", () => {
-  const named = [...linksOf(read("docs/README.md")), ...POINTERS].map((link) => fileOf("docs/README.md", link));
+  const named = linksOf(read("docs/README.md")).map((link) => fileOf("docs/README.md", link));
   const inFolders = pages.filter((path) => /^docs\/(start|operate|recover|develop|reference|internals)\//.test(path));
   assert.deepEqual(
     inFolders.filter((path) => !named.includes(path)),

@@ -19,13 +19,14 @@ import { STORES } from "./stores/index.js";
 import { totalLoss } from "./total-loss.js";
 import { transfers } from "./transfers.js";
 import { twoClusters } from "./two-clusters.js";
-import { upgrade } from "./upgrade.js";
+import { upgrade, upgradeStopped } from "./upgrade.js";
 
 const SCENARIOS = new Map<string, Scenario>([
   ["total-loss", totalLoss],
   ["outage", outage],
   ["two-clusters", twoClusters],
   ["upgrade", upgrade],
+  ["upgrade-stopped", upgradeStopped],
   ["transfers", transfers],
   ["lag", lag],
   ["requests", requests],

@@ -1,10 +1,11 @@
 /**
  * A cluster of the last release, with a cluster directory and an encrypted backup, is upgraded member by member under writes, and goes back.
- * Each release restores the backup. Then the cluster loses all disks.
+ * Each release restores the backup. Then the cluster loses all disks. A cluster of an older release is upgraded with all members stopped.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { shellWord } from "../../../../src/base/display/shell-word.js";
 import { until } from "../../../../src/base/testing/until.js";
 import { VERSION } from "../../../../src/host/version.js";
 import { Build, mustRun } from "../../../released/build.js";
@@ -13,6 +14,8 @@ import { NAMES, PATIENTLY, SecureSite, ShopWrites } from "../../../support/secur
 import type { Scenario } from "./scenario.js";
 
 const DIR = "--cluster-dir=prod";
+/** A release before the previous one. */
+const OLDER_COMMIT = "ceab5efc";
 
 const command = (site: SecureSite, { binary }: Build, line: string): Promise<string> =>
   mustRun(site.folder, ...binary.command, ...line.split(" "));
@@ -63,19 +66,61 @@ export const upgrade: Scenario = async ({ store, testServers }, { print, checkou
     } finally {
       await writes.stop();
     }
-    await Promise.all(NAMES.map((name) => site.wipe(name)));
-    await Promise.all(NAMES.map((name) => start(site, current, name)));
-    const isWhole = async (): Promise<boolean> => (await site.shell(`walnut endpoint health ${DIR}`)).code === 0;
-    await until(isWhole, () => `three healthy members\n${site.describe()}`, PATIENTLY);
-    for (const url of site.urls) {
-      const served = await site.must(`walnut get /shop/ --prefix ${DIR} --endpoints=${url}`);
-      assert.deepEqual(
-        writes.keys.filter((key) => !served.includes(`${key}\n${key}\n`)),
-        [],
-      );
-    }
+    await loseAllDisks(site, current, writes.keys);
   });
 };
+
+/** For the release of `--checkout`, which may be any with a cluster directory. */
+export const upgradeStopped: Scenario = async ({ store, testServers }, { print, checkout }) => {
+  const release = checkout === undefined ? await Build.ofCommit(OLDER_COMMIT, testServers.folder) : new Build(checkout);
+  const current = new Build(PROJECT);
+  await SecureSite.with(release.binary.command, async (site) => {
+    await site.init(`--backup-url=${store.url("upgrade-stopped")}`);
+    await site.startAll();
+    await site.must(`walnut certificate shop ${DIR} --readwrite /shop/`);
+    const members = await site.must(`walnut member list ${DIR}`);
+    const writes = new ShopWrites({ after: () => undefined, diagnostic: print }, site.client("shop"));
+    try {
+      await writes.goOn();
+    } finally {
+      await writes.stop();
+    }
+    const report = await site.shell(`${current.binary.command.map(shellWord).join(" ")} doctor ${DIR} --json`);
+    assert.match(report.stdout, /release-too-old/, report.stderr);
+
+    await Promise.all(NAMES.map((name) => site.stop(name)));
+    await startAndCheck(site, current, writes.keys);
+    assert.equal(await site.must(`walnut member list ${DIR}`), members);
+    print(`${VERSION} serves all ${writes.keys.length} acknowledged writes`);
+
+    const last = "/shop/upgraded";
+    await command(site, current, `put ${last} ${last} ${DIR}`);
+    const exported = `${current.binary.command.map(shellWord).join(" ")} export backup: ${DIR}`;
+    const hasLast = async (): Promise<boolean> => (await site.shell(exported)).stdout.includes(`"${last}"`);
+    await until(hasLast, () => `the backup has ${last}\n${site.describe()}`, PATIENTLY);
+    print(await command(site, current, `archive verify ${DIR}`));
+    await loseAllDisks(site, current, [...writes.keys, last]);
+  });
+};
+
+async function loseAllDisks(site: SecureSite, build: Build, keys: readonly string[]): Promise<void> {
+  await Promise.all(NAMES.map((name) => site.wipe(name)));
+  await startAndCheck(site, build, keys);
+}
+
+/** Starts all members. Each must serve the keys, whose values are their names. */
+async function startAndCheck(site: SecureSite, build: Build, keys: readonly string[]): Promise<void> {
+  await Promise.all(NAMES.map((name) => start(site, build, name)));
+  const isWhole = async (): Promise<boolean> => (await site.shell(`walnut endpoint health ${DIR}`)).code === 0;
+  await until(isWhole, () => `three healthy members\n${site.describe()}`, PATIENTLY);
+  for (const url of site.urls) {
+    const served = await site.must(`walnut get /shop/ --prefix ${DIR} --endpoints=${url}`);
+    assert.deepEqual(
+      keys.filter((key) => !served.includes(`${key}\n${key}\n`)),
+      [],
+    );
+  }
+}
 
 /** Waits for further writes, and until the backup has the last of them. Returns all keys that were acknowledged up to that one. */
 async function untilBackedUp(site: SecureSite, writes: ShopWrites, { stops = false } = {}): Promise<string[]> {

@@ -46,21 +46,13 @@ test("two aliases give two clusters, which may share no name or selector", async
   await assert.rejects(renderAsGiven(named, flags, parent), /both have the selector/);
 });
 
-test("without a cluster, the chart does not guess the name of what chart 0.1.0 may have installed", async (t) => {
+test("without a cluster, a dependency is named after its alias, unless it has a nameOverride", async (t) => {
   const parent = makeParent(t, ["etcd"]);
-  await assert.rejects(
-    renderAsGiven({}, insecure("etcd"), parent),
-    /set etcd.nameOverride to walnut if .* and otherwise to etcd/,
-  );
+  mustFind(await renderAsGiven({}, insecure("etcd"), parent), "StatefulSet", "walnut-etcd");
   mustFind(
     await renderAsGiven({ etcd: { nameOverride: "walnut" } }, insecure("etcd"), parent),
     "StatefulSet",
     "walnut",
-  );
-  mustFind(
-    await renderAsGiven({}, insecure("etcd", "events"), makeParent(t, ["etcd", "events"])),
-    "StatefulSet",
-    "walnut-etcd",
   );
 });
 
@@ -162,18 +154,27 @@ export async function testUpgradesOfParents(
     assert.equal(await namesOf("statefulsets", "etcd"), "etcd");
   });
 
-  await t.test("keeps the names and the storage class that chart 0.1.0 gave a dependency", async () => {
-    // That chart ignored the alias and the global class, and did not write this annotation.
-    await install("old", { store: { nameOverride: "walnut" } }, parent);
-    await plane.kubectl(["annotate", "configmap", "old-walnut-members", "walnut/chart-"]);
-    await install("old", { global: { storageClass: "fast" } }, parent);
+  await t.test("does not leave the volumes that chart 0.1.0 gave a dependency", async () => {
+    // That chart ignored the alias and the global class.
+    const named = { store: { nameOverride: "walnut" } };
+    const asksForName = /data-old-walnut-\d belongs to this release.*set store.nameOverride to walnut/;
+    await install("old", named, parent);
+    await plane.until("old has volumes", async () => (await namesOf("pvc", "old")) !== "");
+    await assert.rejects(install("old", {}, parent), asksForName);
+    await install("old", { ...named, global: { storageClass: "fast" } }, parent);
     assert.equal(await namesOf("statefulsets", "old"), "old-walnut");
 
-    await plane.until("old has volumes", async () => (await namesOf("pvc", "old")) !== "");
     await plane.kubectl(["delete", "statefulset/old-walnut", "configmap/old-walnut-members"]);
-    await install("old", {}, parent);
-    await assert.rejects(install("old", {}, makeParent(t, ["renamed"])), /old-renamed would start without its data/);
-    await install("old", { events: { otherStatefulSets: ["old-walnut"] } }, makeParent(t, ["store", "events"]));
+    await assert.rejects(install("old", {}, parent), asksForName);
+    await install("old", named, parent);
+    const renamed = { renamed: { nameOverride: "renamed" } };
+    await assert.rejects(
+      install("old", renamed, makeParent(t, ["renamed"])),
+      /old-renamed would start without its data/,
+    );
+    const both = makeParent(t, ["store", "events"]);
+    await install("old", { ...named, events: { otherStatefulSets: ["old-walnut"] } }, both);
+    await install("old", named, both);
     assert.equal(await namesOf("statefulsets", "old"), "old-events old-walnut");
   });
 }

@@ -18,7 +18,7 @@
 {{- with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default $.Chart.AppVersion }}{{ end -}}
 {{- end -}}
 
-{{/* A global class applies only to a new StatefulSet: the class cannot change, and chart 0.1.0 ignored the global one. */}}
+{{/* A global class applies only to a new StatefulSet: the class cannot change. */}}
 {{- define "walnut.storageClass" -}}
 {{- $global := coalesce (.Values.global).storageClass (.Values.global).defaultStorageClass -}}
 {{- if .Values.storage.className -}}

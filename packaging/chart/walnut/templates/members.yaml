@@ -9,9 +9,9 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "walnut.labels" . | nindent 4 }}
   annotations:
-    # Tells the next upgrade which alias these objects belong to.
+    # Tells chart 0.7.0 which alias these objects belong to, if you go back to it.
     walnut/chart: {{ .Chart.Name | quote }}
-    # Tells it what the pods had, if their StatefulSet was deleted.
+    # Tells the next upgrade what the pods had, if their StatefulSet was deleted.
     walnut/protections: {{ include "walnut.pod" . | fromYaml | include "walnut.protectionsOfPod" | trim | quote }}
 data:
   members: | {{- include "walnut.members" . | trim | nindent 4 }}

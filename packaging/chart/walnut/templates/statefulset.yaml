@@ -1,3 +1,4 @@
+{{- include "walnut.checkVolumesWithoutAlias" . -}}
 {{- define "walnut.statefulSet" }}
 {{- $name := include "walnut.name" . }}
 {{- $pod := include "walnut.pod" . | trim }}

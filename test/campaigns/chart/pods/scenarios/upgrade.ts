@@ -1,15 +1,13 @@
 /** Upgrades a release of the released chart and image to those of this checkout. */
 import assert from "node:assert/strict";
 import { VERSION } from "../../../../../packaging/release.js";
-import { until } from "../../../../../src/base/testing/until.js";
 import { writeParent } from "../parent-chart.js";
 import { RELEASED } from "../released.js";
 import { ROOT, writeSecuredValues } from "../secured-values.js";
 import { DELETE_ALL_VOLUMES, IMAGES, REPOSITORY, ROLLOUT, type Site } from "../site.js";
-import { PATIENCE, withNewId, Workload, type Ids } from "../workload.js";
+import { withNewId, Workload, type Ids } from "../workload.js";
 
 const VOLUMES = "kubectl get pvc -o jsonpath={.items[*].spec.volumeName}";
-const LOGS = "kubectl logs statefulset/walnut --all-pods --tail=-1";
 const INSTALL = `helm install walnut ${RELEASED.chart} --values values.json`;
 const UPGRADE = "helm upgrade walnut packaging/chart/walnut";
 
@@ -27,17 +25,14 @@ export async function upgradeWithTls(site: Site): Promise<void> {
   const { client } = await writeSecuredValues(site);
   const load = new Workload(site, "walnut", { tls: { ca: client.authority }, user: ROOT });
   const founders = await installAndUpgrade(site, load, INSTALL, `${UPGRADE} --values values.json`);
-  // The changelog asks for this wait after an upgrade from a release before 0.4.0.
-  const hasNewTimeline = async (): Promise<boolean> => /began a (new )?timeline/.test(await site.shell(LOGS));
-  await until(hasNewTimeline, "the backup has a new timeline", { ...PATIENCE, everyMs: 2000 });
   const restored = await load.step("delete all volumes", 3, () => site.shell(DELETE_ALL_VOLUMES, ROLLOUT));
   assert.deepEqual(withNewId(founders, restored), ["walnut-0", "walnut-1", "walnut-2"]);
 }
 
-/** As a dependency. The released chart ignored the alias, so the objects must not get the name `walnut-etcd` now. */
+/** As a dependency with the name that chart 0.1.0 gave it, which ignored the alias. */
 export async function upgradeWithAlias(site: Site): Promise<void> {
   writeParent(site);
-  site.write("values.json", { etcd: { image: { repository: REPOSITORY } } });
+  site.write("values.json", { etcd: { nameOverride: "walnut", image: { repository: REPOSITORY } } });
   const deploy = (chart: string): string => `rm -rf parent/charts/walnut
 cp -r ${chart} parent/charts/walnut
 helm upgrade --install walnut parent --values values.json`;

@@ -48,6 +48,7 @@ test("two aliases give two clusters, which may share no name or selector", async
 
 test("without a cluster, a dependency is named after its alias, unless it has a nameOverride", async (t) => {
   const parent = makeParent(t, ["etcd"]);
+  await assert.rejects(renderAsGiven({}, [], parent), /etcd.insecure to true \(and etcd.nameOverride to walnut, if/);
   mustFind(await renderAsGiven({}, insecure("etcd"), parent), "StatefulSet", "walnut-etcd");
   mustFind(
     await renderAsGiven({ etcd: { nameOverride: "walnut" } }, insecure("etcd"), parent),

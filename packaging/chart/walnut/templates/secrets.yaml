@@ -36,7 +36,12 @@ metadata:
 {{- $values = append $values (printf "%s to %s" (include "walnut.valueName" (list . "auth.rootPasswordSecretName")) $password) }}
 {{- $commands = append $commands (printf "kubectl create secret generic %s --namespace %s --from-file=password=authorities/root-password" $password $namespace) }}
 {{- end }}
-{{- fail (printf "the chart cannot generate Secrets without access to the cluster, as in `helm template` or Argo CD, because each run would replace them. If the release already runs without authentication, or without TLS on a port, set %s to true, which keeps it as it is. Otherwise set %s, and create what does not exist yet:\n  %s" (include "walnut.valueName" (list . "insecure")) (join " and " $values) (join "\n  " $commands)) }}
+{{- $keep := printf "%s to true" (include "walnut.valueName" (list . "insecure")) }}
+{{- if not (or .Values.nameOverride (eq (include "walnut.appName" .) "walnut")) }}
+{{- /* Without a cluster, walnut.checkVolumesWithoutAlias sees nothing. */}}
+{{- $keep = printf "%s (and %s.nameOverride to walnut, if its pods have the label app.kubernetes.io/name=walnut)" $keep .Chart.Name }}
+{{- end }}
+{{- fail (printf "the chart cannot generate Secrets without access to the cluster, as in `helm template` or Argo CD, because each run would replace them. If the release already runs without authentication, or without TLS on a port, set %s, which keeps it as it is. Otherwise set %s, and create what does not exist yet:\n  %s" $keep (join " and " $values) (join "\n  " $commands)) }}
 {{- end }}
 
 {{- if $authorities }}

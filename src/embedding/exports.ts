@@ -9,7 +9,6 @@ export type {
   BackupOptions,
   ClientLimits,
   ClientTls,
-  MemberService,
   PeerTimeouts,
   PeerTls,
   PortTlsOptions,

@@ -28,11 +28,10 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
     onMember: followLeaders(host),
     backupLog: (options.log ?? "silent") === "silent" ? logOfWarnings(host) : undefined,
   });
-  const { member, clientUrls, clientHttpUrls, metricsUrls } = server;
-  warnIfAlone(options, server.parts, host);
+  const { parts: member, clientUrls, clientHttpUrls, metricsUrls } = server;
+  warnIfAlone(options, member, host);
   return {
     facts: { memberId: member.memberId, name: member.name, clientUrls, clientHttpUrls, metricsUrls },
-    member,
     renewLease: (id) => server.parts.leases.renewUnchecked(id),
     stop: () => server.stop(),
   };

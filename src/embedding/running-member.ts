@@ -1,6 +1,5 @@
 /** What `Walnut` needs of a member, in whichever thread it runs. */
 import type { LeaseDeputy } from "../client/lease-deputy.js";
-import type { EmbeddedMember } from "../host/index.js";
 
 /** The member that leads the cluster. */
 export interface Leader {
@@ -20,8 +19,6 @@ export interface MemberFacts {
 
 export interface RunningMember {
   readonly facts: MemberFacts;
-  /** Only in this thread. */
-  readonly member?: EmbeddedMember;
   /** Only in a worker thread. */
   readonly leaseDeputy?: LeaseDeputy | undefined;
   stop(): Promise<void>;

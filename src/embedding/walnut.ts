@@ -10,7 +10,7 @@ import { describeError } from "../base/errors.js";
 import { nextTurn } from "../base/platform/node/real-time.js";
 import { mustSupportDataDirectories } from "../base/platform/node/systems.js";
 import type { Etcd } from "../client/index.js";
-import type { EmbeddedMember, ServerOptions } from "../host/index.js";
+import type { ServerOptions } from "../host/index.js";
 import { LeaderEvents, type WalnutEvents } from "./leader-events.js";
 import { loadClient } from "./load-client.js";
 import { readOptions, type ReadOptions } from "./options/read-options.js";
@@ -76,18 +76,6 @@ export class Walnut extends EventEmitter<WalnutEvents> {
     };
     walnut = new Walnut(read, await start({ ...server, onFailure }, read.worker, host), leaders);
     return walnut;
-  }
-
-  /**
-   * The member, for calls without a network connection.
-   *
-   * @throws MemberError `OPTIONS_INVALID` if it runs in a worker thread
-   */
-  get member(): EmbeddedMember {
-    return (
-      this.#running.member ??
-      reject('walnut.member cannot cross to the worker thread: use walnut.client, or leave out the option "worker"')
-    );
   }
 
   /**

@@ -5,8 +5,6 @@ export type { ClientLimits } from "./client-ports.js";
 export type { PeerTimeouts } from "./peer-port.js";
 export type { ClientTls, PeerTls, PortTlsOptions } from "./tls.js";
 export type { AutopilotOptions, ServerOptions } from "./options.js";
-export type { EmbeddedMember } from "./embedded-member.js";
-export type { MemberService } from "./member-service.js";
 export { MemberServer } from "./member-server.js";
 export type { EtcdVersion } from "../base/versions/index.js";
 export { VERSION } from "./version.js";

@@ -4,7 +4,6 @@ import type { Member } from "../server/member/index.js";
 import { maybeReadOrigin, notesPathOf, type CopyOrigin } from "../storage/data-directory/index.js";
 import type { BoundClientPorts } from "./client-ports.js";
 import { hasSourceSettings, isolatedOptions } from "./copy-options.js";
-import { EmbeddedMember } from "./embedded-member.js";
 import { HostedEvents } from "./incidents.js";
 import type { AutopilotOptions, ServerOptions } from "./options.js";
 import type { PilotControl, PilotedDependencies } from "./piloted-server.js";
@@ -13,7 +12,6 @@ import { keepingAlive, platformOf, MemberResources } from "./member-resources.js
 
 /** A member that serves. */
 interface Started {
-  readonly member: EmbeddedMember;
   readonly urls: Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
   parts(): Member;
   stop(): Promise<void>;
@@ -23,8 +21,6 @@ type StartDependencies = Omit<PilotedDependencies, "onFailure"> & { readonly eve
 
 /** A running member with its ports. */
 export class MemberServer {
-  /** The member, for calls without a network connection. It stays the same object when autopilot starts the member again. */
-  readonly member: EmbeddedMember;
   /** The URLs for clients, with the ports that the system chose. */
   readonly clientUrls: readonly string[];
   /** The URLs for HTTP only; none where HTTP shares the client URLs. */
@@ -35,9 +31,8 @@ export class MemberServer {
   #stopping: Promise<void> | undefined;
 
   private constructor(started: Started) {
-    const { member, urls } = started;
+    const { urls } = started;
     this.#started = started;
-    this.member = member;
     this.clientUrls = urls.clientUrls;
     this.clientHttpUrls = urls.httpUrls;
     this.metricsUrls = urls.metricsUrls;
@@ -52,7 +47,7 @@ export class MemberServer {
     return keepingAlive(async () => new MemberServer(await start(options, control)));
   }
 
-  /** The newest member with its parts, for Walnut's own code. */
+  /** The newest member with its parts: autopilot may have started it again. */
   get parts(): Member {
     return this.#started.parts();
   }
@@ -127,7 +122,6 @@ async function startOnce(
     const ports = resources.serve(member, undefined, backup?.endpoints(member), control.describeFolder);
     backup?.follow(member, resources.memberOptions());
     return {
-      member: new EmbeddedMember(member),
       urls: resources.ports,
       parts: () => member,
       stop: () => {
@@ -152,12 +146,8 @@ async function startPiloted(
   const settings = { ...autopilotSettingsOf(autopilot, options), sourcePeerUrls: origin?.peerUrls };
   const resources = await MemberResources.open(options, platform, undefined, events);
   let newest: Member | undefined;
-  let embedded: EmbeddedMember | undefined;
   const onMember = (member: Member | undefined): void => {
-    if (member !== undefined) {
-      newest = member;
-      EmbeddedMember.follow((embedded ??= new EmbeddedMember(member)), member);
-    }
+    if (member !== undefined) newest = member;
     control.onMember?.(member);
   };
   const { onFailure } = options;
@@ -173,7 +163,6 @@ async function startPiloted(
     throw error;
   });
   return {
-    member: embedded!,
     urls: resources.ports,
     parts: () => newest!,
     stop: () => inTurn(server.stop(), closeLog),

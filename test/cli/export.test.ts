@@ -25,7 +25,7 @@ test("export prints the objects of Kubernetes and other keys in order, without s
   });
   const put = async (key: string, value: Uint8Array): Promise<void> => {
     const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-    await member.member.put({ ...plain, key: utf8(key), value });
+    await member.client.client.put({ ...plain, key: utf8(key), value });
   };
   await put("a key\n", utf8("two\nlines"));
   await put("binary", Uint8Array.of(0, 255));

@@ -65,7 +65,14 @@ before(async () => {
     assert.equal(code, 0, stderr);
   };
   const put = (key: string, value: Uint8Array): Promise<unknown> =>
-    server.member.put({ key: utf8(key), value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false });
+    server.client.client.put({
+      key: utf8(key),
+      value,
+      lease: 0n,
+      prevKv: false,
+      ignoreValue: false,
+      ignoreLease: false,
+    });
   try {
     for (const version of [1, 2]) await put(KEY, utf8(asciiJson(document(version))));
     for (const version of [1, 2]) await put(OBJECT_KEY, configMap(version));
@@ -200,7 +207,7 @@ test(
     const server = await Walnut.start({ dataDir: join(folder, "served"), unsafeNoFsync: true });
     t.after(() => server.stop());
     const value = Buffer.concat([utf8("é\t\u001b[2J\u202e\nb"), Uint8Array.of(0x9b)]);
-    await server.member.put({
+    await server.client.client.put({
       key: utf8("k"),
       value,
       lease: 0n,

@@ -21,7 +21,7 @@ test("a time that no replay reaches is recovered from the history in db", async 
     Walnut.start({ dataDir, unsafeNoFsync: true, member: { segmentBytes: 16 * 1024, snapshotCount: 5 } });
   const put = (walnut: Walnut, key: string, value: string): Promise<unknown> => {
     const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-    return walnut.member.put({ ...plain, key: utf8FromText(key), value: utf8FromText(value) });
+    return walnut.client.client.put({ ...plain, key: utf8FromText(key), value: utf8FromText(value) });
   };
   const early = await start();
   for (let i = 0; i < 30; i++) await put(early, "filler", "x".repeat(1000));

@@ -54,7 +54,9 @@ before(async () => {
       ignoreLease: false,
     };
     await Promise.all(
-      Array.from({ length: KEYS }, (_, i) => server.member.put({ ...plain, key: utf8FromText(`key/${100 + i}`) })),
+      Array.from({ length: KEYS }, (_, i) =>
+        server.client.client.put({ ...plain, key: utf8FromText(`key/${100 + i}`) }),
+      ),
     );
     for (const command of ["defrag", "snapshot save backup.db"]) {
       assert.equal((await run(`${command} --endpoints=${server.clientUrls[0]!}`)).code, 0);

@@ -47,17 +47,17 @@ async function writeSecrets(dataDir: string): Promise<void> {
     const { code, stderr } = await runInProcess({ args });
     assert.equal(code, 0, `${line}: ${stderr}`);
   };
-  const put = (value: Uint8Array, key = KEY): Parameters<typeof walnut.member.put>[0] => {
+  const put = (value: Uint8Array, key = KEY): Parameters<typeof walnut.client.client.put>[0] => {
     return { key: utf8(key), value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
   };
   try {
-    await walnut.member.put(put(protobufSecret(SECRET_VALUES[0])));
+    await walnut.client.client.put(put(protobufSecret(SECRET_VALUES[0])));
     const success = [{ request: { $case: "requestPut" as const, value: put(protobufSecret(SECRET_VALUES[1])) } }];
-    await walnut.member.txn({ compare: [], success, failure: [] });
-    await walnut.member.put(put(jsonSecret(SECRET_VALUES[2]), `${KEY}-json`));
-    for (const replicas of [1, 2]) await walnut.member.put(put(deployment(replicas), DEPLOYMENT));
-    for (const [key, value] of Object.entries(OTHER_FORMS)) await walnut.member.put(put(value, key));
-    for (let i = 0; i < 4; i++) await walnut.member.put(put(utf8("x".repeat(2_000)), "/fills-further-pages"));
+    await walnut.client.client.txn({ compare: [], success, failure: [] });
+    await walnut.client.client.put(put(jsonSecret(SECRET_VALUES[2]), `${KEY}-json`));
+    for (const replicas of [1, 2]) await walnut.client.client.put(put(deployment(replicas), DEPLOYMENT));
+    for (const [key, value] of Object.entries(OTHER_FORMS)) await walnut.client.client.put(put(value, key));
+    for (let i = 0; i < 4; i++) await walnut.client.client.put(put(utf8("x".repeat(2_000)), "/fills-further-pages"));
     await client(`user add root:${PASSWORD}`);
     await client("user grant-role root root");
     await client("auth enable");

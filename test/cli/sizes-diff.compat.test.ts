@@ -68,7 +68,7 @@ test(
     cpSync(memberConfig.dataDir, continued, { recursive: true });
     const member = await Walnut.start({ dataDir: continued, member: { name: memberConfig.name } });
     const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-    await member.member.put({ ...plain, key: utf8("new key"), value: utf8("1") });
+    await member.client.client.put({ ...plain, key: utf8("new key"), value: utf8("1") });
     await member.stop();
     const ahead = await command("diff", memberConfig.dataDir, continued, "--json");
     assert.equal(ahead.code, 1, ahead.stderr);

@@ -25,7 +25,7 @@ async function smallDirectory(t: TestContext): Promise<string> {
   const dataDir = join(temporaryFolder(t), "data");
   const server = await Walnut.start({ dataDir });
   const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-  await server.member.put({ ...plain, value: utf8FromText("green") });
+  await server.client.client.put({ ...plain, value: utf8FromText("green") });
   await server.stop();
   return dataDir;
 }
@@ -61,7 +61,7 @@ test("one key and one revision are in the singular", async (t) => {
   cpSync(dir, older, { recursive: true });
   const server = await Walnut.start({ dataDir: dir });
   try {
-    await server.member.deleteRange({ key: utf8FromText("color"), rangeEnd: new Uint8Array(0), prevKv: false });
+    await server.client.client.deleteRange({ key: utf8FromText("color"), rangeEnd: new Uint8Array(0), prevKv: false });
     const url = server.clientUrls[0]!;
     assert.match((await command("diff", older, url)).stdout, /history of a, with revision 3\./);
     const { stdout } = await command("undo", dir, "--revision=3", "--endpoints", url);

@@ -8,7 +8,6 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeF
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { utf8FromText } from "../../src/base/binary/text.js";
 import { shellWord } from "../../src/base/display/shell-word.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { until } from "../../src/base/testing/until.js";
@@ -266,9 +265,8 @@ const start = (name: string, url?: string): Promise<Walnut> =>
     member: { emulate: "3.5", segmentBytes: 64 * 1024 },
   });
 
-async function paint({ member }: Walnut, color: string): Promise<void> {
-  const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-  await member.put({ ...plain, value: utf8FromText(color) });
+async function paint({ client }: Walnut, color: string): Promise<void> {
+  await client.put("color", color);
 }
 
 const namesIn = (path: string): string[] => (existsSync(join(folder, path)) ? readdirSync(join(folder, path)) : []);

@@ -20,7 +20,7 @@ test("the printed command undoes a range, shows its plan first, and two snapshot
   const dataDir = join(folder, "data");
   let server = await Walnut.start({ dataDir });
   const put = (key: string, value: string): Promise<unknown> =>
-    server.member.put({ ...PLAIN, key: utf8FromText(key), value: utf8FromText(value) });
+    server.client.client.put({ ...PLAIN, key: utf8FromText(key), value: utf8FromText(value) });
   const saveAs = async (name: string): Promise<string> => {
     await server.stop();
     cpSync(join(dataDir, "member", "snap", "db"), join(folder, name));
@@ -31,7 +31,7 @@ test("the printed command undoes a range, shows its plan first, and two snapshot
     for (const key of ["my app/a", "my app/b", "other"]) await put(key, "right");
     const older = await saveAs("older.db");
     for (const key of ["my app/a", "my app/b", "other", "my app/b"]) await put(key, "wrong");
-    await server.member.compact({ revision: 8, physical: true });
+    await server.client.client.compact({ revision: 8, physical: true });
     const newer = await saveAs("newer.db");
 
     const listed = await runWalnut(

@@ -72,7 +72,7 @@ async function backUp(dataDir: string, url: string, recipients: string[]): Promi
   const { hash, header } = await (async () => {
     try {
       await write(first, "snapshot");
-      return await first.member.hashKv({ revision: 0 });
+      return await first.client.client.hashKv(first.clientUrls[0]!, 0);
     } finally {
       await first.stop();
     }

@@ -29,7 +29,6 @@ describe("examples", { concurrency: 3 }, () => {
 /** Starts a new member with one key, and replaces the default URLs in the output. */
 async function makeMember(dataDir: string): Promise<void> {
   const walnut = await Walnut.start({ dataDir, advertiseClientUrls: ["http://localhost:2379"] });
-  const [key, value] = [Buffer.from("greeting"), Buffer.from("hello")];
-  await walnut.member.put({ key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false });
+  await walnut.client.put("greeting", "hello");
   await walnut.stop();
 }

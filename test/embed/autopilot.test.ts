@@ -61,13 +61,12 @@ for (const worker of [false, true]) {
     try {
       await until(() => events.at(-1) === "elected" && a.leader?.name === "b", "b leads, by its priority");
       await b.client.put("kept", "1");
-      const [formerId, member] = [b.memberId, worker ? undefined : b.member];
+      const formerId = b.memberId;
       events.length = 0;
-      await a.member.memberRemove(formerId).catch((error: unknown) => t.diagnostic(String(error))); // the leader may stop before it answers
+      await a.client.client.memberRemove(formerId).catch((error: unknown) => t.diagnostic(String(error))); // the leader may stop before it answers
       await until(() => b.memberId !== formerId && b.isLeader && events.at(-1) === "elected", "b leads again");
       assert.deepEqual(events.slice(0, 2), ["deposed", "elected"]);
       assert.equal(await b.client.get("kept"), "1");
-      if (member !== undefined) assert.deepEqual([member.memberId, member.header().memberId], [b.memberId, b.memberId]);
       const metrics = await page(`${b.clientUrls[0]}/metrics`);
       assert.match(metrics, /walnut_autopilot_actions_total\{action="set-aside",part="members"\} 1/);
       assert.deepEqual(metrics.match(/^etcd_server_id.*/gm), [

@@ -112,13 +112,13 @@ test("two members in one process are independent, and can be restarted", async (
     assert.notEqual(both[0].clientUrls[0], both[1].clientUrls[0]);
     for (const walnut of both) {
       const client = clientOf(walnut);
-      const { name } = walnut.member;
+      const { name } = walnut;
       assert.equal(await client.put("name", `${name} in round ${round}`), 1 + round);
       const values: string[] = [];
       for await (const { value } of client.keys()) values.push(Buffer.from(value).toString());
       assert.deepEqual(values, [`${name} in round ${round}`]);
-      const [member] = (await walnut.member.memberList(false)).members;
-      assert.deepEqual(member!.clientUrls, walnut.clientUrls, "the chosen URL must be advertised");
+      const [member] = (await walnut.client.client.memberList(false)).members;
+      assert.deepEqual(member!.clientURLs, walnut.clientUrls, "the chosen URL must be advertised");
       client.close();
     }
     await Promise.all(both.map((walnut) => walnut.stop()));

@@ -26,9 +26,9 @@ for (const [title, more] of [
     const isForced = async (forceNewCluster: boolean): Promise<boolean> => {
       const walnut = await Walnut.start({ ...options, member: { forceNewCluster } });
       try {
-        const isAlone = (await walnut.member.memberList(true)).members.length === 1;
-        const learner = { peerUrls: [`http://127.0.0.1:${await freePort()}`], isLearner: true };
-        if (isAlone) await walnut.member.memberAdd(learner);
+        const isAlone = (await walnut.client.client.memberList(true)).members.length === 1;
+        const learner = { peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true };
+        if (isAlone) await walnut.client.client.memberAdd(learner);
         return isAlone;
       } finally {
         await walnut.stop();

@@ -152,7 +152,7 @@ test("both members of a cluster report that the leadership has moved", async (t)
     const [first, second] = both[0].isLeader ? both : [both[1], both[0]];
     await first.client.get("after the first events");
     const moved = [once(first, "deposed"), once(second, "elected")];
-    await first.member.moveLeader(second.memberId);
+    await first.client.client.moveLeader(first.clientUrls[0]!, second.memberId);
     await Promise.all(moved);
     await until(() => first.leader);
     assert.deepEqual([first.isLeader, first.leader], [false, { id: second.memberId, name: second.name }]);
@@ -197,7 +197,6 @@ test("a worker thread that dies is a failure, and leaves the directory free and 
   const created = once(process, "worker") as Promise<[Worker]>;
   const failures: unknown[] = [];
   await using({ dataDir, worker: true, onFailure: (error) => failures.push(error) }, async (walnut) => {
-    assert.throws(() => walnut.member, { code: "OPTIONS_INVALID", message: /use walnut\.client/ });
     await walnut.client.put("a", "1");
     const deposed = once(walnut, "deposed");
     await (await created)[0].terminate();

@@ -53,7 +53,7 @@ function endAfterFailure(reporter: Reporter, error: unknown): never {
 /** Closes the files first, as etcd does: only then is the commit index of the last entries in the log. */
 async function endAfterRemoval(starting: Promise<MemberServer>, reporter: Reporter, removal: unknown): Promise<void> {
   try {
-    const { member } = await starting; // a start that fails has closed them
+    const { parts: member } = await starting; // a start that fails has closed them
     await member.stop();
   } finally {
     endAfterFailure(reporter, removal);
@@ -151,7 +151,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   } finally {
     bar.close();
   }
-  for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
+  for (const { message, fields } of warningsOfVersion(given, walnut.parts.ownVersion.version))
+    log.warn(message, fields);
   reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"), isDrill);
   stopOnSignals(walnut, log);
   await serviceStart.ready();

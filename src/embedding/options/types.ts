@@ -58,8 +58,8 @@ export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterO
   /** `"silent"` (the default), the lowest level to write to standard error, the format and outputs of the log, or a custom logger. While it is silent, problems of the backup are warnings of the process. */
   readonly log?: LogLevel | NonNullable<ServerOptions["log"]> | undefined;
   /**
-   * Runs the member in a worker thread, where a blocked event loop of the program does not stop it. Recommended in a cluster. `walnut.member` and
-   * the option `platform` are not available then.
+   * Runs the member in a worker thread, where a blocked event loop of the program does not stop it. Recommended in a cluster. The option
+   * `platform` is not available then.
    */
   readonly worker?: boolean | WorkerOptions | undefined;
   /** Cancels the start, which then rejects with the signal's reason. It has no effect on a member that has started. */

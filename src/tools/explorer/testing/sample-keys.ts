@@ -15,11 +15,11 @@ export function startMember(dataDir: string): Promise<MemberServer> {
 }
 
 export async function put(
-  { member }: MemberServer,
+  { parts }: MemberServer,
   key: string | Uint8Array,
   value: string | Uint8Array,
 ): Promise<void> {
-  await member.put({
+  await parts.writes.put({
     key: typeof key === "string" ? utf8(key) : key,
     value: typeof value === "string" ? utf8(value) : value,
     lease: 0n,
@@ -29,8 +29,8 @@ export async function put(
   });
 }
 
-export async function remove({ member }: MemberServer, key: string): Promise<void> {
-  await member.deleteRange({ key: utf8(key), rangeEnd: new Uint8Array(0), prevKv: false });
+export async function remove({ parts }: MemberServer, key: string): Promise<void> {
+  await parts.writes.deleteRange({ key: utf8(key), rangeEnd: new Uint8Array(0), prevKv: false });
 }
 
 /** Writes keys of a Kubernetes cluster and of programs. `app/config` has three versions, `app/gone` is deleted. */

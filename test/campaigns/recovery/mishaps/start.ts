@@ -171,10 +171,10 @@ export class Companions {
   /** Elects another leader, which does not know what the absent member has acknowledged. */
   async forget(): Promise<void> {
     await eventually("another member to lead", SETTLED_WITHIN_MS, async () => {
-      const leader = this.#running.find(({ walnut }) => walnut.member.leader() === walnut.member.memberId);
+      const leader = this.#running.find(({ walnut }) => walnut.isLeader);
       const next = this.#running.find((member) => member !== leader);
       if (leader === undefined || next === undefined) return "there is no leader";
-      await leader.walnut.member.moveLeader(next.walnut.member.memberId);
+      await leader.walnut.client.client.moveLeader(leader.walnut.clientUrls[0]!, next.walnut.memberId);
       return true;
     });
   }

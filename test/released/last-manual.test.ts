@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { describe } from "node:test";
 import { startEtcd } from "../../src/testing/index.js";
+import { PREVIOUS_RELEASE } from "../../src/tools/doctor/cluster/checks/versions.js";
 import { runSteps, type Step } from "../docs/page.js";
 import { compileScripts, runScript } from "../docs/scripts.js";
 import { stagesOf } from "../docs/stages.js";
@@ -55,6 +56,7 @@ const isBroken = (page: string, example: string): boolean =>
 test("the recorded manual is that of the last release", () => {
   const [, version] = /^## ([\d.]+), .*\(`[\da-f]+`\)$/m.exec(changelog) ?? [];
   assert.equal(released.version, version, "record the release, as CONTRIBUTING.md describes");
+  assert.equal(PREVIOUS_RELEASE, released.version.replace(/\d+$/, "0"), "raise PREVIOUS_RELEASE");
 });
 
 test("each name that the last release's reference shows still exists, or the changelog names it", () => {

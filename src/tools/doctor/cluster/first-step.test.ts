@@ -88,7 +88,7 @@ function secure(connection: Unknown["connection"], notBefore: string, notAfter: 
   };
   const port = { openUrls: [], authorities: [authority], inUse: [] };
   const security: SecurityPage = { isAuthEnabled: true, plainClientUrls: [], client: port, peer: port, folder: [] };
-  const sound = { security, walnutVersion: "0.5.0", connectedPeers: connection === "tls" ? [] : ["a3"] };
+  const sound = { security, walnutVersion: "99.0.0", connectedPeers: connection === "tls" ? [] : ["a3"] };
   const sent = { use: "server", place: "http://m3:2379", validity: { subject: "CN=m", notBefore, notAfter } } as const;
   return sampleFacts([sound, sound, silent(connection)], { certificates: [sent] });
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { PREVIOUS_RELEASE } from "./checks/versions.js";
 import { commandLine, type Connection } from "./command-lines.js";
 import type { CertificateFacts, ClusterFacts } from "./facts.js";
 import type { Finding } from "./finding.js";
@@ -112,6 +113,8 @@ const VERDICTS: readonly (readonly [string, ClusterFacts, ClusterVerdict, ...fin
   ["a member that is applying has another revision", third({ revision: 401, isSteady: false }), "healthy"],
   ["patch versions differ", third({ version: "3.5.21" }), "healthy", "versions-differ a1 a2 a3"],
   ["minor versions differ", third({ version: "3.6.4" }), "warning", "versions-differ a1 a2 a3"],
+  ["a release is too old", all({ walnutVersion: "0.6.0" }), "warning", "release-too-old a1 a2 a3"],
+  ["the previous release runs", all({ walnutVersion: PREVIOUS_RELEASE }), "healthy"],
   ["the version loses writes", all({ version: "3.5.2" }), "warning", "version-unsafe a1 a2 a3"],
   ["a certificate has 31 days left", withCertificate("2029-07-01", "2030-07-02"), "healthy"],
   ["a certificate has 29 days left", withCertificate("2029-07-01", "2030-06-30"), "warning", "certificate-expires a2"],
@@ -296,7 +299,7 @@ test("a command quotes foreign text, and unsets the variables that its flags wou
 
 test("Walnut beside an etcd that differs in nested puts is a warning, and critical during NOSPACE", () => {
   const severity = (own: string, other: string, more: Partial<typeof NOSPACE> = {}): string | undefined => {
-    const walnut = { version: own, walnutVersion: "0.2.0", ...more };
+    const walnut = { version: own, walnutVersion: "99.0.0", ...more };
     const { findings } = judgeCluster(facts([walnut, walnut, { version: other }]), PLAIN);
     return findings.find(({ code }) => code === "nested-puts-differ")?.severity;
   };

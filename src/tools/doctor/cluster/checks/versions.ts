@@ -6,6 +6,29 @@ import { applyProblems, clientProblems, loggedProblems } from "./beside-etcd.js"
 /** After a crash these may skip committed entries; 3.5.3 has the fix. */
 const LOSES_WRITES = /^3\.5\.[0-2](?!\d)/;
 
+/** The oldest release of Walnut that this one works beside, and whose pages `doctor` knows. */
+export const PREVIOUS_RELEASE = "0.7.0";
+
+const minorOf = (release: string): number => {
+  const [major, minor] = release.split(".");
+  return Number(major) * 1000 + Number(minor);
+};
+
+function oldReleaseProblems(cluster: ClusterView): Problem[] {
+  const isOld = (release: string | null): boolean => release !== null && minorOf(release) < minorOf(PREVIOUS_RELEASE);
+  const old = cluster.answering.filter(({ state }) => isOld(state.walnutVersion));
+  if (old.length === 0) return [];
+  return [
+    {
+      code: "release-too-old",
+      severity: "warning",
+      members: idsOf(old),
+      summary: `A release of Walnut before ${PREVIOUS_RELEASE} runs on ${namesOf(old)}. This release does not work beside it, and may misjudge it.`,
+      steps: [cluster.checkAgain("Stop all members, upgrade each of them, and start them again. Then check again")],
+    },
+  ];
+}
+
 /** Different minor versions are an upgrade that has not ended. */
 export function checkVersions(cluster: ClusterView): Outcome {
   const { answering } = cluster;
@@ -13,7 +36,7 @@ export function checkVersions(cluster: ClusterView): Outcome {
   const list = versions
     .map((version) => `${version} on ${namesOf(answering.filter(({ state }) => state.version === version))}`)
     .join("; ");
-  const findings: Problem[] = loggedProblems(answering);
+  const findings: Problem[] = [...oldReleaseProblems(cluster), ...loggedProblems(answering)];
   const unsafe = answering.filter(({ state }) => LOSES_WRITES.test(state.version));
   if (unsafe.length > 0) {
     findings.push({

@@ -22,7 +22,7 @@ export class Metrics {
     });
   }
 
-  /** Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go. */
+  /** Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go, and must not be taken for etcd. */
   get walnutVersion(): string | null {
     const isNode = this.labelsSet("etcd_server_go_version", "server_go_version")[0]?.startsWith("node") === true;
     return this.labelsSet("walnut_build_info", "version")[0] ?? (isNode ? "0.1.0" : null);

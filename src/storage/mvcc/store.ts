@@ -227,7 +227,7 @@ export class Store implements ReadView {
   #sizes: LiveSizes | undefined;
   #revision = FIRST_REVISION;
   #transaction: WriteTxn | undefined;
-  /** @internal Keys whose lease did not exist at the start: only the pair itself has that lease ID. Undefined until they are counted. */
+  /** Keys whose lease did not exist at the start: only the pair itself has that lease ID. Undefined until they are counted. */
   keysWithoutLease: number | undefined;
   #largestPairBytes = 0;
   readonly #savesMemory: boolean;

@@ -20,6 +20,8 @@ import { TestServers } from "../support/servers.js";
 const OPTIONS = /(Options|Config|Tls|Dependencies|Limits|Context|Cancelable|^__type)$/;
 /** The messages of etcd's protocol, of npm `etcd3` and of HTTP are not options. */
 const MESSAGES = /\/(proto|etcd3\/rpc)\/|\/http\/messages\./;
+/** A test cluster passes these between its own classes. Programs give them no options. */
+const SERVER_PARTS = ["Member", "MemberResources"];
 
 /** Whether a property is not private, and comes neither from JavaScript nor from another package. */
 function isPublic({ name, declarations }: TypeSymbol): boolean {
@@ -47,6 +49,7 @@ class Options {
     if (!type.isObjectType()) return;
     if (type.isTypeReference()) for (const part of checker.getTypeArguments(type)) this.visit(part, isInput);
     const symbol = type.getSymbol();
+    if (symbol !== undefined && (symbol.flags & SymbolFlags.Class) !== 0 && SERVER_PARTS.includes(symbol.name)) return;
     const isMade = isInput && ((symbol?.flags ?? 0) & SymbolFlags.Class) === 0;
     for (const kind of [SignatureKind.Call, SignatureKind.Construct]) {
       for (const signature of checker.getSignaturesOfType(type, kind)) {

@@ -64,7 +64,7 @@ test("single URLs, numbers from variables, levels and unset values are converted
 });
 
 test("every option of a member is passed on, and so are inherited ones", () => {
-  const { advertiseClientUrls: _urls, ...member } = defaultOptions("/other");
+  const { advertiseClientUrls: _urls, dataDir: _dataDir, ...member } = defaultOptions("/other");
   const { server } = read({ member });
   assert.deepEqual({ ...member, ...server.member }, member);
   for (const [name, value] of Object.entries(member)) assert.equal(name in server.member!, value !== undefined, name);

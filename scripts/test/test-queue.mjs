@@ -18,6 +18,7 @@ const LONGEST = [
   "test/compat/maintenance.test.ts",
   "test/compat/patroni.test.ts",
   "test/docs/commands.compat.test.ts",
+  "test/released/last-manual.test.ts",
   "test/docs/tutorial.cluster.test.ts",
   "test/compat/auth.test.ts",
   "test/package/from-git.test.ts",

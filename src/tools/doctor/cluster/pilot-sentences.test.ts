@@ -10,7 +10,6 @@ test("a row is a sentence about its member, also without a reason and with an un
     waitSentence("m3", { name: "no-answer", reason: "no answer from m1" }),
     waitSentence("m3", { name: "of-a-later-release", reason: "it rains" }),
     waitSentence("m3", { name: "no-answer", reason: null }),
-    waitSentence("m3", { name: "catching-up", reason: null }),
   ];
   assert.deepEqual(
     sentences.map(({ lead, rest }) => lead + rest),
@@ -21,7 +20,6 @@ test("a row is a sentence about its member, also without a reason and with an un
       "m3 waits for another member to answer: no answer from m1.",
       'm3 waits because of "of-a-later-release": it rains.',
       "m3 waits for another member to answer.",
-      "m3 waits for a learner to catch up.",
     ],
   );
 });

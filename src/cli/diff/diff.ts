@@ -1,11 +1,11 @@
 /**
- * `walnut diff`: where two members or backups differ.
+ * `walnut diff`: where two members or backups differ. Files and unrelated clusters go to `values.ts`.
  *
  * Exit codes, as those of `diff`: 0 no difference, 1 differences, 2 the command failed.
  */
-import { counted } from "../../base/display/counted.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import {
+  areUnrelated,
   type DatabaseFile,
   type HistoryRelation,
   type KeyDifference,
@@ -16,7 +16,7 @@ import { compactionText } from "../../tools/database-view/database-file.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../command-line/go-text.js";
 import { isOutputLost } from "../output.js";
-import { databaseLocation, sourceOrServerAt } from "../sources/source.js";
+import { databaseLocation } from "../sources/source.js";
 import { checkDatabaseFlags, type DatabaseFlags, withDatabase } from "../sources/sources.js";
 import { type Clients, clientsOf } from "../connection/client-flags.js";
 import { type MemberDifference, compareAsMembers } from "./members.js";
@@ -24,51 +24,108 @@ import { note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import type { OwnContext } from "../command-line/command.js";
+import { RpcError, UnreachableError } from "../../client/index.js";
+import { type AnySource, anySourceAt, hasDatabase, keysOf, withKeys } from "../sources/any-source.js";
+import { EXIT_DIFFERENT, EXIT_FAILED, KINDS, totalLines } from "./outcome.js";
+import { diffValues, type ValueFlags } from "./values.js";
 
-const EXIT_DIFFERENT = 1;
-const EXIT_FAILED = 2;
 /** Changes to show of the revision at which two databases have parted. */
 const CHANGES_SHOWN = 3;
 /** Half the usual memory for each side. */
 const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1024 };
+const PARTED_EARLIER =
+  "The histories have parted before a compaction, which has removed the revision at which they did.";
 
-interface DiffFlags extends DatabaseFlags {
-  readonly prefix?: string;
-  readonly json: boolean;
+interface DiffFlags extends DatabaseFlags, ValueFlags {
+  readonly values: boolean;
 }
 
-export function diff({ platform }: OwnContext, [a, b]: [string, string], flags: DiffFlags): Promise<number> {
+export function diff({ platform, reject }: OwnContext, [a, b]: [string, string], flags: DiffFlags): Promise<number> {
+  if (a === "-" && b === "-") reject("only one source can be standard input");
   return withDamageNotes(platform, EXIT_FAILED, (reading) => diffPaths(reading, a, b, flags));
 }
 
 async function diffPaths(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
+  let clients: Clients | undefined;
   try {
-    const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)] as const;
-    checkDatabaseFlags(sources, flags);
-    // Only the first backup goes back, so that a backup can be compared with its own past.
-    const secondFlags = sources[0].kind === "backup" ? { ...flags, to: undefined } : flags;
-    return await withDatabase(platform, sources[0], flags, (first) =>
-      withDatabase(platform, sources[1], secondFlags, (second) => diffSources(platform, [first, second], flags)),
+    const sources = [await anySourceAt(platform.disk, a, "use"), await anySourceAt(platform.disk, b, "use")] as const;
+    checkDatabaseFlags(sources.filter(hasDatabase), flags);
+    if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
+    const [left, right] = sources;
+    const wantsValues = flags.values || flags.destPrefix !== undefined;
+    if (wantsValues || !hasDatabase(left) || !hasDatabase(right) || (await areOtherClusters(sources, clients)))
+      return await diffEnvironments(platform, sources, clients, flags);
+    return await withDatabase(platform, left, flags, (first) =>
+      withDatabase(platform, right, flagsAfter(left, flags), (second) =>
+        diffSources(platform, [first, second], clients, flags),
+      ),
     );
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     note(describeError(error));
     return EXIT_FAILED;
+  } finally {
+    clients?.close();
   }
 }
 
-async function diffSources(platform: ReadingPlatform, sources: readonly Source[], flags: DiffFlags): Promise<number> {
-  let clients: Clients | undefined;
+/** The flags for the second source. Only the first backup goes back, so that a backup can be compared with its own past. */
+function flagsAfter(first: AnySource, flags: DatabaseFlags): DatabaseFlags {
+  return first.kind === "backup" ? { ...flags, to: undefined } : flags;
+}
+
+/** Whether both are running servers, and say that they belong to different clusters. */
+async function areOtherClusters(sources: readonly AnySource[], clients: Clients | undefined): Promise<boolean> {
+  if (sources.some(({ kind }) => kind !== "server")) return false;
+  const ids = new Set<bigint | undefined>();
+  for (const { given } of sources) {
+    try {
+      ids.add((await clients!.open(given).memberList(false)).header?.clusterId);
+    } catch (error) {
+      if (!(error instanceof RpcError) || error instanceof UnreachableError) throw error;
+      return false; // a learner does not say it, but its database does
+    }
+  }
+  return ids.size > 1;
+}
+
+function diffEnvironments(
+  platform: ReadingPlatform,
+  [a, b]: readonly [AnySource, AnySource],
+  clients: Clients | undefined,
+  flags: DiffFlags,
+): Promise<number> {
+  const { prefix = "", destPrefix = prefix } = flags;
+  return withKeys(platform, a, { flags, clients, prefix: Buffer.from(prefix) }, (left) =>
+    withKeys(platform, b, { flags: flagsAfter(a, flags), clients, prefix: Buffer.from(destPrefix) }, (right) =>
+      diffValues(left, right, flags),
+    ),
+  );
+}
+
+async function diffSources(
+  platform: ReadingPlatform,
+  sources: readonly Source[],
+  clients: Clients | undefined,
+  flags: DiffFlags,
+): Promise<number> {
   const opened: DatabaseFile[] = [];
   try {
-    if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
     for (const source of sources) opened.push(await open(platform, source, clients));
     for (const { name, view } of opened) await platform.checkFile({ path: name }, view);
+    const [a, b] = opened as [DatabaseFile, DatabaseFile];
+    if (await areUnrelated(a, b)) {
+      const prefix = Buffer.from(flags.prefix ?? "");
+      return await diffValues(
+        { name: a.name, pairs: keysOf(a, prefix) },
+        { name: b.name, pairs: keysOf(b, prefix) },
+        flags,
+      );
+    }
     const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
-    return await compare(opened[0]!, opened[1]!, members, flags);
+    return await compare(a, b, members, flags);
   } finally {
     for (const database of opened) await database.close();
-    clients?.close();
   }
 }
 
@@ -114,7 +171,7 @@ async function compare(
     await writeSlowly(batch);
     const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
     if (json) print(JSON.stringify({ type: "total", differences: total, ...counts, partedBeforeCompaction }));
-    else print(...totalLines(total, counts, !isParted && partedBeforeCompaction));
+    else print(...totalLines(counts), ...(!isParted && partedBeforeCompaction ? [PARTED_EARLIER] : []));
     return total > 0 || isParted ? EXIT_DIFFERENT : 0;
   } finally {
     endBar();
@@ -168,13 +225,6 @@ function changeLines(side: string, changes: NonNullable<HistoryRelation["changes
   return more > 0 ? [...lines, `  ${side}  and ${more} more`] : lines;
 }
 
-const KINDS: Readonly<Record<KeyDifference["kind"], string>> = {
-  "only-a": "only in a",
-  "only-b": "only in b",
-  value: "value",
-  metadata: "metadata",
-};
-
 function differenceLine({ kind, key, a, b }: KeyDifference): string {
   const line = `${KINDS[kind].padEnd(9)}  ${shownKey(key)}`;
   if (a === undefined || b === undefined) {
@@ -198,24 +248,6 @@ function describeValues(a: Uint8Array, b: Uint8Array): string {
   const at = a.findIndex((byte, i) => byte !== b[i]);
   const sizes = a.length === b.length ? humanBytes(a.length) : `${humanBytes(a.length)} | ${humanBytes(b.length)}`;
   return `${sizes}, different from byte ${at < 0 ? a.length : at}`;
-}
-
-function totalLines(
-  total: number,
-  counts: Readonly<Record<KeyDifference["kind"], number>>,
-  isEarlier: boolean,
-): string[] {
-  if (total === 0) return ["No key differs."];
-  const parts = Object.entries(counts).filter(([, count]) => count > 0);
-  const list = parts
-    .map(([kind, count]) =>
-      kind === "value" ? counted(count, "value") : `${count} ${KINDS[kind as KeyDifference["kind"]]}`,
-    )
-    .join(", ");
-  const lines = ["", `${total} ${total === 1 ? "key differs" : "keys differ"}: ${list}`];
-  if (isEarlier)
-    lines.push("The histories have parted before a compaction, which has removed the revision at which they did.");
-  return lines;
 }
 
 // ---- JSON -----------------------------------------------------------------------------------------------------------

@@ -5,7 +5,8 @@
  * version); a batch remains valid after the next one was read.
  */
 import { mebibytes } from "../../base/units.js";
-import { bytesFromLatin1 } from "../../base/binary/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
+import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../storage/membership/buckets.js";
 import { ELEMENT_BYTES } from "../../storage/bolt/format.js";
 import {
   type BoltDatabase,
@@ -335,6 +336,21 @@ export class DatabaseFile implements PairSource {
       isActive ||= AlarmMember.decode(key).alarm === AlarmType.NOSPACE;
     });
     return isActive;
+  }
+
+  /** The IDs of the members, former ones included, as they are stored. None if damage hides them. */
+  memberIds(): string[] {
+    const ids: string[] = [];
+    try {
+      for (const name of [MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET])
+        this.#read
+          .bucket(bytesFromLatin1(name))
+          ?.forEach(undefined, undefined, (id) => void ids.push(latin1FromBytes(id)));
+    } catch (error) {
+      if (isDamage(error)) return [];
+      throw error;
+    }
+    return ids;
   }
 
   /** Size of the file, of its buckets and of its free pages, and the damage found. Reads the whole file. */

@@ -53,6 +53,15 @@ export async function diffDatabases(
   return { history: { kind: relationOf(a, b, partedAt), revision, changes, ...sameIndex }, keys };
 }
 
+/** Whether they are of different clusters, and not even a restore connects them: they share no member, and no change that both still have. */
+export async function areUnrelated(a: DatabaseFile, b: DatabaseFile): Promise<boolean> {
+  const [ofA, ofB] = [a.memberIds(), b.memberIds()];
+  if (ofA.length === 0 || ofB.length === 0 || ofA.some((id) => ofB.includes(id))) return false;
+  const compacted = Math.max(a.compactRevision, b.compactRevision, 1);
+  const { kind, revision } = (await diffDatabases(a, b)).history;
+  return kind === "unknown" || (kind === "parted" && revision <= compacted + 1);
+}
+
 /** Every restored database is at the same entry of term 1, whatever its snapshot was. */
 function isAtSameEntry({ applied: a }: DatabaseFile, { applied: b }: DatabaseFile): boolean {
   return a.consistentIndex > 0 && a.consistentIndex === b.consistentIndex && a.term === b.term && a.term !== 1;

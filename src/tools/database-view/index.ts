@@ -7,7 +7,7 @@
  */
 export type { KeyDifference } from "./compare-keys.js";
 export { DatabaseFile, type Version } from "./database-file.js";
-export { type DatabaseDifferences, diffDatabases, type HistoryRelation } from "./diff.js";
+export { areUnrelated, type DatabaseDifferences, diffDatabases, type HistoryRelation } from "./diff.js";
 export type { KeyHistory } from "./key-sorter.js";
 export { type Advice, type AdviceTarget, adviseOnSizes } from "./size-advice.js";
 export { FILE_PARTS } from "./file-parts.js";

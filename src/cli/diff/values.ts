@@ -1,0 +1,57 @@
+/** `walnut diff` of files and of unrelated clusters, whose histories and revisions have nothing in common: only the values count. */
+import { type KeySource, kindOf, type Match, matchSorted, movedKeys } from "../../tools/import/index.js";
+import { isOutputLost } from "../output.js";
+import { LineWriter } from "../print/line-writer.js";
+import { base64, counted, shownKey } from "../print/print.js";
+import { changeTexts, linesWith, valueText } from "../print/value-text.js";
+import { EXIT_DIFFERENT, EXIT_FAILED, KINDS, totalLines } from "./outcome.js";
+
+export interface ValueFlags {
+  readonly prefix?: string;
+  readonly destPrefix?: string;
+  readonly json: boolean;
+  readonly showSecrets: boolean;
+}
+
+/** Returns the exit code. Keys are named as `b` has them. */
+export async function diffValues(a: KeySource, b: KeySource, flags: ValueFlags): Promise<number> {
+  const { prefix = "", destPrefix = prefix, json, showSecrets } = flags;
+  const counts = { "only-a": 0, "only-b": 0, value: 0 };
+  let leased = 0;
+  const lines = new LineWriter();
+  const summary = { type: "summary", history: "not-compared", a: { name: a.name }, b: { name: b.name } };
+  lines.add(json ? [JSON.stringify(summary)] : [`a  ${a.name}`, `b  ${b.name}`, ""]);
+  for await (const matches of matchSorted(movedKeys(a.pairs, Buffer.from(prefix), Buffer.from(destPrefix)), b.pairs)) {
+    for (const match of matches) {
+      const kind = kindOf(match);
+      if (kind === "leased") leased++;
+      if (kind === "leased" || kind === "equal") continue;
+      counts[kind]++;
+      const shown = textsOf(match, showSecrets);
+      lines.add(
+        json ? [jsonOf(match, kind, shown)] : linesWith(`${KINDS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown),
+      );
+    }
+    if (lines.isFull) await lines.flush();
+    if (isOutputLost()) return EXIT_FAILED;
+  }
+  const differences = counts["only-a"] + counts["only-b"] + counts.value;
+  if (json) lines.add([JSON.stringify({ type: "total", differences, ...counts, leased })]);
+  else
+    lines.add([
+      ...totalLines(counts),
+      ...(leased === 0 ? [] : [`Not compared: ${counted(leased, "key")} with a lease.`]),
+    ]);
+  await lines.flush();
+  return differences > 0 ? EXIT_DIFFERENT : 0;
+}
+
+function textsOf({ key, a, b }: Match, showSecrets: boolean): string[] {
+  if (a !== undefined && b !== undefined) return changeTexts(key, a.value, b.value, showSecrets);
+  return [valueText(key, (a ?? b)!.value, showSecrets)];
+}
+
+function jsonOf({ key, a, b }: Match, difference: string, shown: readonly string[]): string {
+  const [sideA, sideB] = [a, b].map((pair) => pair && { valueBytes: pair.value.length });
+  return JSON.stringify({ type: "key", key: base64(key), difference, a: sideA, b: sideB, shown });
+}

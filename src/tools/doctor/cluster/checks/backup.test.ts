@@ -147,6 +147,17 @@ test("a copy that serves without a backup is a warning", () => {
   assert.deepEqual([verdict, findings[0]?.code], ["warning", "backup-not-on-copy"]);
 });
 
+test("a cluster without a backup is not called a copy while a member's pages cannot be read", () => {
+  const unread = { backup: { unknown: "not ready" }, pagesProblem: "not ready" };
+  const facts = sampleFacts([{ backup: null }, { backup: null }, unread]);
+  const { findings, checks } = judgeCluster(facts, { flags: {}, variables: [] });
+  assert.ok(checks.some(({ check }) => check === "backup"));
+  assert.deepEqual(
+    findings.filter(({ code }) => code.startsWith("backup-")),
+    [],
+  );
+});
+
 test("a member that is cut off speaks neither for the backup nor for the cluster, and gets no command", () => {
   const stale = {
     hasLeader: false,

@@ -1,4 +1,5 @@
 /** Whether the continuous backup is current, and can be restored. */
+import { isCopyId } from "../../../../base/reports/copy-id.js";
 import { wholeSecondsText } from "../../../../base/display/durations.js";
 import { isKnownCause, type Rejection } from "../../../../base/reports/backup-rejection.js";
 import { groupsOf } from "../../../../base/majority.js";
@@ -127,8 +128,9 @@ function withoutBackup(cluster: ClusterView, all: readonly BackedUp[]): Problem[
   const lacking = cluster.answering.filter(({ state }) => state.backup === null);
   if (lacking.length === 0) return [];
   const members = idsOf(lacking);
-  // If no member has a backup, this check runs only for a cluster that is a copy.
   if (all.length === 0) {
+    // The check also runs for other clusters while the pages of a member cannot be read. That is reported as a gap.
+    if (!isCopyId(cluster.facts.clusterId ?? "")) return [];
     const summary = "This cluster is a copy, and nothing is backed up: a copy ignores the backup URL of its source.";
     const steps = [step("A drill needs no backup. To keep this cluster, restart it with a --backup-url of its own")];
     return [{ code: "backup-not-on-copy", severity: "warning", members, summary, steps }];

@@ -153,6 +153,14 @@ export class ByteHeap {
     return block.bytes.slice(from, from + block.words[word + 1]!);
   }
 
+  /** A span's bytes, valid until the heap changes. */
+  viewAt(address: number): Uint8Array {
+    const block = this.#blocks[address >>> 16]!;
+    const word = address & 0xffff;
+    const from = (word + HEADER_WORDS) * 4;
+    return block.bytes.subarray(from, from + block.words[word + 1]!);
+  }
+
   /** Copies a span's bytes to a position with enough space, and returns their end. */
   copyTo(address: number, target: Uint8Array, at: number): number {
     const block = this.#blocks[address >>> 16]!;
@@ -247,7 +255,8 @@ export class ByteHeap {
   }
 }
 
-function copyBytes(source: Uint8Array, from: number, size: number, target: Uint8Array, to: number): void {
+/** Copies `size` bytes without a view, unless they are many. */
+export function copyBytes(source: Uint8Array, from: number, size: number, target: Uint8Array, to: number): void {
   if (size < COPY_BY_CALL_BYTES_MIN) for (let i = 0; i < size; i++) target[to + i] = source[from + i]!;
   else target.set(source.subarray(from, from + size), to);
 }

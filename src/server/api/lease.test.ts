@@ -11,6 +11,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "../../base/proto/index.js";
+import { withEncodedKeys } from "../../base/proto/fast/lease-keys.js";
 import { RequestError } from "../member/errors.js";
 import type { FakeMember } from "./testing/fake-member.js";
 import { apiFixture, metadataOf, same } from "./testing/fixture.js";
@@ -140,4 +141,14 @@ test("a stream with `hasleader` ends when the leader is lost; all streams are re
   streams[1]!.end();
   assert.equal(await streams[1]!.ended, "0");
   assert.equal(member.openStreams, 0);
+});
+
+test("encoded keys of a lease are sent in the bytes of the generated codec", async (t) => {
+  const { member, call } = await leaseFixture(t);
+  const keys = Array.from({ length: 300 }, (_, i) => Buffer.from(`${i}`.padEnd(i % 300, "k")));
+  const response = { header: member.header(), ID: 7n, TTL: 1, grantedTTL: 2, keys };
+  const fields = LeaseTimeToLiveResponse.encode(LeaseTimeToLiveResponse.create({ keys })).finish();
+  t.mock.method(member, "leaseTimeToLive", () => Promise.resolve(withEncodedKeys({ ...response, keys: [] }, fields)));
+  const sent = await call("LeaseTimeToLive", LeaseTimeToLiveRequest.encode({ ID: 7n, keys: true }).finish());
+  assert.equal(Buffer.compare(sent, LeaseTimeToLiveResponse.encode(response).finish()), 0);
 });

@@ -6,6 +6,7 @@ import { concatBytes } from "../../base/binary/bytes.js";
 import { KEEP_ALIVES_WAITING_MAX } from "../../base/limits.js";
 import { CodedError } from "../../base/errors.js";
 import type { Clock } from "../../base/platform/clock.js";
+import { encodeTimeToLive } from "../../base/proto/fast/lease-keys.js";
 import type { Call, Handler, MessageStream } from "../../net/grpc/handler.js";
 import {
   LeaseGrantRequest,
@@ -17,7 +18,6 @@ import {
   LeaseRevokeRequest,
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
 } from "../../base/proto/generated/etcdserverpb/lease.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type { CallContext, LeaseList, Receiver } from "../member/contract.js";
@@ -45,7 +45,7 @@ export function leaseHandlers(dependencies: ServiceDependencies): [string, Handl
     ],
     [
       path("LeaseTimeToLive"),
-      unary(dependencies, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, context) =>
+      unaryWith(dependencies, LeaseTimeToLiveRequest, encodeTimeToLive, (request, context) =>
         member.leases.leaseTimeToLive(request, context),
       ),
     ],

@@ -10,16 +10,13 @@ import { ByteHeap, type KeySet } from "../../base/collections/byte-heap.js";
 import { invariant } from "../../base/errors.js";
 import { NONE, NumberRows } from "./number-rows.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
-import type { Steps } from "../../base/steps.js";
+import { KeyList } from "./key-list.js";
 
 const LEASE = 0;
 const KEY = 1;
 const PREVIOUS = 2;
 const NEXT = 3;
 const WORDS = 4;
-
-/** Keys copied in a step. */
-const KEYS_PER_STEP = 1_000;
 
 /** The result of a search is cached if it visited more than `SEARCHED_KEYS_MAX` keys, for up to `SETS_MAX` key sets per lease. */
 const SEARCHED_KEYS_MAX = 64;
@@ -77,14 +74,20 @@ export class Attachments {
     if (row !== NO_ROW) this.#remove(row, key);
   }
 
-  /** Copies of a lease's keys, unsorted. The keys of the lease must not change between the steps. */
-  *keysOf(lease: number): Steps<Uint8Array[]> {
-    const keys: Uint8Array[] = [];
-    for (let row = this.#firsts.firstOf(lease); row !== NONE; row = this.#rows.word(row, NEXT)) {
-      keys.push(this.#keys.copyAt(this.#rows.word(row, KEY)));
-      if (keys.length % KEYS_PER_STEP === 0) yield;
+  /** A copy of a lease's keys, unsorted. */
+  keysOf(lease: number): KeyList {
+    const first = this.#firsts.firstOf(lease);
+    let count = 0;
+    let size = 0;
+    for (let row = first; row !== NONE; row = this.#rows.word(row, NEXT)) {
+      count++;
+      size += this.#keys.lengthAt(this.#rows.word(row, KEY));
     }
-    return keys;
+    const bytes = new Uint8Array(size);
+    const bounds = new Float64Array(count + 1);
+    for (let row = first, i = 0; row !== NONE; row = this.#rows.word(row, NEXT), i++)
+      bounds[i + 1] = this.#keys.copyTo(this.#rows.word(row, KEY), bytes, bounds[i]!);
+    return new KeyList(bytes, bounds);
   }
 
   /** A key of a lease that a set lacks. Each put and each renewal asks, so a lease with many keys is searched only once. */

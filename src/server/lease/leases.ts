@@ -7,12 +7,10 @@
  */
 import type { BucketTable } from "../../base/collections/bucket-table.js";
 import type { KeySet } from "../../base/collections/byte-heap.js";
-import { compareBytes } from "../../base/binary/bytes.js";
 import { CodedError } from "../../base/errors.js";
-import { goSortInSteps } from "../../base/go/go-sort.js";
 import { NONE } from "./number-rows.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
-import { latin1FromBytes } from "../../base/binary/text.js";
+import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import type { LeaseAttacher } from "../../storage/mvcc/lease-attacher.js";
 import type { Store } from "../../storage/mvcc/store.js";
 import type { LeaseCheckpoint } from "../../base/proto/generated/etcdserverpb/lease.js";
@@ -109,12 +107,10 @@ export class Leases implements LeaseAttacher {
     return row === NONE ? undefined : this.#attachments.maybeKeyOutside(row, set);
   }
 
-  /** The keys that are attached to a lease when the first step runs, in order; none for a missing lease. */
-  *keysInSteps(id: bigint): Steps<Uint8Array[]> {
+  /** The keys that are attached to a lease when the first step runs, as `KeyList.encode` returns them; none for a missing lease. */
+  *encodeKeysInSteps(id: bigint): Steps<Uint8Array> {
     const row = this.#rows.find(id);
-    const keys = row === NONE ? [] : runToCompletion(this.#attachments.keysOf(row));
-    yield;
-    return yield* sorted(keys);
+    return row === NONE ? EMPTY_BYTES : yield* this.#attachments.keysOf(row).encode();
   }
 
   /**
@@ -150,10 +146,11 @@ export class Leases implements LeaseAttacher {
   *revokeInSteps(id: bigint, store: Store): Steps<void> {
     const row = this.#rows.find(id);
     if (row === NONE) throw notFound(id);
-    const keys = yield* sorted(yield* this.#attachments.keysOf(row));
+    const keys = this.#attachments.keysOf(row);
+    const order = yield* keys.order();
     const txn = store.write();
-    for (const [i, key] of keys.entries()) {
-      yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined });
+    for (const [i, number] of order.entries()) {
+      yield* txn.deleteRangeInSteps({ key: keys.textAt(number), end: undefined });
       if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
     }
     txn.end();
@@ -268,11 +265,6 @@ export class Leases implements LeaseAttacher {
     const lease = { ID: this.#rows.idOf(row), TTL: this.#rows.ttlOf(row), RemainingTTL: this.#rows.remainingOf(row) };
     this.#table.put(LEASE_BUCKET, leaseKey(lease.ID), Lease.encode(lease).finish());
   }
-}
-
-function* sorted(keys: Uint8Array[]): Steps<Uint8Array[]> {
-  yield* goSortInSteps(keys, (a, b) => compareBytes(a, b) < 0);
-  return keys;
 }
 
 function notFound(id: bigint): LeaseError {

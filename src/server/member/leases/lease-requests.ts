@@ -3,6 +3,7 @@ import { CodedError } from "../../../base/errors.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { Clock, Timer } from "../../../base/platform/clock.js";
+import { withEncodedKeys } from "../../../base/proto/fast/lease-keys.js";
 import { runInSlices } from "../../../base/platform/slices.js";
 import type {
   LeaseGrantRequest,
@@ -129,7 +130,8 @@ export class LeaseRequests {
       throw error;
     });
     if (request.keys && current.tables.auth.isEnabled) assertAuthRevision(current.tables, revision);
-    return { ...answer, header: requests.header() };
+    answer.header = requests.header(); // a copy would decode the keys
+    return answer;
   }
 
   async leaseLeases(context?: CallContext): Promise<LeaseList> {
@@ -162,8 +164,8 @@ export class LeaseRequests {
     const time = leases.timeToLive(ID);
     if (time === undefined) return noLease(ID);
     const TTL = time.leftMs === Infinity ? SECONDS_UNLIMITED : Math.trunc(time.leftMs / 1000);
-    const found = keys ? await runInSlices(leases.keysInSteps(ID), clock) : [];
-    return { header: undefined, ID, TTL, grantedTTL: time.ttlSeconds, keys: found };
+    const response = { header: undefined, ID, TTL, grantedTTL: time.ttlSeconds, keys: [] };
+    return keys ? withEncodedKeys(response, await runInSlices(leases.encodeKeysInSteps(ID), clock)) : response;
   }
 
   #canAnswerFromMemory(subject: bigint | "keys"): boolean {

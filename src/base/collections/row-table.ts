@@ -13,6 +13,7 @@
  * Invariants: a slot with hash 0 is free; between the home slot of a row and the slot in which it is there is no free one; no key is in
  * the table twice.
  */
+import { crc32cSpan } from "../binary/crc32c.js";
 import { allocateInMemory, type Allocate } from "./allocate.js";
 import { invariant } from "../errors.js";
 
@@ -21,6 +22,8 @@ export const NO_ROW = -1;
 
 const SHARD_BITS = 8;
 const SLOTS_MIN = 8;
+/** From this size on, the checksum is faster than the loop of `hashOf`. */
+const CHECKSUMMED_BYTES_MIN = 256;
 /** Of this number of slots of a shard ... */
 const LOAD_OF = 4;
 /** ... at most this many are used. */
@@ -111,6 +114,10 @@ export class RowTable {
 export function hashOf(bytes: Uint8Array, start: number, end: number): number {
   let hash = (end - start) ^ 0x811c_9dc5;
   let at = start;
+  if (end - start >= CHECKSUMMED_BYTES_MIN) {
+    hash = crc32cSpan(hash, bytes, start, end);
+    at = end;
+  }
   for (; at + 4 <= end; at += 4) {
     const word = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
     hash = Math.imul(((hash << 13) | (hash >>> 19)) ^ word, 0x9e37_79b1);

@@ -32,7 +32,7 @@ import { RowOrder } from "../../base/collections/row-order.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
 import { sortRows } from "../../base/collections/sort-rows.js";
 import type { Steps } from "../../base/steps.js";
-import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
+import { bytesFromLatin1, latin1FromBytes, NATIVE_BYTES_MIN } from "../../base/binary/text.js";
 import { UnsortedRows } from "./unsorted-rows.js";
 import { KeyRows } from "./key-rows.js";
 import { NO_LIST, RevisionLists } from "./revision-lists.js";
@@ -102,7 +102,8 @@ export class KeyIndex {
   findText(key: string): number {
     const size = key.length;
     if (size > this.#text.length) this.#text = new Uint8Array(size * 2);
-    for (let i = 0; i < size; i++) this.#text[i] = key.charCodeAt(i);
+    if (size >= NATIVE_BYTES_MIN) Buffer.from(this.#text.buffer).write(key, "latin1");
+    else for (let i = 0; i < size; i++) this.#text[i] = key.charCodeAt(i);
     return this.find(this.#text, 0, size);
   }
 
@@ -358,7 +359,7 @@ export class KeyIndex {
   }
 
   #remove(row: number): void {
-    const key = this.keyOf(row);
+    const key = this.#rows.viewOf(row);
     const inOrder = this.#order.delete(row, key, 0, key.length);
     const inTable = this.#table.delete(hashOf(key, 0, key.length), row);
     invariant(inOrder && inTable, "the structures of the key index hold the same rows");

@@ -132,6 +132,11 @@ export class KeyRows implements OrderedRows {
     return this.#keys.copyAt(this.#addressOf(row));
   }
 
+  /** A key, valid until a row is added or removed. */
+  viewOf(row: number): Uint8Array {
+    return this.#keys.viewAt(this.#addressOf(row));
+  }
+
   keyLength(row: number): number {
     return this.#keys.lengthAt(this.#addressOf(row));
   }

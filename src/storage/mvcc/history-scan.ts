@@ -14,6 +14,7 @@ import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { eventFieldSize } from "../../base/proto/fast/watch-responses.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";
 import type { KeySpan } from "./key-index.js";
 import { PackedEvents, type WatchEvents } from "./packed-events.js";
@@ -103,8 +104,11 @@ export class WatcherBatch {
   maybePack(): PackedEvents | undefined {
     if (this.#isUnreadable) return undefined;
     if (this.events instanceof PackedEvents) return this.events;
-    const packed = new PackedEvents();
-    for (const each of this.events) packed.add(each, this.watchers[0].options.withPrevious);
+    const { withPrevious } = this.watchers[0].options;
+    const packed = new PackedEvents(
+      this.events.reduce((sum, each) => sum + eventFieldSize(each.size(withPrevious)), 0),
+    );
+    for (const each of this.events) packed.add(each, withPrevious);
     return (this.events = packed);
   }
 

@@ -5,14 +5,13 @@
  * Each event is encoded as a field `events` of a `WatchResponse`, so the response is its header followed by the blocks. A block holds whole
  * events and does not change after the next one has begun.
  */
-import { WireReader } from "../../base/binary/bytes.js";
+import { EMPTY_BYTES, WireReader } from "../../base/binary/bytes.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { eventFieldSize, writeEventField } from "../../base/proto/fast/watch-responses.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import { WatchEvent } from "./watch-event.js";
 
-/** Blocks grow with the events, within these limits. Larger events have a block of their own. */
-const BLOCK_BYTES_MIN = 4 * 1024;
+/** Blocks grow with the events, up to this size. Larger events have a block of their own. */
 const BLOCK_BYTES_MAX = 64 * 1024;
 
 const EVENT_TYPE = 1;
@@ -35,12 +34,18 @@ export function revisionsOf(events: WatchEvents): RevisionRange {
 
 export class PackedEvents implements Iterable<WatchEvent> {
   readonly #full: Uint8Array[] = [];
-  #block = new Uint8Array(0);
+  readonly #firstBytes: number;
+  #block = EMPTY_BYTES;
   #used = 0;
   #length = 0;
   #bytes = 0;
   #firstRevision = 0;
   #lastRevision = 0;
+
+  /** @param firstBytes size of the first block */
+  constructor(firstBytes = 0) {
+    this.#firstBytes = firstBytes;
+  }
 
   /** How many events there are. */
   get length(): number {
@@ -65,7 +70,7 @@ export class PackedEvents implements Iterable<WatchEvent> {
     const size = eventFieldSize(event.size(withPrevious));
     if (this.#used + size > this.#block.length) {
       if (this.#used > 0) this.#full.push(this.#block.subarray(0, this.#used));
-      this.#block = new Uint8Array(Math.max(size, BLOCK_BYTES_MIN, Math.min(this.#bytes, BLOCK_BYTES_MAX)));
+      this.#block = new Uint8Array(Math.max(size, Math.min(Math.max(this.#bytes, this.#firstBytes), BLOCK_BYTES_MAX)));
       this.#used = 0;
     }
     const previous = withPrevious ? event.previous : undefined;

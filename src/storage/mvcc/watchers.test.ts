@@ -751,9 +751,36 @@ test("a receiver that is full when a large revision has been read gets it when i
   assert.deepEqual(seen.notifications, []);
   seen.isReady = true;
   watchers.resume(seen);
-  assertBounded(mostChangesRead(scenario));
+  assert.equal(mostChangesRead(scenario), 0, "the events were kept");
   assert.deepEqual(seen.notifications, [expected]);
 });
+
+for (const [batchBytesMax, isKept] of [
+  [undefined, true],
+  [2 ** 20, false],
+] as const) {
+  test(`many watchers of a full receiver read a large revision ${isKept ? "once" : "again if its events have no room"}`, async (t) => {
+    const scenario = await large(t);
+    const watchers = watchersOf(scenario.s.store, { ...SMALL, batchBytesMax });
+    const rows = t.mock.method(scenario.s.store, "visitHistory");
+    const seen = new Recorder();
+    const keys = Array.from({ length: 150 }, (_, at) => `k${String(at).padStart(4, "0")}`);
+    for (const key of keys) watch(watchers, one(key), seen);
+    scenario.deleteAll();
+    while (watchers.unsyncedCount > 0) {
+      seen.isReady = true;
+      seen.accepts = 50;
+      watchers.resume(seen);
+      catchUp(watchers);
+    }
+    assert.deepEqual(
+      seen.notifications.toSorted(),
+      keys.map((key) => `-${key}@3`),
+    );
+    const scans = rows.mock.calls.filter(({ arguments: [, , fromSub] }) => fromSub === 0);
+    assert.equal(scans.length === 1, isKept);
+  });
+}
 
 test("the events of a large revision are packed and can be read in every form", async (t) => {
   const scenario = await large(t);

@@ -2,7 +2,7 @@
  * The watchers of a store. Each gets every change of its keys from its first revision on: in order, once, and all changes of a revision together.
  *
  * A watcher that has received everything is synced: it gets the changes of a transaction in the turn in which the transaction ends. Any other is
- * unsynced: its changes are read from the history in `db`, step by step. Only its next revision is in memory.
+ * unsynced: its changes are read from the history in `db`, step by step. Only its next revision has to be in memory.
  *
  *     add, from now on ─────────────▶ synced ◀───────────────────┐ has caught up
  *     add, from a past revision ──┐      │ its receiver cannot   │
@@ -35,13 +35,15 @@ import { invariant } from "../../base/errors.js";
 import { Fifo } from "../../base/collections/fifo.js";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_BYTES_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import type { Steps } from "../../base/steps.js";
+import { mebibytes } from "../../base/units.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { NeedsHistory } from "./compaction.js";
 import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
-import type { PackedEvents, RevisionRange, WatchEvents } from "./packed-events.js";
+import type { RevisionRange, WatchEvents } from "./packed-events.js";
 import type { Change, Observer } from "./store.js";
+import { type Unsent, UnsentEvents } from "./unsent-events.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
 import type { Watcher, WatchReceiver } from "./watcher.js";
 import { WatcherGroups } from "./watcher-groups.js";
@@ -69,8 +71,9 @@ const ROWS_PER_EXAMINED = 4;
 /** Stalled watchers of one receiver that return to the queue together. */
 const REQUEUED_MAX = 32;
 
-/** The largest events that are kept for stalled watchers: those of the largest usual put, with its previous pair. */
-const UNSENT_BYTES_MAX = 2 * WATCH_SCAN_BYTES_MAX;
+/** The memory for events that wait for full receivers. Under a memory limit it is at most a share of `batchBytesMax`. */
+const UNSENT_BYTES_MAX = mebibytes(16);
+const UNSENT_SHARE = 1 / 16;
 
 /** Delayed watchers that are examined in one turn. */
 const WATCHERS_PER_TURN = 4_096;
@@ -91,15 +94,6 @@ interface LargeTransaction {
   readonly release: () => void;
 }
 
-/** Events that a scan has found for several watchers, and those of them whose receivers were full. */
-interface Unsent {
-  readonly events: PackedEvents;
-  /** The first revision that the scan did not read completely. */
-  readonly reached: number;
-  /** All are stalled. */
-  readonly watchers: Set<Watcher>;
-}
-
 /** A request for events that a watcher has received before. */
 interface Reread extends RevisionRange {
   readonly watcher: Watcher;
@@ -117,8 +111,8 @@ export class Watchers implements Observer {
   /** Unsynced watchers whose receivers were ready when last checked, in the order in which they are served. */
   readonly #queue = new WatcherQueue();
   readonly #stalled = new Map<WatchReceiver, Set<Watcher>>();
-  /** Only the last ones are kept. Without them, each of many equal watchers of one stream would read the history for itself. */
-  #unsent: Unsent | undefined;
+  /** Only for stalled watchers. */
+  readonly #unsent: UnsentEvents;
   /** Receivers that are ready again; their stalled watchers return to the queue, a few at a time. */
   readonly #resuming = new Set<WatchReceiver>();
   /** The current scan for watchers of the queue. */
@@ -146,6 +140,7 @@ export class Watchers implements Observer {
   constructor(onWork: () => void, limits: WatchLimits = LIMITS) {
     this.#onWork = onWork;
     this.#limits = limits;
+    this.#unsent = new UnsentEvents(Math.min(UNSENT_BYTES_MAX, (limits.batchBytesMax ?? Infinity) * UNSENT_SHARE));
     this.#deliveriesLeft = limits.deliveriesPerTurnMax;
   }
 
@@ -209,7 +204,7 @@ export class Watchers implements Observer {
     this.#lastRevision = store.revision;
     this.#store = undefined;
     this.#fetched = undefined;
-    this.#unsent = undefined;
+    this.#unsent.clear();
     this.#scan?.return();
     this.#scan = undefined;
     this.#delivery?.return();
@@ -568,8 +563,7 @@ export class Watchers implements Observer {
     let left = REQUEUED_MAX;
     for (const watcher of stalled) {
       if (left-- === 0 || !receiver.isReady) return;
-      const unsent = this.#unsent?.watchers.has(watcher) === true ? this.#unsent : undefined;
-      this.#unstall(watcher);
+      const unsent = this.#unstall(watcher);
       this.#enqueue(watcher);
       if (unsent === undefined || watcher.next < this.#compactRevisionFor(store, watcher)) continue;
       this.#advance(store, watcher, unsent.reached);
@@ -577,13 +571,6 @@ export class Watchers implements Observer {
       receiver.onEvents(watcher, unsent.events, store.revision);
     }
     this.#resuming.delete(receiver);
-  }
-
-  #keepUnsent(batch: WatcherBatch, reached: number, watcher: Watcher): void {
-    const events = batch.watchers.length > 1 && batch.bytes <= UNSENT_BYTES_MAX ? batch.maybePack() : undefined;
-    if (events === undefined) return;
-    if (this.#unsent?.events !== events) this.#unsent = { events, reached, watchers: new Set() };
-    this.#unsent.watchers.add(watcher);
   }
 
   /**
@@ -609,7 +596,7 @@ export class Watchers implements Observer {
         }
         if (events.length > 0 && !watcher.receiver.isReady) {
           this.#stall(watcher);
-          this.#keepUnsent(batch, reached, watcher);
+          this.#unsent.add(watcher, batch, reached);
           continue;
         }
         this.#advance(store, watcher, reached);
@@ -732,12 +719,12 @@ export class Watchers implements Observer {
     else stalled.add(watcher);
   }
 
-  #unstall(watcher: Watcher): void {
+  /** Returns the events that were kept for it. */
+  #unstall(watcher: Watcher): Unsent | undefined {
     const stalled = this.#stalled.get(watcher.receiver)!;
     stalled.delete(watcher);
     if (stalled.size === 0) this.#stalled.delete(watcher.receiver);
-    this.#unsent?.watchers.delete(watcher);
-    if (this.#unsent?.watchers.size === 0) this.#unsent = undefined;
+    return this.#unsent.take(watcher);
   }
 
   /** The store reports changes only while watchers wait for them. */

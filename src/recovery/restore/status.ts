@@ -1,11 +1,11 @@
 /** The status and the hash of a snapshot, or of any `db` that no server has open, with the values of `etcdutl`. The file is only read. */
 import { EMPTY_BYTES } from "../../base/binary/bytes.js";
-import { crc32c } from "../../base/binary/crc32c.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { boltStats } from "../../storage/bolt/index.js";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
 import { readStorageVersion } from "../../storage/membership/index.js";
-import { crc32cOfPair } from "../../storage/mvcc/bucket-scan.js";
+import type { PairVisitor } from "../../storage/mvcc/bolt-interface.js";
+import { PairChecksum } from "../../storage/mvcc/pair-checksum.js";
 import { BUCKETS, ClosedStore, type HistoryHash, mainOf } from "../../storage/mvcc/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
@@ -52,21 +52,22 @@ export async function snapshotStatus(
     );
   }
   return withDatabaseFile(d, path, async (read) => {
-    let hash = 0;
+    const checksum = new PairChecksum();
     let revision = 0;
     let rows = 0;
     for (const name of read.buckets()) {
-      hash = crc32c(hash, name);
+      checksum.addBytes(name);
       const isKeyBucket = latin1FromBytes(name) === BUCKETS.key;
-      read.bucket(name)?.forEachLent(EMPTY_BYTES, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-        hash = crc32cOfPair(hash, key, keyStart, keyEnd, value, valueStart, valueEnd);
+      const visit: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+        checksum.add(key, keyStart, keyEnd, value, valueStart, valueEnd);
         if (isKeyBucket) revision = mainOf(key.subarray(keyStart, keyEnd));
         rows++;
-      });
+      };
+      read.bucket(name)?.forEachLent(EMPTY_BYTES, visit, checksum.flush);
     }
     const totalKeys = counted === "rows" ? rows : (await ClosedStore.read(d.clock, read, path)).keyCount;
     const version = readStorageVersion(tableOf(read)) ?? "";
-    return { hash: hash >>> 0, revision, totalKeys, totalBytes: read.sizeBytes, version };
+    return { hash: checksum.value, revision, totalKeys, totalBytes: read.sizeBytes, version };
   });
 }
 

@@ -123,18 +123,22 @@ export class Cursor {
   /**
    * Visits the rest of the page in place, from the current key on, and moves to the first key of the next page.
    *
+   * @param onVisited called after the visits, before the next page is read
    * @returns false when the callback returned false, or at the end
    */
-  visitPage(visit: PairVisitor): boolean {
+  visitPage(visit: PairVisitor, onVisited?: () => void): boolean {
     this.#restorePosition();
     const leaf = this.#leaf;
     if (!(leaf instanceof Page)) {
       const value = this.value;
       const { key } = this;
-      if (value !== undefined && visit(key, 0, key.length, value, 0, value.length) === false) return false;
-      return this.next();
+      const isStopped = value !== undefined && visit(key, 0, key.length, value, 0, value.length) === false;
+      onVisited?.();
+      return !isStopped && this.next();
     }
-    if (leaf.visitFrom(this.#indexes[this.#depth]!, visit) < leaf.count) return false;
+    const end = leaf.visitFrom(this.#indexes[this.#depth]!, visit);
+    onVisited?.();
+    if (end < leaf.count) return false;
     this.#indexes[this.#depth] = leaf.count - 1;
     this.#key = leaf.keyAt(leaf.count - 1).slice(); // a lent leaf is overwritten by the next one
     return this.next();

@@ -19,7 +19,6 @@
  */
 import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { describeError, invariant } from "../../base/errors.js";
-import { crc32c } from "../../base/binary/crc32c.js";
 import { BATCH_BYTES_MAX, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
 import type { KeyPositionCache } from "../bolt/key-position-cache.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
@@ -34,13 +33,14 @@ import type {
   PairVisitor,
   PruneAction,
 } from "./bolt-interface.js";
-import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
+import { scanBucket } from "./bucket-scan.js";
 import { CommitPace } from "./commit-pace.js";
 import type { DefragmentationLimits } from "./defragmentation.js";
 import { type BatchControl, defragmentationPath, Defragmenter } from "./defragmenter.js";
 import { BackendError } from "./errors.js";
 import { META_BUCKET, META_KEYS } from "./meta-keys.js";
 import { MissedChanges } from "./missed-changes.js";
+import { PairChecksum } from "./pair-checksum.js";
 import { PinnedReads } from "./pinned-reads.js";
 
 /** The buckets of etcd 3.5's `db`. */
@@ -380,13 +380,13 @@ export class Backend implements BucketWriter {
   }
 
   /** The same, but the bytes are valid only until `visit` returns: for traversals that copy what they need. */
-  forEachLent(bucket: string, from: Uint8Array, visit: PairVisitor): void {
-    this.#bucket(bucket)?.forEachLent(from, visit);
+  forEachLent(bucket: string, from: Uint8Array, visit: PairVisitor, onVisited?: () => void): void {
+    this.#bucket(bucket)?.forEachLent(from, visit, onVisited);
   }
 
   /** A bucket of the open transaction, for `scanBucket`: each step sees what was written until then. */
   reader(bucket: string): Pick<BoltBucket, "forEachLent"> {
-    return { forEachLent: (from, visit) => this.forEachLent(bucket, from, visit) };
+    return { forEachLent: (from, visit, onVisited) => this.forEachLent(bucket, from, visit, onVisited) };
   }
 
   /** Sets the hook that writes what must reach the disk together with the batch (consistent index, term, conf state). */
@@ -505,17 +505,17 @@ export class Backend implements BucketWriter {
   async hash(pinned: () => void = () => undefined): Promise<number> {
     const read = await this.pin(pinned);
     try {
-      let crc = 0;
+      const checksum = new PairChecksum();
+      const addMeta: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+        if (UNHASHED_META_KEYS.includes(latin1FromBytes(key, keyStart, keyEnd))) return;
+        checksum.add(key, keyStart, keyEnd, value, valueStart, valueEnd);
+      };
       for (const name of read.buckets()) {
-        crc = crc32c(crc, name);
-        const isMeta = latin1FromBytes(name) === BUCKETS.meta;
-        const steps = scanBucket(read.bucket(name)!, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-          if (isMeta && UNHASHED_META_KEYS.includes(latin1FromBytes(key, keyStart, keyEnd))) return;
-          crc = crc32cOfPair(crc, key, keyStart, keyEnd, value, valueStart, valueEnd);
-        });
-        await runInSlices(steps, this.#d.clock);
+        checksum.addBytes(name);
+        const add = latin1FromBytes(name) === BUCKETS.meta ? addMeta : checksum.add;
+        await runInSlices(scanBucket(read.bucket(name)!, add, undefined, checksum.flush), this.#d.clock);
       }
-      return crc >>> 0;
+      return checksum.value;
     } finally {
       read.end();
     }

@@ -128,8 +128,12 @@ export interface BoltBucket {
   ): void;
   /** The same from a key on, with the positions of key and value instead of views of them. */
   forEachInPlace(from: Uint8Array, visit: PairVisitor): void;
-  /** The same, but the bytes are valid only until `visit` returns: for traversals that copy what they need. */
-  forEachLent(from: Uint8Array, visit: PairVisitor): void;
+  /**
+   * The same, but the bytes are valid only until `visit` returns: for traversals that copy what they need.
+   *
+   * @param onVisited called after the visits of each leaf. Their bytes are valid until it returns
+   */
+  forEachLent(from: Uint8Array, visit: PairVisitor, onVisited?: () => void): void;
 }
 
 /** What to do with a key: keep it, delete it, or stop before it. */

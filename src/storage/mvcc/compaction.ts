@@ -16,7 +16,7 @@
  * tombstone at the compact revision itself (etcd up to 3.5.15 deletes it, later versions keep it). Where such a read sees nothing, etcd
  * covers what its compaction has not deleted yet, so its hash changes until the end; Walnut covers what is left at the end.
  */
-import { crc32c } from "../../base/binary/crc32c.js";
+import type { Steps } from "../../base/steps.js";
 import { formatDuration } from "../../base/go/go-values.js";
 import {
   COMPACTION_BATCH_BYTES_MAX,
@@ -31,12 +31,13 @@ import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { attempt, PageMiss } from "../bolt/page-miss.js";
 import { BUCKETS, type Backend } from "./backend.js";
-import type { PairVisitor } from "./bolt-interface.js";
+import type { BoltBucket, PairVisitor } from "./bolt-interface.js";
 import { CompactionPace } from "./compaction-pace.js";
-import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
+import { scanBucket } from "./bucket-scan.js";
 import { compactedError, damagedError, futureError, MvccError, RESTORE_ADVICE } from "./errors.js";
 import type { KeyIndex } from "./key-index.js";
 import { META_KEYS } from "./meta-keys.js";
+import { PairChecksum } from "./pair-checksum.js";
 import {
   isRevisionKey,
   isTombstoneKey,
@@ -262,7 +263,7 @@ export class Compactor {
     try {
       const hasher = new KeyValueHasher(compactRevision, revision, await kept!);
       const bucket = read.bucket(KEY_BUCKET_NAME)!;
-      await runInSlices(scanBucket(bucket, hasher.add), this.#d.clock);
+      await runInSlices(hasher.addAll(bucket), this.#d.clock);
       return { hash: hasher.hash, compactRevision, currentRevision };
     } finally {
       read.end();
@@ -437,28 +438,40 @@ export class KeyValueHasher {
   readonly #compactRevision: number;
   readonly #revision: number;
   readonly #keep: RevisionSet | undefined;
-  #crc = crc32c(0, KEY_BUCKET_NAME);
+  readonly #checksum = new PairChecksum();
 
   /** @param keep the revisions that reads at `revision` see; undefined to include those that they do not see */
   constructor(compactRevision: number, revision: number, keep: RevisionSet | undefined) {
     this.#compactRevision = compactRevision;
     this.#revision = revision;
     this.#keep = keep;
+    this.#checksum.addBytes(KEY_BUCKET_NAME);
   }
 
   get hash(): number {
-    return this.#crc >>> 0;
+    return this.#checksum.value;
   }
 
   /** Returns false for a revision after the last one of the hash. */
   readonly add: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+    const goesOn = this.#add(key, keyStart, keyEnd, value, valueStart, valueEnd);
+    this.#checksum.flush();
+    return goesOn;
+  };
+
+  /** Adds the revisions of a pinned bucket. */
+  addAll(bucket: BoltBucket): Steps<void> {
+    return scanBucket(bucket, this.#add, undefined, this.#checksum.flush);
+  }
+
+  readonly #add: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
     const main = mainOf(key, keyStart);
     if (main > this.#revision) return false;
     if (main <= this.#compactRevision) {
       if (this.#keep?.has(main, subOf(key, keyStart)) === false) return true;
       if (main === this.#compactRevision && isTombstoneKey(key, keyStart, keyEnd)) return true;
     }
-    this.#crc = crc32cOfPair(this.#crc, key, keyStart, keyEnd, value, valueStart, valueEnd);
+    this.#checksum.add(key, keyStart, keyEnd, value, valueStart, valueEnd);
     return true;
   };
 }

@@ -100,10 +100,11 @@ class MemoryBucket implements BoltBucket {
   }
 
   /** Overwrites the bytes after each call, so that a caller that keeps them fails its tests. */
-  forEachLent(from: Uint8Array, visit: PairVisitor): void {
+  forEachLent(from: Uint8Array, visit: PairVisitor, onVisited?: () => void): void {
     this.forEach(from, undefined, (key, value) => {
       const lent = concatBytes([key, value]);
       const more = visit(lent, 0, key.length, lent, key.length, lent.length);
+      onVisited?.();
       lent.fill(0xff);
       return more;
     });

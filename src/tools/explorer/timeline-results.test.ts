@@ -48,6 +48,11 @@ test("of two clients that update one key, the one whose value was stored gets th
   assert.deepEqual(resultsOf([put("x"), [won!, "a", "won"], [lost!]]), [101, 102, "nothing"]);
 });
 
+test("a short log of transactions is matched without a request that is known to have been applied", () => {
+  const log = ["a", "b"].map((key): Logged => [{ txn: conditional(putOf(key, "v"), 7) }, key, "v"]);
+  assert.deepEqual(resultsOf(log), [101, 102]);
+});
+
 test("where either of two requests can have made a revision, neither is named", () => {
   const [first, second] = [1n, 2n].map((ID) => ({ leaseRevoke: { ID } }));
   assert.deepEqual(resultsOf([put("x"), [first!, "a"], [second!], put("y")]), [101, "estimate", "estimate", 103]);

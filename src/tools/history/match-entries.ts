@@ -39,11 +39,15 @@ export interface Matches {
  */
 const SURPRISES_MAX = 16;
 
-/** @param stepsFrom what an entry, by its position from 0, can do when `before` rows exist */
+/**
+ * @param stepsFrom what an entry, by its position from 0, can do when `before` rows exist
+ * @param hasOlder whether earlier entries may still rule possibilities out. Otherwise the log begins with those that need the fewest surprises
+ */
 export function matchEntries(
   entryCount: number,
   rowCount: number,
   stepsFrom: (entry: number, before: number) => readonly Step[],
+  hasOlder = false,
 ): Matches {
   /** For each entry, its steps from which the later entries can lead to the last row. */
   const possible: (readonly Step[])[] = Array.from({ length: entryCount });
@@ -57,7 +61,8 @@ export function matchEntries(
     surprises = surprisesBefore(steps, surprises);
     possible[entry] = steps.filter(({ before }) => surprises.has(before));
   }
-  let reached = new Set(surprises.keys());
+  const allowed = hasOlder ? Infinity : Math.min(...surprises.values());
+  let reached = new Set([...surprises.keys()].filter((rows) => surprises.get(rows)! <= allowed));
   const counts: (number | undefined)[] = [];
   const matches = possible.map((steps) => {
     const taken = steps.filter(({ before }) => reached.has(before));

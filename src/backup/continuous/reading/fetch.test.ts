@@ -127,6 +127,15 @@ test("a lost object is a gap in the log, unless a replay needs it", async () => 
   await assert.rejects(fetched({ kind: "newest", log: "all" }, without(merged.at(-2)!)), /BACKUP_DAMAGED: .* --to /);
 });
 
+test("the loss of the oldest snapshot is reported, although the newest state does not need it", async () => {
+  const oldest = keysOf(objects, /^snapshots\/000002.*age$/).find(
+    (key) => maybeSnapshotName(key)!.index === older.index,
+  );
+  const { files, warnings } = await fetched({ kind: "newest", log: "all" }, without(oldest!));
+  assert.deepEqual(files, [last]);
+  assert.match(warnings[0]!, /snapshots\/000002.* is missing/);
+});
+
 const verified = (stored: Objects, codec = fakeCodec({ identity: 9 })): Promise<BackupReport> =>
   reading((d, catalog) => verifyBackup(d, catalog, { database: "/db" }), stored, codec);
 

@@ -3,13 +3,13 @@ import { joinPath } from "../../../base/platform/index.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { snapshotName, SNAPSHOTS_FOLDER, WAL_FOLDER } from "../../archive/layout.js";
 import { replay } from "../../../recovery/replay/index.js";
+import { isUnreadable } from "../../service/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { SnapshotName } from "../format/keys.js";
 import { UNKNOWN_CLUSTER, type FrameHeader } from "../format/records.js";
 import { KEY_ADVICE, newestPointAdvice, timeText } from "./advice.js";
 import { positionOf, type Catalog, type Opened } from "./catalog.js";
 import { LogFiles } from "./log-files.js";
-import { undefinedIfUnreadable } from "./objects.js";
 import { skippedWarning } from "./rebuild-point.js";
 import { downloadBase, exactFirst, snapshotsBefore, type BackupPoint, type RebuildOptions } from "./rebuild.js";
 import type { Cursor } from "./timeline.js";
@@ -122,7 +122,7 @@ class Fetcher {
     });
     const oldest = log === "all" && !this.hasGap ? this.#snapshots[0] : undefined;
     if (oldest !== base) await disk.removeFile(this.#pathOf(base));
-    if (oldest !== undefined && oldest !== base) await this.#fetchBase([oldest]).catch(undefinedIfUnreadable);
+    if (oldest !== undefined && oldest !== base) await this.#fetchUnlessDamaged(oldest);
     await disk.rename(database, this.#pathOf(newest));
   }
 
@@ -161,6 +161,16 @@ class Fetcher {
       this.warnings.push(snapshot.index <= candidates[0]!.index ? skippedWarning(error) : error.detail);
     await this.#d.disk.rename(database, this.#pathOf(snapshot));
     return snapshot;
+  }
+
+  /** For a snapshot without which the command only knows less. */
+  async #fetchUnlessDamaged(snapshot: SnapshotName): Promise<void> {
+    try {
+      await this.#fetchBase([snapshot]);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      this.warnings.push(error.detail);
+    }
   }
 
   /** @param base damage after this snapshot is an error */

@@ -77,7 +77,7 @@ export class Chart {
       element("div", { class: "tl-bars" }, ...bars.map((bar) => barOf(bar, upper, lower))),
     );
     if (bars.length === 0 && progress === null)
-      this.#drawing.append(element("p", { class: "tl-empty" }, "No key has changed here."));
+      this.#drawing.append(element("p", { class: "tl-empty" }, "No changes are known here."));
     this.#flags.replaceChildren(...this.#flagsOf(deletions));
     this.#ticks.replaceChildren(
       ...ticks.map(({ at, text, date }) =>
@@ -279,7 +279,7 @@ function calloutOf(deletion: DeletionView, left: number, right: number): HTMLEle
     element("span", { class: "tl-what" }, deletion.what),
   );
   const isBefore = left > 1 - right;
-  const room = Math.max(0.4, isBefore ? left : 1 - right);
+  const room = Math.max(0.5, isBefore ? left : 1 - right);
   return place(callout, {
     [isBefore ? "right" : "left"]: percent(1 - room),
     "max-width": `calc(${percent(room)} - 1rem)`,

@@ -2,7 +2,7 @@
  * Replaces estimates with the results in `db`, from its last entry backwards and in batches. A request of which the matcher of `history` cannot
  * say what it did keeps its estimate.
  */
-import { matchEntries } from "../../../history/match-entries.js";
+import { matchEntries, type Step } from "../../../history/match-entries.js";
 import type { ChangeTable } from "./change-table.js";
 import { type Change, type Counts, keyOf } from "./change.js";
 import { possibleSteps } from "./possible-steps.js";
@@ -47,9 +47,8 @@ export class Results {
     if (isCompacted || (revisions[0]?.revision ?? base + 1) !== base + 1) return false;
     const low = Math.max(this.#floor, this.start - MATCHED_MAX);
     const changes = Array.from({ length: this.start - low }, (_, at) => this.#table.get(low + at));
-    const { matches, counts } = matchEntries(changes.length, revisions.length, (at, before) =>
-      possibleSteps(changes[at]!, revisions, base, before),
-    );
+    const stepsFrom = (at: number, before: number): Step[] => possibleSteps(changes[at]!, revisions, base, before);
+    const { matches, counts } = matchEntries(changes.length, revisions.length, stepsFrom, low > this.#floor);
     // The next batch needs a place at which the revision is certain. Before a compaction it is not.
     const first = counts.findIndex(
       (count, at) => count !== undefined && (count > 0 || base === 1 || matches[at]!.kind === "row"),

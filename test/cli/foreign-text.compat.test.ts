@@ -119,6 +119,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["history", DIR, "/unknown"],
     ["undo", DIR, "--revision", "3"],
     ["diff", DIR, backup],
+    ["diff", DIR, backup, "--values"],
     ["sizes", DIR],
     ["doctor", DIR],
     ["wal", "dump", DIR],
@@ -129,6 +130,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ...withJson,
     ...withJson.map((args) => [...args, "--json"]),
     ["export", DIR, "--format=yaml"],
+    ["export", DIR, "--format=yaml-map"],
     ["wal", "verify", DIR],
     ["wal", "repair", DIR],
     ["autopilot", "continue", DIR],
@@ -149,6 +151,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["export", damaged],
     ["autopilot", "restore", DIR, backup], // it has data
     ["open", missing],
+    ["import", `${missing}.yaml`, "--endpoints=unix://none:0"],
     ["top", "--endpoints", `unix://${missing}:0`, "--dial-timeout=100ms"], // top.test.ts has its screens
     ["archive", "verify", missing],
     ["archive", "hand-over", `file:///${missing}`, "--cluster-id", "1"],

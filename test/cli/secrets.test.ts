@@ -118,6 +118,10 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["export", dir],
     ["export", dir, "--format=yaml"],
     ["export", dir, "--revision=2"],
+    ["export", dir, "--raw"],
+    ["export", dir, "--format=yaml-map"],
+    ["export", dir, "--format=json-map"],
+    ["diff", dir, join(folder, "before.db"), "--values"],
     ["diff", dir, join(folder, "before.db")],
     ["sizes", dir],
     ["doctor", dir],
@@ -142,7 +146,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
   ];
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
   const own = allCommands().flatMap(([path, command]) => (isOwn(command) ? [path] : []));
-  // `open` prints only its address; src/tools/explorer tests what the page shows. `top` needs a server: see top.test.ts.
+  // `open` prints only its address; src/tools/explorer tests what the page shows. `top` and `import` need a server: see their tests.
   // The others read no data directory, or print only names of files and IDs.
   const missing = own.filter((name) => !names.has(name));
   assert.deepEqual(
@@ -157,6 +161,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
       "authority revoke",
       "authority switch",
       "certificate",
+      "import",
       "init",
       "open",
       "top",

@@ -162,7 +162,11 @@ const TABLE: Readonly<Record<string, Row>> = {
     ),
     prints(/at revision 3\nThe keys are from the history/),
   ),
-  undo: readsLogOrFile("SOURCE --revision 3", prints(/overwritten +color/), prints(/overwritten +color/)),
+  undo: {
+    ...readsLogOrFile("SOURCE --revision 3", prints(/overwritten +color/), prints(/overwritten +color/)),
+    server: prints(/overwritten +color/),
+  },
+  import: readsDatabaseOrServer("SOURCE --dry-run --endpoints serverUrl", /1 unchanged/, /color +blue → green/),
   sizes: readsDatabaseOrServer("SOURCE", /2 versions, revision 3/, /1 version, revision 2/),
   export: readsDatabaseOrServer("SOURCE", /"color".*"blue"/, /"color".*"green"/),
   diff: {
@@ -349,7 +353,8 @@ const NEEDS_EXISTING = /^(db |hashkv|snapshot status|check v2store|autopilot |wa
 async function checkNearby(name: string, row: Row): Promise<void> {
   for (const given of ["above", "above/data/below", "above/data/missing"]) {
     const output = await runCell(name, row, given);
-    if (name === "doctor") prints(/^$/, /start it with --data-dir=\S+\/above\/data /, 1)(output, given);
+    if (name === "import") fails(/(is near it|no db at)/)(output, given); // it writes, so it does not guess
+    else if (name === "doctor") prints(/^$/, /start it with --data-dir=\S+\/above\/data /, 1)(output, given);
     else if (given.endsWith("missing") && NEEDS_EXISTING.test(name)) row.missing(output, given);
     else {
       const note = `walnut: ${given} is no data directory: using ${join(folder, "above/data")}\n`;

@@ -1,6 +1,7 @@
 /** Writes keys as a YAML or JSON map, from which `import` gets the same bytes. */
 import { isUtf8 } from "node:buffer";
 import { stringify } from "yaml";
+import { counted } from "../../base/display/counted.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { escapeLines } from "../../base/display/control-characters.js";
 import { maybeJson } from "../../base/input/json.js";
@@ -10,7 +11,7 @@ import { hasCredentials, readShownValue } from "../../tools/kubernetes/shown-val
 import { isPrintable } from "../../tools/kubernetes/unknown-fields.js";
 import { formatYaml } from "../../tools/kubernetes/yaml.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
-import { base64, counted, shownKey } from "../print/print.js";
+import { base64, shownKey } from "../print/print.js";
 
 /** The quotes keep `no` and `1.10` texts for other readers of YAML, too. */
 const NESTED_YAML = { compat: "yaml-1.1", lineWidth: 0 } as const;

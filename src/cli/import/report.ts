@@ -1,8 +1,9 @@
 /** What `walnut import` prints: the plan, and what it has written. */
+import { counted } from "../../base/display/counted.js";
 import type { Change, ImportPlan } from "../../tools/import/index.js";
 import { isOutputLost } from "../output.js";
 import { LineWriter } from "../print/line-writer.js";
-import { base64, counted, print, shownKey } from "../print/print.js";
+import { base64, print, shownKey } from "../print/print.js";
 import { changeTexts, linesWith, valueText } from "../print/value-text.js";
 import type { Written } from "./written.js";
 

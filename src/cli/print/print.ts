@@ -5,8 +5,6 @@ import { latin1FromBytes } from "../../base/binary/text.js";
 import { withoutPasswords } from "../given-passwords.js";
 import { writeOutput, writeError, writePacedOutput } from "../output.js";
 
-export { counted } from "../../base/display/counted.js";
-
 /** Prints lines. For a few of them; `writeSlowly` is for output of any size. */
 export function print(...lines: readonly string[]): void {
   writeOutput(`${lines.map(escapeLine).join("\n")}\n`);

@@ -1,4 +1,5 @@
 /** Values, and what changes in them, for the plans and the comparisons that people review. Credentials are masked as in `export`. */
+import { counted } from "../../base/display/counted.js";
 import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
 import { MASK } from "../../base/display/mask.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
@@ -7,7 +8,6 @@ import { describeChanges, textOf } from "../../tools/history/value-changes.js";
 import { formatJson } from "../../tools/kubernetes/json.js";
 import { hasCredentials, mayBeObject, readShownValue } from "../../tools/kubernetes/shown-value.js";
 import type { JsonObject } from "../../tools/kubernetes/index.js";
-import { counted } from "./print.js";
 
 const SHOWN_BYTES_MAX = 80;
 /** Printable, and without spaces at its ends, which nobody would see. */

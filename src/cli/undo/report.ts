@@ -1,4 +1,5 @@
 /** What `walnut undo` prints: the plan, the keys that were not restored, the counts, and what is missing or uncertain. */
+import { counted } from "../../base/display/counted.js";
 import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import { textFromUtf8 } from "../../base/binary/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
@@ -13,7 +14,7 @@ import type {
   Warning,
 } from "../../tools/undo/index.js";
 import { TransactionSizes } from "../../tools/undo/index.js";
-import { counted, note, print, writeSlowly, base64, shownKey } from "../print/print.js";
+import { note, print, writeSlowly, base64, shownKey } from "../print/print.js";
 import { valueText } from "../print/value-text.js";
 
 /** Lines that are written together. */

@@ -9,7 +9,7 @@ import { utf8FromText } from "../base/binary/text.js";
 import { type Compare, Event_EventType, type KeyValue, type RangeResponse } from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
 import { changesOf } from "./key-changes.js";
-import { prefixEnd } from "./prefix-ranges.js";
+import { prefixEnd } from "../base/key-ranges.js";
 import { headOf, prefixOf } from "./queue-requests.js";
 import { repeat, throwIfUnreachable } from "./repeat.js";
 import { Place, type WaitOptions } from "./session-queue.js";

@@ -51,7 +51,7 @@ export type { CallTrace, MemberTrace, StreamTrace } from "./calls/tracing.js";
 export { Election } from "./election.js";
 export { type Endpoint, parseEndpoint } from "./endpoint.js";
 export { LoginError, RpcError, SessionError } from "./errors.js";
-export { EVERYTHING_FROM, prefixEnd, prefixRange } from "./prefix-ranges.js";
+export { EVERYTHING_FROM, prefixEnd, prefixRange } from "../base/key-ranges.js";
 export { Mutex } from "./mutex.js";
 export type { ClientTls } from "./secure-credentials.js";
 export { Session, type SessionOptions } from "./session.js";

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
+import { MINUTE_MS } from "../../../base/units.js";
 import { memoryOwners } from "../../../base/platform/node/memory-owners.js";
 import { setInterval, setTimeout } from "../../../base/platform/node/real-time.js";
 import type { RecentMetrics } from "./recent-metrics.js";
@@ -95,7 +96,6 @@ const LAG_METRIC = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
 /** Reading this metric updates all those of the lag, and begins a new measurement. */
 const LAG_COLLECTOR = "nodejs_eventloop_lag_seconds";
 const LAG_P99 = "nodejs_eventloop_lag_p99_seconds";
-const MINUTE_MS = 60_000;
 
 /** Keeps timers running, which measure the event loop and the garbage collector, and remember the last minutes. */
 export class ProcessMetrics {

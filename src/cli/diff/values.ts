@@ -1,8 +1,9 @@
 /** `walnut diff` of files and of unrelated clusters, whose histories and revisions have nothing in common: only the values count. */
+import { counted } from "../../base/display/counted.js";
 import { type KeySource, kindOf, type Match, matchSorted, movedKeys } from "../../tools/import/index.js";
 import { isOutputLost } from "../output.js";
 import { LineWriter } from "../print/line-writer.js";
-import { base64, counted, shownKey } from "../print/print.js";
+import { base64, shownKey } from "../print/print.js";
 import { changeTexts, linesWith, valueText } from "../print/value-text.js";
 import { EXIT_DIFFERENT, EXIT_FAILED, KINDS, totalLines } from "./outcome.js";
 

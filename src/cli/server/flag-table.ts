@@ -196,6 +196,7 @@ const MEMBER = {
   },
   "raft-write-timeout": {
     ...DURATION,
+    option: "none",
     default: "5s",
     help: "No effect: --raft-read-timeout applies to both directions of a connection to another member.",
   },

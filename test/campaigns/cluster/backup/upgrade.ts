@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { shellWord } from "../../../../src/base/display/shell-word.js";
 import { until } from "../../../../src/base/testing/until.js";
 import { VERSION } from "../../../../src/host/version.js";
+import { PREVIOUS_RELEASE } from "../../../../src/tools/doctor/cluster/checks/versions.js";
 import { Build, mustRun } from "../../../released/build.js";
 import { PROJECT } from "../../../support/binaries.js";
 import { NAMES, PATIENTLY, SecureSite, ShopWrites } from "../../../support/secure-site.js";
@@ -86,7 +87,8 @@ export const upgradeStopped: Scenario = async ({ store, testServers }, { print, 
       await writes.stop();
     }
     const report = await site.shell(`${current.binary.command.map(shellWord).join(" ")} doctor ${DIR} --json`);
-    assert.match(report.stdout, /release-too-old/, report.stderr);
+    const isPrevious = (await site.must("walnut version")).includes(PREVIOUS_RELEASE);
+    assert.equal(report.stdout.includes("release-too-old"), !isPrevious, report.stdout + report.stderr);
 
     await Promise.all(NAMES.map((name) => site.stop(name)));
     await startAndCheck(site, current, writes.keys);

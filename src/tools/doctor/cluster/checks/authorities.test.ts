@@ -41,14 +41,13 @@ test("a command holds up only the removal, and only while it runs", () => {
   assert.equal(isSafe("remove", [used("old", 1, 1, COMMAND)]), true);
 });
 
-test("members with an older revocation list, and those of a release that reads none, are named", () => {
+test("members with an older revocation list are named", () => {
   const port = { openUrls: [], authorities: [], inUse: [] };
-  const members = [{ revoked: ["01"] }, { revoked: [] }, {}].map((list) => ({
+  const members = [{ revoked: ["01"] }, { revoked: [] }].map((list) => ({
     security: { isAuthEnabled: true, plainClientUrls: [], peer: port, client: { ...port, ...list } },
   }));
   const findings = JSON.stringify(
     revocationProblems(new ClusterView(sampleFacts(members), { flags: {}, variables: [] })),
   );
   assert.match(findings, /Copy the newest revoked-clients.crl into the cluster directory of m2\./);
-  assert.match(findings, /Upgrade m3,/);
 });

@@ -109,8 +109,7 @@ export function whyOldKeyIsNeeded({ members, listProblem }: ClusterFacts, recipi
   const behind = members.filter(
     (member) => backupOf(member) !== undefined && backupOf(member)!.recipientsId !== recipientsId,
   );
-  if (behind.length > 0)
-    return `Copy the cluster directory to ${namesOf(behind)}, where the backup keys differ. A member of an earlier release also needs a restart`;
+  if (behind.length > 0) return `Copy the cluster directory to ${namesOf(behind)}, where the backup keys differ`;
   const pages = members.flatMap((member) => backupOf(member) ?? []);
   const isComplete = ({ duty, snapshotAgeSeconds, problems: found }: BackupPage): boolean =>
     duty === "leader" && snapshotAgeSeconds !== null && found.length === 0;

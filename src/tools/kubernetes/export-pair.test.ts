@@ -90,10 +90,25 @@ test("CBOR is decoded into what the API shows", () => {
     "1b7fffffffffffffff": 2n ** 63n - 1n,
     "83f9be00fa47c35000fb3ff199999999999a": [-1.5, 100_000, 1.1],
     "8262c3a9d64200ff": ["é", "AP8="],
-    bf41619f5f41624163ffffff: { a: ["bc"] },
+    bf41619f426263ffff: { a: ["bc"] },
+    d6a141618141ff: { a: ["/w=="] },
+    c14161: "a",
+    "43efbbbf": "\ufeff",
+    a1495f5f70726f746f5f5f00: JSON.parse('{"__proto__":0}') as unknown,
   };
   for (const [hex, expected] of Object.entries(cases)) assert.deepEqual(specOf(hex), expected, hex);
-  for (const hex of ["", "0000", "9bffffffffffffffff", "f97c00", "a10000", "a2416100416100", "9f", "81".repeat(300)]) {
+  for (const hex of [
+    "",
+    "0000",
+    "9bffffffffffffffff",
+    "f97c00",
+    "a10000",
+    "a2416100416100",
+    "9f",
+    "81".repeat(300) + "00",
+    "81".repeat(50_000),
+    "f7",
+  ]) {
     assert.equal(specOf(hex), "damaged", hex);
   }
   assert.equal(readValue(storedCbor({ other: "program" })).kind, "bytes");

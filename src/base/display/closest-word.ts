@@ -1,4 +1,5 @@
 /** Which word a mistyped one was meant to be. */
+import leven from "leven";
 
 /** Typing errors that still leave a word recognizable; a short word is another word after one. */
 const EDITS_MAX = 2;
@@ -10,7 +11,7 @@ export function closestWord(word: string, candidates: Iterable<string>): string 
   let edits = word.length <= SHORT_LENGTH ? 1 : EDITS_MAX;
   let found: string | undefined;
   for (const candidate of all) {
-    const distance = editDistance(word, candidate);
+    const distance = leven(word, candidate);
     if (distance > edits || (distance === edits && found !== undefined)) continue;
     edits = distance;
     found = candidate;
@@ -18,18 +19,4 @@ export function closestWord(word: string, candidates: Iterable<string>): string 
   if (found !== undefined) return found;
   const longer = all.filter((candidate) => candidate.startsWith(word));
   return longer.length === 1 ? longer[0] : undefined;
-}
-
-/** The number of letters to insert, delete or replace to turn one word into the other. */
-export function editDistance(from: string, to: string): number {
-  let row = Array.from({ length: to.length + 1 }, (_, at) => at);
-  for (let i = 1; i <= from.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= to.length; j++) {
-      const replaced = row[j - 1]! + (from[i - 1] === to[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, row[j]! + 1, next[j - 1]! + 1));
-    }
-    row = next;
-  }
-  return row[to.length]!;
 }

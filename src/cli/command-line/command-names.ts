@@ -1,5 +1,5 @@
 /** Finds commands in the table by their names, also abbreviated and mistyped ones. */
-import { editDistance } from "../../base/display/closest-word.js";
+import leven from "leven";
 import { COMMANDS_BY_TASK } from "../command-table.js";
 import { type Command, commandsIn, type Entry, type Group, isOwn } from "./command.js";
 
@@ -60,7 +60,7 @@ const EDITS_MAX = 2;
 /** The commands that a mistyped word may have meant. */
 export function similarCommands(word: string, names: readonly string[] = commandNames()): string[] {
   const meant = word.toLowerCase();
-  return names.filter((name) => name.startsWith(meant) || editDistance(meant, name) <= EDITS_MAX);
+  return names.filter((name) => name.startsWith(meant) || leven(meant, name) <= EDITS_MAX);
 }
 
 const BACKUP_ADVICE = [

@@ -19,5 +19,5 @@ if [ ! -x "$oldest/bin/deno" ]; then
   fi
   micromamba create -y -q -p "$PWD/$oldest" -c conda-forge deno=2.8
 fi
-npm install --prefix "$oldest/bun" --ignore-scripts --no-audit --no-fund @oven/bun-linux-x64@1.4
+npm install --prefix "$oldest/bun" --ignore-scripts --no-audit --no-fund @oven/bun-linux-x64@1.4.5
 ln -sf ../bun/node_modules/@oven/bun-linux-x64/bin/bun "$oldest/bin"

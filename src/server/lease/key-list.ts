@@ -20,7 +20,7 @@ export class KeyList {
 
   /** One character per byte. */
   textAt(i: number): string {
-    return latin1FromBytes(this.#bytes, this.#bounds[i]!, this.#bounds[i + 1]!);
+    return latin1FromBytes(this.#bytes, this.#bounds[i], this.#bounds[i + 1]);
   }
 
   /** The numbers of the keys, in ascending order of the keys. */

@@ -68,7 +68,7 @@ export async function readTxnInSlices(
 function* readTxn(store: Store, request: TxnRequest, rules: RequestRules, room?: PairRoom): Steps<EncodedTxn> {
   const { revision, compactRevision } = store;
   const view = store.pinned();
-  const succeeded = yield* holds(store, request, view);
+  const succeeded = yield* holds(store, request, store.pinned()); // their pairs take none of the response's room
   const operations = succeeded ? request.success : request.failure;
   for (const operation of operations) checkRangeOperation({ revision, compactRevision }, operation);
   const ranges: EncodedRange[] = [];

@@ -47,7 +47,7 @@ test("undo --delete-created takes a request back whole, keeps a lock, and says t
     .put("app/old", "wrong")
     .put("app/secrets/token", "wrong")
     .put("app/lock", "", { lease });
-  for (let i = 0; i < 120; i++) change = change.put(`app/new/${i}`, "1");
+  for (let i = 0; i < 120; i++) change = change.put(`app/new/${i}`, "1") as unknown as typeof change;
   await change.commit();
 
   assert.match((await offline("undo data --revision=4")).stderr, /stay, unless you add --delete-created/);

@@ -12,7 +12,7 @@ import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
 import { withCurrentLog } from "../sources/sources.js";
-import { LOCAL_TIME } from "../print/local-time.js";
+import { LOCAL_TIME, noteZoneFault } from "../print/local-time.js";
 import { note, writeSlowly } from "../print/print.js";
 import { withDamageNotes, type ReadingPlatform } from "../sources/damage-notes.js";
 import { withoutSyncs, withScratch } from "../sources/scratch.js";
@@ -28,6 +28,7 @@ interface HistoryFlags extends BackupFlags {
 
 export async function history(context: OwnContext, [dir, key]: [string, string], flags: HistoryFlags): Promise<number> {
   const platform = withoutSyncs(context.platform);
+  if (!flags.json) noteZoneFault();
   return withCurrentLog(platform, await sourceAt(platform.disk, dir), flags, { kind: "newest", log: "all" }, (local) =>
     withDamageNotes(platform, EXIT_FAILED, (reading) => printHistory(reading, local, key, flags)),
   );

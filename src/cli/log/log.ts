@@ -22,7 +22,7 @@ import { maybeEntryDespiteClock } from "../../backup/archive/arrival-times.js";
 import { isOutputLost, writePacedOutput } from "../output.js";
 import { type BackupFlags, type Local, maybeSourceAt, openView, sourceAt } from "../sources/source.js";
 import { checkBackupFlags, withCurrentLog, backupPointOf } from "../sources/sources.js";
-import { LOCAL_TIME } from "../print/local-time.js";
+import { LOCAL_TIME, noteZoneFault } from "../print/local-time.js";
 import type { NodePlatform, OwnContext } from "../command-line/command.js";
 import type { Point } from "../command-line/flag-values.js";
 import { note } from "../print/print.js";
@@ -52,6 +52,7 @@ export async function log(context: OwnContext, [dir]: [string], flags: LogFlags)
   const platform = withoutSyncs(context.platform);
   const { from, to } = flags;
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
+  if (!flags.json) noteZoneFault();
   const source = await sourceAt(platform.disk, dir);
   checkBackupFlags([source], flags, { "--base": flags.base, "--follow": flags.follow || undefined });
   // The outcomes of the requests depend on the state before them, which a snapshot has.

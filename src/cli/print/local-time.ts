@@ -1,4 +1,5 @@
 /** Times in the zone of this machine, as they are written on the command line. */
+import { note } from "./print.js";
 
 /** Writes times as `2026-12-21 14:02:11`, or for programs in ISO 8601. */
 export const LOCAL_TIME = {
@@ -23,6 +24,12 @@ export function zoneFault(): string | undefined {
   if (zone === undefined || zone === "" || /^[A-Z]{3,}[+-]?\d\d?$/.test(zone) || isZoneInUse(zone.replace(/^:/, "")))
     return undefined;
   return `TZ is ${JSON.stringify(zone)}, which Walnut cannot read: unset it, or set it to a name such as Europe/Berlin`;
+}
+
+/** For a command that prints local times without their zone. */
+export function noteZoneFault(): void {
+  const fault = zoneFault();
+  if (fault !== undefined) note(`these times may not be those of your zone, because ${fault}`);
 }
 
 function isZoneInUse(name: string): boolean {

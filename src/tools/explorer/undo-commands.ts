@@ -57,7 +57,8 @@ export function undoCommands(
   // The command would do nothing for this key, and could still write others.
   if (version === 1)
     return {
-      title: "This version created the key, and `undo` deletes nothing: the key stays",
+      title:
+        "This version created the key, so there is no old value: the key stays, unless `undo` gets `--delete-created`",
       loses: null,
       commands: [],
     };

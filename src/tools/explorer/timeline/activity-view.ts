@@ -136,6 +136,11 @@ class Chart {
     if (usual === 0 && this.hasTimes)
       return "Times are exact, except for requests that etcd received: these have bounds.";
     const within = usual === 0 || usual === Infinity ? " roughly" : ` to within ${durationInWords(usual)}`;
+    // Walnut's own backup has bounds, too.
+    if (this.#reading.source.view.kind === "archive")
+      return this.hasTimes
+        ? `Nine of ten times in this backup are known${within}.`
+        : `The times in this backup are too rough here, so ${instead}.`;
     return this.hasTimes
       ? `etcd logs no times. These come from objects and files: nine of ten are known${within}.`
       : `etcd logs no times, and what the files say is too rough here, so ${instead}.`;

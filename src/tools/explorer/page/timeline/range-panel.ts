@@ -106,7 +106,7 @@ export class RangePanel {
   #commandsOf({ listing, writing }: UndoView): HTMLElement[] {
     const plan = commandOf("See the plan. This changes no key", listing);
     const effect =
-      "Deleted and updated keys get the value from before the range, unless they were changed again later. Created keys stay.";
+      "Deleted and updated keys get the value from before the range, unless they were changed again later. Created keys stay, unless you add --delete-created.";
     if (writing !== null)
       return [plan, commandOf("Put the old values back", writing), element("p", { class: "tl-notes" }, effect)];
     this.#listing = listing;

@@ -59,7 +59,7 @@ export function deletionList({ deletions, total }: ActivityView, choose: (choice
   if (items.length === 0) return [];
   const others = total.deletes - deletions.reduce((sum, { keys }) => sum + keys, 0);
   const count = `${countText(deletions.length, "mass deletion")}${deletions.length > 1 ? ", each with its own command" : ""}.`;
-  const rest = `Not in this list: ${countText(others, "other deleted key")}. Drag across the chart to choose everything in a time.`;
+  const rest = `Not in this list: ${countText(others, "other deleted key")}. Drag across the chart to choose all changes of a period.`;
   return [
     element("p", { class: "tl-listed" }, count, others > 0 ? ` ${rest}` : undefined),
     element("ul", { class: "tl-deletions", "aria-label": "Mass deletions" }, ...items),

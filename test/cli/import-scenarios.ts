@@ -205,7 +205,7 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
       file("tree/b/c", "2");
       await importInto(usual, "tree", "--dest-prefix=/staging/");
       const [node, ...words] = [...walnut().command, "import", "-", `--endpoints=${usual.server.address}`];
-      await run(node!, words, { input: "/staging/a: {x: 2}\n" });
+      await run(node, words, { input: "/staging/a: {x: 2}\n" });
       const moved = ["--prefix=/staging/", "--dest-prefix=/prod/"];
       const different = await command("diff", usual.url, small.url, ...moved);
       const lines = ["value      /prod/a  x: 2 → 1", "only in a  /prod/b/c  2", "only in b  /prod/c  3", ""];
@@ -258,7 +258,7 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
         await usual.reset(start);
         const revision = await usual.revision();
         const [node, ...words] = [...walnut().command, "import", ...args, "--json", `--endpoints=${usual.url}`];
-        const child = spawn(node!, words, { stdio: ["ignore", "pipe", "pipe"] });
+        const child = spawn(node, words, { stdio: ["ignore", "pipe", "pipe"] });
         const ended = once(child, "close");
         const output = { stdout: "", stderr: "" };
         for (const stream of ["stdout", "stderr"] as const)

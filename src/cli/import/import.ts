@@ -97,10 +97,11 @@ async function planOf(
     const advice = "use another copy, or review what `walnut export` prints of it, and import that";
     throw new ImportError("IMPORT_REFUSED", { finding: `${source.given} is damaged, so nothing was written`, advice });
   }
-  if (from.length > 0 && Object.values(plan.counts).every((count) => count === 0))
-    note(
-      `${source.given} has no keys that begin with ${flags.prefix}. To put its keys below a prefix, use --dest-prefix`,
-    );
+  if (Object.values(plan.counts).every((count) => count === 0)) {
+    const which =
+      from.length === 0 ? "" : ` that begin with ${flags.prefix}. To put its keys below a prefix, use --dest-prefix`;
+    note(`the source has no keys${which}`);
+  }
   return plan;
 }
 

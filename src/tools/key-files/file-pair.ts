@@ -1,6 +1,10 @@
 /** What the readers of files return, and how they refuse a file. An error never shows a value, which may be a secret. */
 import { CodedError } from "../../base/errors.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
+import { mebibytes } from "../../base/units.js";
+
+/** No server takes a value of this size. Without a limit, a stray file or the aliases of YAML could fill the memory. */
+export const VALUE_BYTES_MAX = mebibytes(64);
 
 /** A key with its value. */
 export interface Pair {

@@ -1,6 +1,6 @@
 /** Reads a folder in which each file's path is a key, and its bytes are the value. Paths are Latin-1 here, so that any name survives. */
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
-import { type FilePair, invalid, isBelow } from "./file-pair.js";
+import { type FilePair, invalid, isBelow, VALUE_BYTES_MAX } from "./file-pair.js";
 
 const bytesOf = (path: string): Buffer => Buffer.from(path, "latin1");
 const realPathOf = (path: Buffer): string => realpathSync.native(path, "latin1");
@@ -23,7 +23,9 @@ export function* readFolder(folder: string, prefix: Uint8Array | undefined): Gen
       const found = statSync(bytesOf(path));
       if (found.isDirectory()) yield* walk([...folders, path], `${keyStart}${name}/`);
       else if (!found.isFile()) throw invalid(place, "this is neither a file nor a folder; remove it");
-      else if (isBelow(key, prefix)) yield { key, value: readFileSync(bytesOf(path)), lease: 0n, line: 0 };
+      else if (!isBelow(key, prefix)) continue;
+      else if (found.size > VALUE_BYTES_MAX) throw invalid(place, "this file is larger than any server takes");
+      else yield { key, value: readFileSync(bytesOf(path)), lease: 0n, line: 0 };
     }
   }
 

@@ -67,6 +67,8 @@ for (const [name, content, error] of [
   ["k.yaml", "a: !!binary a*b\n", /line 1: the base64 is invalid/],
   ["k.yaml", "---\n# a revision 2\nb: 1\n", /--format=yaml-map/],
   ["k.json", '{\n"a": 1,\n// b\n"c": 2}', /line 3: invalid JSON/],
+  ["k.yaml", "a: 1\nb:\u00a02\nc: 3\n", /line 2: invalid YAML: the line has a no-break space/],
+  ["k.json", '{"header":{"cluster_id":1},"kvs":[]}', /line 1: this is the output of `get -w json`/],
   ["k.json", '{\n"a": tru\n}', /line 2: invalid JSON/],
   ["k.jsonl", `${LINE}\n${LINE}`, /line 3: the key "a" is also/],
   ["k.jsonl", `${LINE}{"key":"b","val`, /line 2: expected one whole JSON object/],

@@ -3,11 +3,9 @@
  * typed: `1.10`, `00501`, and the digits of a long number.
  */
 import { type Alias, isAlias, isMap, isScalar, isSeq, LineCounter, type ParsedNode, parseAllDocuments } from "yaml";
-import { type Document, type Scalar, visit, type YAMLMap } from "yaml";
-import { describeError } from "../../base/errors.js";
-import { mebibytes } from "../../base/units.js";
+import { type Document, type Scalar, visit, type YAMLError, type YAMLMap } from "yaml";
 import { bytesOfBase64, bytesOfText, type FilePair, incomplete, invalid, isBelow } from "./file-pair.js";
-import { placeOf, repeatedKey } from "./file-pair.js";
+import { placeOf, repeatedKey, VALUE_BYTES_MAX } from "./file-pair.js";
 
 /** `export` writes a map with this one name in place of a value with credentials. */
 export const MASKED_MARK = "masked by walnut, export with --show-secrets to import";
@@ -16,8 +14,8 @@ const STANDARD_TAG = /^tag:yaml\.org,2002:(str|int|float|bool|null|timestamp|map
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?$/;
 /** How `export --format=yaml` begins. Its keys are in comments, so the fields of a value would be taken for keys. */
 const EXPORTED_DOCUMENT = /^---\n# .* revision \d+\n/;
-/** Aliases can repeat a value without end. No server takes one of this size. */
-const JSON_LENGTH_MAX = mebibytes(64);
+/** How `get -w json` begins. Its keys are in a list. */
+const RANGE_RESPONSE = /^\{\s*"header":\s*\{\s*"cluster_id":/;
 /** The library's search for repeated keys takes quadratic time. */
 const OPTIONS = { resolveKnownTags: false, merge: false, uniqueKeys: false, prettyErrors: false } as const;
 
@@ -73,9 +71,11 @@ class Tree {
     const documents = parseAllDocuments(this.#text, { ...OPTIONS, schema: "failsafe", lineCounter: this.#lines });
     if (EXPORTED_DOCUMENT.test(this.#text))
       this.#refuse(0, "this is the output of --format=yaml, which is no map; export the keys with --format=yaml-map");
+    if (RANGE_RESPONSE.test(this.#text))
+      this.#refuse(0, "this is the output of `get -w json`, which is no map; use that of `walnut export`");
     if (syntax === "json") this.#checkJson();
     const [error] = documents.flatMap(({ errors }) => errors);
-    if (error !== undefined) this.#refuse(error.pos[0], `invalid YAML: ${error.message.replace(/: .*/s, "")}`);
+    if (error !== undefined) this.#refuseYaml(error);
     const [first, second] = documents.filter(({ contents }) => contents !== null && !isNothing(contents));
     if (second !== undefined) this.#refuse(second.range[0], "a second document begins; remove the --- before it");
     if (first !== undefined) this.#checkNodes(first);
@@ -102,7 +102,7 @@ class Tree {
   #jsonOf(node: Content): string {
     if (isScalar(node)) return this.#scalarJson(node);
     const parts = isSeq(node) ? node.items.map((item) => this.#jsonOf(this.#resolve(item))) : this.#members(node);
-    if (parts.reduce((length, part) => length + part.length, 0) > JSON_LENGTH_MAX)
+    if (parts.reduce((length, part) => length + part.length, 0) > VALUE_BYTES_MAX)
       this.#refuse(node.range[0], "this value is larger than any server takes");
     return isSeq(node) ? `[${parts.join(",")}]` : `{${parts.join(",")}}`;
   }
@@ -175,13 +175,22 @@ class Tree {
     });
   }
 
+  /** The library's message may go on with a part of the file, after a colon. */
+  #refuseYaml({ pos: [start], message }: YAMLError): never {
+    const [line = ""] = this.#text.slice(start).split("\n", 1);
+    const what = line.includes("\u00a0")
+      ? "the line has a no-break space; use an ordinary one"
+      : message.replace(/: .*/s, "");
+    return this.#refuse(start, `invalid YAML: ${what}`);
+  }
+
   /** YAML would take a comment or a misspelled word of JSON for a part of a key or a value. */
   #checkJson(): void {
     try {
       if (this.#text.trim() !== "") JSON.parse(this.#text);
     } catch (error) {
       // Only some of V8's messages have a position.
-      const position = /at position (\d+)/.exec(describeError(error))?.[1];
+      const position = /at position (\d+)/.exec((error as SyntaxError).message)?.[1];
       const [found] = parseAllDocuments(this.#text, { ...OPTIONS, schema: "json" }).flatMap(({ errors }) => errors);
       const offset = position ?? found?.pos[0] ?? /,\s*\]|:\s*['},]/.exec(this.#text)?.index ?? this.#text.length;
       this.#refuse(Number(offset), "invalid JSON; look for a missing or extra comma, quote or bracket, or a comment");

@@ -86,7 +86,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
         "anonymous MB": memoryOf(server.pid).anonymousBytes / 1e6,
       };
     },
-    tricks: { unused: bundlerStep, groups: bundlerStep, ascii: bundlerStep, control: replacing("walnut.cjs", "", "") },
+    tricks: { unused: bundlerStep, ascii: bundlerStep, control: replacing("walnut.cjs", "", "") },
   },
   {
     title: "40,000 puts of 2 KB",
@@ -117,7 +117,7 @@ const LOADS: readonly { title: string; work: Work; tricks: Readonly<Record<strin
       await pause(45_000);
       return { "anonymous MB": memoryOf(server.pid).anonymousBytes / 1e6 };
     },
-    tricks: { trim: replacing("chunk-common.cjs", "function returnFreedMemory() {", "$& return;") },
+    tricks: { trim: replacing("chunk-garbage.cjs", "function returnFreedMemory() {", "$& return;") },
   },
 ];
 

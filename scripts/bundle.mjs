@@ -33,12 +33,7 @@ const EMBEDDING = {
 };
 const nameOf = (id) => moduleName(id, join(root, "dist"));
 
-const BASE_FOLDERS = ["addresses", "binary", "collections", "display", "go", "input", "reports"];
-
-/**
- * Modules that most starts load together are one file each: a few files load faster than the many that the bundler would make for all entries.
- * The log's writer, which brings packages of its own, stays apart. `module-patterns.mjs` explains the patterns; each must match a module.
- */
+/** Modules that must be in a file of their own. `module-patterns.mjs` explains the patterns; each must match a module. */
 const GROUPS = [
   // Node finds the exports of an entry in its text, where those of an older package would look like its own.
   { name: "ws", modules: ["node_modules/ws/**"] },
@@ -46,14 +41,6 @@ const GROUPS = [
   { name: "aws-sdk", modules: ["src/backup/continuous/node/s3/sdk.js"] },
   // The launcher needs these before its loader runs.
   { name: "system", modules: ["libc", "own-files", "runtime"].map((name) => `src/base/platform/node/${name}.js`) },
-  {
-    name: "common",
-    modules: ["src/base/*", ...BASE_FOLDERS.map((name) => `src/base/${name}/*`), "src/base/platform/**"],
-    except: [
-      "src/base/platform/node/log.js",
-      ...["index", "exports", "node-platform"].map((name) => `src/base/platform/node/${name}.js`),
-    ],
-  },
   // Loaded by the server and by tokens, which are loaded later.
   {
     name: "auth",
@@ -61,16 +48,6 @@ const GROUPS = [
   },
   // In the host's own file, it would make a cycle with that of autopilot, which the bundlers of programs report.
   { name: "stop-serving", modules: ["src/host/stop-serving.js"] },
-  { name: "messages", modules: ["src/base/proto/**", "src/net/grpc/status.js"] },
-  {
-    name: "flags",
-    modules: [
-      "src/cli/raw-text.js",
-      "src/cli/server/flag*",
-      "src/cli/server/arguments.js",
-      "src/cli/connection/global-flag-table.js",
-    ],
-  },
 ];
 
 /** Modules that find a file by their own place, and their code in the bundle. */
@@ -105,7 +82,7 @@ const sources = {
   buildEnd(error) {
     if (error !== undefined) return;
     const patterns = [
-      ...GROUPS.flatMap(({ modules, except = [] }) => [...modules, ...except]),
+      ...GROUPS.flatMap(({ modules }) => modules),
       ...Object.keys(REPLACED),
       ...LEFT_OUT.map((name) => `left-out:${name}`),
       ...UNUSED.map((name) => `unused:${name}`),
@@ -222,9 +199,7 @@ const { output } = await bundle.generate({
   // The launcher's modules have no `import()`.
   dynamicImportInCjs: false,
   codeSplitting: {
-    groups: GROUPS.filter(({ name }) => without !== "groups" || !["common", "messages", "flags"].includes(name)).map(
-      (group) => ({ name: group.name, test: (id) => isInGroup(group, nameOf(id)) }),
-    ),
+    groups: GROUPS.map((group) => ({ name: group.name, test: (id) => isInGroup(group, nameOf(id)) })),
   },
   // No other line works with the launchers that all package managers make for Windows.
   banner: ({ facadeModuleId }) => (facadeModuleId === launcher ? "#!/usr/bin/env node" : ""),
@@ -285,7 +260,7 @@ const TRACES = {
   "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
   "own path": /createRequire\)\(typeof __filename/,
   "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
-  "constant imports": /invariant: common\$invariant/,
+  "constant imports": /invariant: \w+\$invariant/,
   "inline invariants": /\) \|\| \S*invariant\(false, /,
   "positions of log lines": /"\d+":"[\w/-]+\.ts:\d+"/,
 };

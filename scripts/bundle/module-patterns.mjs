@@ -7,10 +7,9 @@ export function moduleName(id, dist) {
   return name.slice(Math.max(0, name.lastIndexOf("node_modules/")));
 }
 
-/** Whether one of the group's `modules` matches the name, and none of its `except`. */
-export function isInGroup({ modules, except = [] }, name) {
-  const matches = (pattern) => expressionOf(pattern).test(name);
-  return modules.some(matches) && !except.some(matches);
+/** Whether one of the group's `modules` matches the name. */
+export function isInGroup({ modules }, name) {
+  return modules.some((pattern) => expressionOf(pattern).test(name));
 }
 
 /** @throws if a pattern matches none of the names: after a move, the bundle would be slower or wrong without a notice */

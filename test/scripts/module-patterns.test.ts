@@ -5,16 +5,17 @@ import { test } from "node:test";
 import { PROJECT } from "../support/binaries.js";
 
 const { isInGroup, rejectUnmatched } = (await import(join(PROJECT, "scripts/bundle/module-patterns.mjs"))) as {
-  isInGroup: (group: { modules: string[]; except: string[] }, name: string) => boolean;
+  isInGroup: (group: { modules: string[] }, name: string) => boolean;
   rejectUnmatched: (patterns: string[], names: string[]) => void;
 };
 
 const NAMES = ["a/one.js", "a/deep/two.js", "b/deep/three.js", "b/four.js", "b/four_js", "c/b/five.js"];
 
 test("one star stays in its folder, and two include the folders below", () => {
-  const group = { modules: ["a/*", "b/**"], except: ["b/four.js"] };
+  const group = { modules: ["a/*", "b/**"] };
   const members = NAMES.filter((name) => isInGroup(group, name));
-  assert.deepEqual(members, ["a/one.js", "b/deep/three.js", "b/four_js"]);
+  assert.deepEqual(members, ["a/one.js", "b/deep/three.js", "b/four.js", "b/four_js"]);
+  assert.ok(!isInGroup({ modules: ["b/four.js"] }, "b/four_js"));
 });
 
 test("every pattern that matches no module is named", () => {

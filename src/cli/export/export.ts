@@ -58,17 +58,13 @@ async function exportSource(platform: ReadingPlatform, named: Source, flags: Exp
   return 0;
 }
 
-function decodeLatin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
-}
-
 async function writePairs(
   source: PairSource,
   options: Parameters<PairSource["pairs"]>[0],
   { format, raw, showSecrets }: ExportFlags,
 ): Promise<void> {
   const omissions = new Omissions(shownKey);
-  const shown = { showSecrets, raw, decodeLatin1, omissions };
+  const shown = { showSecrets, raw, omissions };
   const isMap = format === "yaml-map" || format === "json-map";
   const map = isMap ? new KeyMapWriter(format === "yaml-map" ? "yaml" : "json", showSecrets, omissions) : undefined;
   // The keys are brought into their order first. Then the output itself shows the progress.

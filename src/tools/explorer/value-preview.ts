@@ -1,4 +1,5 @@
 /** A value in one line, for a list of keys. The whole value is masked before it is cut, because its beginning does not show whether it is a Secret. */
+import { hexOfBytes, latin1FromBytes } from "../../base/binary/text.js";
 import { escapeLine } from "../../base/display/control-characters.js";
 import { mebibytes } from "../../base/units.js";
 import { formatJson } from "../kubernetes/json.js";
@@ -9,9 +10,6 @@ import type { PreviewView } from "./views.js";
 const CHARACTERS_MAX = 120;
 /** More than a server accepts by default. */
 const DECODED_BYTES_MAX = mebibytes(2);
-
-const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-const decodeLatin1 = (bytes: Uint8Array): string => bufferOf(bytes).toString("latin1");
 
 /** The preview of a value that is not read. */
 export function skippedPreview(bytes: number): PreviewView {
@@ -24,7 +22,7 @@ export function previewOf(key: Uint8Array, value: Uint8Array): PreviewView {
   if (bytes > DECODED_BYTES_MAX) return skippedPreview(bytes);
   const made = (form: PreviewView["form"], text: string): PreviewView => ({ bytes, form, text: lineOf(text) });
   if (bytes === 0) return made("note", "empty");
-  const shown = readShownValue(decodeLatin1(key), value, { decodeLatin1 });
+  const shown = readShownValue(latin1FromBytes(key), value, {});
   switch (shown.kind) {
     case "object":
       return { ...made("state", objectState(shown.object)), kind: lineOf(shown.object["kind"] as string) };
@@ -36,7 +34,7 @@ export function previewOf(key: Uint8Array, value: Uint8Array): PreviewView {
     case "text":
       return shown.masked === undefined ? made("beginning", shown.text) : made("note", "masked");
     case "bytes":
-      return made("beginning", `0x${bufferOf(value).toString("hex", 0, CHARACTERS_MAX)}`);
+      return made("beginning", `0x${hexOfBytes(value.subarray(0, CHARACTERS_MAX))}`);
   }
 }
 

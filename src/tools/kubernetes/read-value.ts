@@ -23,12 +23,9 @@ const ENCRYPTED = /^k8s:enc:(\w+):v\d+:([^:]*):/;
 const ENCRYPTED_HEAD_BYTES = 300;
 const PRINTABLE_ASCII = /^[ -~\t\n\r]*$/;
 
-/** Turns each byte into the character with the same code. */
-export type DecodeLatin1 = (bytes: Uint8Array) => string;
-
-export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1FromBytes): StoredValue {
+export function readValue(value: Uint8Array): StoredValue {
   if (isProtobufObject(value)) return readProtobufObject(value);
-  if (isCbor(value)) return readCbor(value, decodeLatin1);
+  if (isCbor(value)) return readCbor(value);
   const encrypted = value[0] === 0x6b ? ENCRYPTED.exec(decodeText(value.subarray(0, ENCRYPTED_HEAD_BYTES))) : null;
   if (encrypted !== null) {
     return {
@@ -36,7 +33,7 @@ export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1
       why: `encrypted by Kubernetes with ${encrypted[1]}, key ${JSON.stringify(encrypted[2])}`,
     };
   }
-  const latin1 = decodeLatin1(value);
+  const latin1 = latin1FromBytes(value);
   const isAscii = PRINTABLE_ASCII.test(latin1);
   const isText = isAscii || isPrintable(value);
   // The JSON of an object need not be printable: Go does not escape DEL, C1 and U+FFFD.
@@ -54,13 +51,13 @@ function isObject(json: Json | undefined): json is JsonObject {
 }
 
 /** Other programs write CBOR, too. */
-function readCbor(value: Uint8Array, decodeLatin1: DecodeLatin1): StoredValue {
+function readCbor(value: Uint8Array): StoredValue {
   try {
     const json = decodeCbor(value);
     return isObject(json) ? { kind: "object", object: json } : { kind: "bytes" };
   } catch (error) {
     if (!(error instanceof KubernetesError)) throw error;
-    const isOfKubernetes = /apiVersion|kind|metadata|spec/.test(decodeLatin1(value));
+    const isOfKubernetes = /apiVersion|kind|metadata|spec/.test(latin1FromBytes(value));
     return isOfKubernetes ? { kind: "damaged", why: error.message } : { kind: "bytes" };
   }
 }

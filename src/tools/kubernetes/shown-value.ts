@@ -5,13 +5,11 @@ import { maskedPaths, withoutCredentials } from "./credentials.js";
 import { isCbor } from "./decode-cbor.js";
 import { isProtobufObject } from "./decode-object.js";
 import { isJsonObject } from "./json.js";
-import { type DecodeLatin1, readValue, type StoredValue } from "./read-value.js";
+import { readValue, type StoredValue } from "./read-value.js";
 
 export interface ShownOptions {
   /** Show the values of Secrets and other credentials. */
   readonly showSecrets?: boolean;
-  /** The platform's decoder, for callers with many values: it is much faster than that of a pure module. */
-  readonly decodeLatin1?: DecodeLatin1;
 }
 
 /** `masked` is set if anything was: the paths of fields, such as `data.password`, or `WHOLE_VALUE`. */
@@ -26,12 +24,8 @@ const SECRETS = "/secrets/";
 const BROKEN_OBJECT = /^\s*\{[^]*"(?:apiVersion"\s*:|kind"\s*:\s*"Secret")/;
 
 /** Reads a value, with its credentials masked unless they are requested. Callers must not show the bytes of a damaged object either. */
-export function readShownValue(
-  key: string,
-  value: Uint8Array,
-  { showSecrets = false, decodeLatin1 = latin1FromBytes }: ShownOptions,
-): ShownValue {
-  const stored = readValue(value, decodeLatin1);
+export function readShownValue(key: string, value: Uint8Array, { showSecrets = false }: ShownOptions): ShownValue {
+  const stored = readValue(value);
   if (showSecrets || stored.kind === "encrypted" || stored.kind === "damaged") return stored;
   const hasSecretKey = key.includes(SECRETS);
   if (stored.kind === "object") {
@@ -42,7 +36,7 @@ export function readShownValue(
     hasSecretKey ||
     (stored.kind === "json"
       ? isJsonObject(stored.json) && stored.json["kind"] === "Secret"
-      : BROKEN_OBJECT.test(stored.kind === "text" ? stored.text : value[0] === BRACE ? decodeLatin1(value) : ""));
+      : BROKEN_OBJECT.test(stored.kind === "text" ? stored.text : value[0] === BRACE ? latin1FromBytes(value) : ""));
   return isMasked ? { kind: "text", text: MASK, masked: [WHOLE_VALUE] } : stored;
 }
 

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { straySignals } from "./ignored-signals.js";
-import { DiskError } from "../base/platform/disk.js";
+import { DiskError } from "../base/platform/disk-error.js";
 import { IS_FIRST_PROCESS } from "./first-process.js";
 
 /** The signals that end a process, without those of a faulty instruction, after which no code can run. */

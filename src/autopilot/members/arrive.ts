@@ -1,5 +1,5 @@
 /** Asks the others until a member without data may start: carries out `decideArrival`. */
-import { baseName } from "../../base/platform/disk.js";
+import { baseName } from "../../base/platform/paths.js";
 import { isOlderVersion, NEWEST_VERSION, serverVersionOf } from "../../base/versions/index.js";
 import { layoutOf, PART_NAMES } from "../../storage/data-directory/index.js";
 import { memberFoldersNear } from "../../storage/data-directory/nearby.js";

@@ -4,7 +4,7 @@
  * The open segment and its times were copied as `NAME.partial1` and `NAME.partial2`, in turn. The list names only the newest complete copy, until
  * the finished file replaces it.
  */
-import { joinPath } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { parseSegmentName } from "../../storage/wal/index.js";
 import {
   CARRIED_FILE,

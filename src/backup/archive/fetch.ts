@@ -4,7 +4,8 @@
  * A partial copy gets the name of the finished file, so that all tools read it. An empty file of that name in `partial/` marks it, so that the
  * next fetch replaces it. The mark is durable before the copy appears, and is removed after the finished file has replaced it.
  */
-import { joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { joinPath, parentPath } from "../../base/platform/paths.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
 import { parseSegmentName } from "../../storage/wal/index.js";
 import { finishedName, isCarriedName, isPartial, pathInArchive } from "./carried-list.js";

@@ -13,7 +13,9 @@
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are incomplete.
  */
 import { hexText, textFromUtf8 } from "../../base/binary/text.js";
-import { DiskError, joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { parseSegmentName, type SegmentName } from "../../storage/wal/index.js";
 
 /** Folders and files of an archive. */

@@ -1,6 +1,7 @@
 /** Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged. */
 import { SegmentFollower } from "../../storage/wal/follow/segment-follower.js";
-import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import type { LogDamage } from "../../storage/wal/history.js";
 import { listSegments, type SegmentName } from "../../storage/wal/index.js";
 import { WAL_FOLDER } from "./layout.js";

@@ -1,7 +1,8 @@
 /** The archive's own small file: what cannot be read from the archived files themselves. */
 import { maybeJson } from "../../base/input/json.js";
 import { utf8FromText } from "../../base/binary/text.js";
-import { joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { publishFile } from "../../base/platform/publish.js";
 import { ArchiveError } from "./errors.js";
 import { STATE_FILE, UNFINISHED, maybeReadText } from "./layout.js";

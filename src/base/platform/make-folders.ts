@@ -1,5 +1,6 @@
 /** Creates a folder durably, with the folders above it. */
-import { parentPath, type Disk } from "./disk.js";
+import type { Disk } from "./disk.js";
+import { parentPath } from "./paths.js";
 
 /** Nothing happens if it exists. */
 export async function makeFolders(disk: Disk, folder: string): Promise<void> {

@@ -2,7 +2,9 @@
  * Creates named files: writes a temporary file, syncs it, renames it and syncs the folder. All named files are created this way, so
  * that after a crash a file is either complete or does not exist.
  */
-import { DiskError, parentPath, type Disk, type DiskFile, type LockKind } from "./disk.js";
+import type { Disk, DiskFile, LockKind } from "./disk.js";
+import { DiskError } from "./disk-error.js";
+import { parentPath } from "./paths.js";
 
 /**
  * Publishes a file. `write` writes the contents of the temporary file; it is synced here. When anything fails, the temporary file is

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { counted } from "../../base/display/counted.js";
-import { parentPath } from "../../base/platform/disk.js";
+import { parentPath } from "../../base/platform/paths.js";
 import { maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import {
   type Salvage,

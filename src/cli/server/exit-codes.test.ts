@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { InvariantError } from "../../base/errors.js";
-import { DiskError } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import { MemberError } from "../../server/member/errors.js";
 import { EXIT_BUG, exitCodeOfFailure } from "./exit-codes.js";
 

@@ -3,7 +3,7 @@
  * (EX_SOFTWARE), 0 for a member that the cluster has removed. A server that is stopped by a signal ends by that signal, as etcd does.
  */
 import { CodedError } from "../../base/errors.js";
-import { DiskError } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import { MemberError } from "../../server/member/errors.js";
 import { ArgumentError } from "./arguments.js";
 

@@ -1,5 +1,6 @@
 /** As etcd does, a member starts empty if `--data-dir` is wrong by one level. Its log should at least say where the data is. */
-import type { Disk, DiskError } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import type { DiskError } from "../../base/platform/disk-error.js";
 import type { Log } from "../../base/platform/log.js";
 import { NodeDisk } from "../../base/platform/node/disk.js";
 import { layoutOf } from "../../storage/data-directory/layout.js";

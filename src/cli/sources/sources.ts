@@ -5,7 +5,8 @@ import { SourceError, maybeDatabaseFile, maybeLogOf, noLog } from "../../tools/i
 import type { Source } from "../../tools/inspect/source.js";
 import { SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember, type Layout } from "../../storage/data-directory/index.js";
-import { joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import type { Sources } from "../../recovery/replay/index.js";
 import type { NodePlatform } from "../command-line/command.js";
 import { type BackupFlags, type Local, maybeSourceAt } from "./source.js";

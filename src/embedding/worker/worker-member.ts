@@ -6,7 +6,7 @@
 import { MessageChannel, Worker } from "node:worker_threads";
 import type { Complete } from "../../base/input/optional.js";
 import { describeError, unreachable } from "../../base/errors.js";
-import { DiskError } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import type { Log } from "../../base/platform/log.js";
 import { unpackError } from "../../base/sent-errors.js";
 import type { ServerOptions } from "../../host/index.js";

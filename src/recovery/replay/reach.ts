@@ -3,7 +3,7 @@ import { describeError } from "../../base/errors.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../../storage/data-directory/index.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
-import { baseName } from "../../base/platform/disk.js";
+import { baseName } from "../../base/platform/paths.js";
 import { ACCEPT_LOSS, describeWrongSum, readFindings, type Findings } from "../restore/findings.js";
 import { copyBase, isMalformed, withOriginal } from "./base.js";
 import { describeGap } from "./committed-entries.js";

@@ -4,7 +4,8 @@
  * Invariant: the owner calls `drop` before and after a page is written, so that the buffer never contains outdated bytes.
  */
 import { EMPTY_BYTES } from "../../base/binary/bytes.js";
-import { DiskError, type DiskFile } from "../../base/platform/disk.js";
+import type { DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import { parseHeader, type Page, type PageOrigin } from "./page.js";
 
 /** Number of pages read at once. */

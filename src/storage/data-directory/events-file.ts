@@ -1,6 +1,8 @@
 /** The file in which a member keeps its recent events. etcd ignores it. Without it, a start counts as Walnut's first on this directory. */
 import { type EventRecord, parseEventRecord } from "../../base/incidents/events.js";
-import { type Disk, DiskError, joinPath } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { textFromUtf8 } from "../../base/binary/text.js";
 import { mebibytes } from "../../base/units.js";
 import type { Layout } from "./layout.js";

@@ -1,5 +1,7 @@
 /** Finds a data directory from any of its parts, also from a part that was copied alone or under another name. Changes nothing. */
-import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { baseName, joinPath, parentPath } from "../../base/platform/paths.js";
 import { parseSnapshotName } from "../snap/format.js";
 import { parseSegmentName, segmentsAmong } from "../wal/segment-names.js";
 import { layoutOf, layoutOfMember, PART_NAMES, type Layout } from "./layout.js";

@@ -1,5 +1,7 @@
 /** Looks for the files of a member where a wrong flag, a move or a mount usually leaves them. It reads only names, and changes nothing. */
-import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { baseName, joinPath, parentPath } from "../../base/platform/paths.js";
 import { segmentsAmong } from "../wal/segment-names.js";
 import { layoutOf, layoutOfMember, PART_NAMES, type Layout } from "./layout.js";
 

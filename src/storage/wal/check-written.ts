@@ -1,6 +1,6 @@
 /** Reads a log that is being written, as strictly as a start does, and compares it with what its writer has written. */
 import { equalBytes } from "../../base/binary/bytes.js";
-import { joinPath } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { WalError } from "./errors.js";
 import { listSegments } from "./folder.js";
 import { closeAll, openSegments, readLog, type OnProgress, type ReadDependencies, type RecordSink } from "./reader.js";

@@ -2,7 +2,9 @@
 import { checkBytes } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { SEGMENT_BYTES } from "../../base/limits.js";
-import { DiskError, joinPath, parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath, parentPath } from "../../base/platform/paths.js";
 import { claimFile } from "../../base/platform/publish.js";
 import { checkLogPlace } from "./arguments.js";
 import { RecordEncoder } from "./encoder.js";

@@ -1,6 +1,8 @@
 /** Finds and opens the segments in the folder of a log. */
 import { describeError } from "../../base/errors.js";
-import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { WalError } from "./errors.js";
 import { openSegments, type OpenSegment } from "./reader.js";
 import { segmentsAmong, segmentsFrom, type SegmentName } from "./segment-names.js";

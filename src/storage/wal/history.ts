@@ -9,7 +9,7 @@
  */
 import { equalBytes } from "../../base/binary/bytes.js";
 import { EMPTY_HARD_STATE, EntryType, type Entry, type HardState } from "../../base/proto/raft.js";
-import { joinPath } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { WalError } from "./errors.js";
 import { IndexRanges, type IndexRange } from "./index-ranges.js";

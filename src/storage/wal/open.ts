@@ -4,7 +4,8 @@
  * It first locks the segments and reads them strictly, and changes nothing before the whole log has been checked.
  */
 import { SECTOR_BYTES, SEGMENT_BYTES } from "../../base/limits.js";
-import { DiskError, parentPath } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { parentPath } from "../../base/platform/paths.js";
 import { BEGINNING, checkLogPlace, exactPoint, type SnapshotPoint } from "./arguments.js";
 import { listSegments, openFailure, openLocked, withoutLastSlash } from "./folder.js";
 import { readContents, type ContentsOptions, type WalContents } from "./read.js";

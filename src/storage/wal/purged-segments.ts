@@ -1,5 +1,7 @@
 /** For readers beside a running server, which purges old segments at any time: also between their listing and their opening. */
-import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { listSegments } from "./folder.js";
 import type { SegmentName } from "./segment-names.js";
 

@@ -1,5 +1,7 @@
 /** Cuts off the torn end that a crash leaves (etcd's `wal.Repair`). `open.ts` does the same at each start. */
-import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { checkLogPlace } from "./arguments.js";
 import { WalError } from "./errors.js";
 import { listSegments, openFailure, openLocked } from "./folder.js";

@@ -3,7 +3,8 @@
  * kind `damage`, and the scan continues at the next place where frames chain again.
  */
 import { describeError } from "../../base/errors.js";
-import { joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { decodeHardState, type Entry, type HardState } from "../../base/proto/raft.js";
 import { decodeWalSnapshot, type WalSnapshot } from "../../base/proto/wal.js";
 import { chainCrc, checksumText, RecordType } from "./encoder.js";

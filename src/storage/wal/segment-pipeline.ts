@@ -14,7 +14,9 @@
 import { describeError } from "../../base/errors.js";
 import { kibibytes, mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
-import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { WalError } from "./errors.js";
 
 /** Zeros are written in pieces of this size. */

@@ -1,5 +1,5 @@
 /** Checks a log as strictly as opening does (etcd's `wal.Verify`), but keeps no entries and changes nothing. */
-import { joinPath } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 import { EMPTY_HARD_STATE, type EntryType, type HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
 import { BEGINNING, checkLogPlace, exactPoint, type SnapshotPoint } from "./arguments.js";

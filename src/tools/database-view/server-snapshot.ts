@@ -1,7 +1,8 @@
 /** Fetches the database of a running server, as `snapshot save` does, into a temporary file. */
 import { receiveSnapshot } from "../../client/receive-snapshot.js";
 import type { Client } from "../../client/index.js";
-import { DiskError, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import { ViewError } from "./errors.js";
 import { createTemporary } from "./temporary-file.js";
 

@@ -9,7 +9,9 @@
  */
 import { constants, copyFile } from "node:fs/promises";
 import { copyRunning, dataDirOfDb } from "../../storage/data-directory/index.js";
-import { DiskError, parentPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { parentPath } from "../../base/platform/paths.js";
 import { ViewError } from "./errors.js";
 import { createTemporary, temporaryPath } from "./temporary-file.js";
 

@@ -3,7 +3,8 @@
  * the process is killed.
  */
 import { randomUUID } from "node:crypto";
-import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { joinPath } from "../../base/platform/paths.js";
 
 /** A new path in `folder`, which no other process uses. */
 export function temporaryPath(folder: string): string {

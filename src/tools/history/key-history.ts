@@ -8,7 +8,7 @@
 import { effectsOn, UNKNOWN_KEY, type KeyFacts } from "../../recovery/inference/index.js";
 import { ReplayError, replay } from "../../recovery/replay/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
-import { DiskError } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
 import { BoltError } from "../../storage/bolt/index.js";
 import { MvccError } from "../../storage/mvcc/index.js";
 import { listSegments } from "../../storage/wal/index.js";

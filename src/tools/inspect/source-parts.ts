@@ -3,7 +3,8 @@ import { listSnapshots, SNAPSHOTS_FOLDER, type SnapshotName } from "../../backup
 import { CodedError } from "../../base/errors.js";
 import { shellPath, shellWord } from "../../base/display/shell-word.js";
 import type { Layout } from "../../storage/data-directory/index.js";
-import { baseName, joinPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { baseName, joinPath } from "../../base/platform/paths.js";
 import { parseSnapshotName } from "../../storage/snap/format.js";
 import { listSegments, parseSegmentName } from "../../storage/wal/index.js";
 import type { Source } from "./source.js";

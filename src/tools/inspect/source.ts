@@ -4,7 +4,9 @@
  */
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember, locate, type Layout } from "../../storage/data-directory/index.js";
-import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { DiskError } from "../../base/platform/disk-error.js";
+import { baseName, joinPath, parentPath } from "../../base/platform/paths.js";
 import { isBackupUrl } from "../../base/addresses/url-as-path.js";
 
 /** `given` is the argument as it was typed, for messages; `path` is its absolute path. */

@@ -1,5 +1,5 @@
 /** Calls between two threads, in both directions. Arguments and results are copied; errors keep their codes. */
-import { DiskError } from "../../../base/platform/disk.js";
+import { DiskError } from "../../../base/platform/disk-error.js";
 import { packError, unpackError, type SentError } from "../../../base/sent-errors.js";
 import { BackupError } from "../../service/errors.js";
 

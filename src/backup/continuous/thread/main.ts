@@ -1,7 +1,7 @@
 /** The program of the backup's thread. It runs until the member's thread ends it. */
 import { parentPort } from "node:worker_threads";
 import type { Timer } from "../../../base/platform/clock.js";
-import { joinPath } from "../../../base/platform/disk.js";
+import { joinPath } from "../../../base/platform/paths.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";

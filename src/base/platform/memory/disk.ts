@@ -5,7 +5,9 @@
  * An image is the contents at one moment: all writes until then, as another process would find them if this one had been killed. Disks
  * made from an image share its memory until they write.
  */
-import { baseName, diskErrorOf, parentPath, type Disk, type DiskEntry, type DiskFile, type OpenMode } from "../disk.js";
+import type { Disk, DiskEntry, DiskFile, OpenMode } from "../disk.js";
+import { diskErrorOf } from "../disk-error.js";
+import { baseName, parentPath } from "../paths.js";
 import { Inode, MemoryFile } from "./file.js";
 
 type Folder = Map<string, Node>;

@@ -1,5 +1,6 @@
 /** A file of a disk in memory, and its open handles with their locks. */
-import { diskErrorOf, type DiskFile, type LockKind } from "../disk.js";
+import type { DiskFile, LockKind } from "../disk.js";
+import { diskErrorOf } from "../disk-error.js";
 import { Content } from "./content.js";
 
 type WholeLock = "none" | "shared" | "exclusive";

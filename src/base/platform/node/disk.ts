@@ -10,17 +10,8 @@ import * as fs from "node:fs";
 import { constants } from "node:fs";
 import { concatBytes } from "../../binary/bytes.js";
 import { invariant } from "../../errors.js";
-import {
-  diskErrorOf,
-  type Disk,
-  type DiskEntry,
-  type DiskError,
-  type DiskFile,
-  type DiskSpace,
-  type Ownership,
-  type LockKind,
-  type OpenMode,
-} from "../disk.js";
+import type { Disk, DiskEntry, DiskFile, DiskSpace, Ownership, LockKind, OpenMode } from "../disk.js";
+import { diskErrorOf, type DiskError } from "../disk-error.js";
 import { allocateDescriptor } from "./allocate.js";
 import { omitAccessTimes, readCached } from "./cached-reads.js";
 import { AppendBlocks, maybeOpenDirect } from "./direct-appends.js";

@@ -5,7 +5,8 @@
  * the two kinds do not conflict. Where OFD locks are not supported (other systems, old kernels, some sandboxes) etcd uses flock for
  * both, and so does this file. Locks belong to the open file: they are released when it is closed, or when the process ends.
  */
-import { DiskError, diskErrorOf, type LockKind } from "../disk.js";
+import type { LockKind } from "../disk.js";
+import { DiskError, diskErrorOf } from "../disk-error.js";
 import { KOFFI_VERSION } from "./koffi-version.js";
 import { type CLibrary, cLibrary, KOFFI_PACKAGE } from "./libc.js";
 import { isSingleExecutable } from "./own-files.js";

@@ -5,7 +5,8 @@
  * yet used again, and nothing in such a page says that it is outdated.
  */
 import { isAllZero, readUint32LE } from "../../../base/binary/bytes.js";
-import { DiskError, type DiskFile } from "../../../base/platform/disk.js";
+import type { DiskFile } from "../../../base/platform/disk.js";
+import { DiskError } from "../../../base/platform/disk-error.js";
 import { checkRange, freeListOf } from "../check.js";
 import { BoltError } from "../errors.js";
 import {

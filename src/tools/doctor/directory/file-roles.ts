@@ -3,7 +3,7 @@
  * segments are those that `openWal` chooses for it, and `retention.ts` says which ones a purge removes.
  */
 import type { Disk } from "../../../base/platform/index.js";
-import { joinPath } from "../../../base/platform/disk.js";
+import { joinPath } from "../../../base/platform/paths.js";
 import { isRecorded } from "../../../server/member/start/start-plan.js";
 import type { Layout } from "../../../storage/data-directory/index.js";
 import { parseDatabaseName, parseSnapshotName } from "../../../storage/snap/format.js";

@@ -4,7 +4,7 @@
  *     node writer.js PATH [read]       read: reads the file after writing it
  */
 import { describeError } from "../../../errors.js";
-import { DiskError } from "../../disk.js";
+import { DiskError } from "../../disk-error.js";
 import { NodeDisk } from "../disk.js";
 
 /** Number of `writeDurably` rounds; the file has 1,024 bytes for each, and round i fills them with i + 1. */

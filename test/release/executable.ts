@@ -133,7 +133,12 @@ test("the npm package and the Debian package have the manual, without a broken l
   for (const root of ["package", "usr/share/doc/walnut"].map((path) => join(folder, path))) {
     const pages = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".md"));
     assert.ok(pages.includes("docs/internals/raft.md"), root);
-    assert.deepEqual(brokenLinks(root, pages), []);
+    // No package has the source. This page says so, and `test/docs/links.test.ts` follows its links in the checkout.
+    const intoSource = "docs/internals/watch-the-log.md: ../../src/";
+    assert.deepEqual(
+      brokenLinks(root, pages).filter((link) => !link.startsWith(intoSource)),
+      [],
+    );
   }
 });
 

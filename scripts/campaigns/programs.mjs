@@ -252,7 +252,7 @@ export const CAMPAIGNS = {
     "runs scripts of etcd's raft library; takes their folder",
   ),
   page: program(
-    "node --test --test-concurrency=2 --test-timeout=480000 dist/test/campaigns/page/page.js dist/test/campaigns/page/live.js dist/test/campaigns/page/timeline.js dist/test/campaigns/page/users.js",
+    "node --test --test-concurrency=2 --test-timeout=480000 dist/test/campaigns/page/page.js dist/test/campaigns/page/live.js dist/test/campaigns/page/timeline.js dist/test/campaigns/page/users.js dist/test/campaigns/page/commands.js",
     "uses the page of walnut open; needs Chromium",
   ),
   chart: program(

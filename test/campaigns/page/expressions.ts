@@ -3,12 +3,16 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "./chromium.js";
+import { UNREADABLE_TEXTS } from "./visibility.js";
+
+/** A small phone, a wide screen and a laptop. The page keeps the last one. */
+export const WIDTHS = [320, 1920, 1280] as const;
 
 /** A key as it is named in addresses. */
 export const idOf = (key: string): string => Buffer.from(key).toString("base64url");
 
-/** An expression: whether an element that matches the selector contains the text. */
-export function has(selector: string, text: string): string {
+/** An expression: whether an element that matches the selector contains the text, even folded away or shortened. Prefer `shows`. */
+export function contains(selector: string, text: string): string {
   return `[...document.querySelectorAll(${JSON.stringify(selector)})].some((each) => each.textContent.includes(${JSON.stringify(text)}))`;
 }
 
@@ -36,17 +40,18 @@ const CUT_LABELS = `new Promise((resolve) => requestAnimationFrame(() => request
     return [...range.getClientRects()].some(({ right, bottom }) => right > area.right || bottom > area.bottom);
   }).map((label) => label.textContent))`;
 
-/** The view is not wider than the window, and its commands and labels can be read. */
+/** The view is not wider than the window, and all its texts can be read. */
 export async function checkFits(page: Page, view: string, width: number): Promise<void> {
   assert.deepEqual(await page.evaluate(CUT_LABELS), [], `${view} in a window of ${width}`);
-  const found = await page.evaluate<number>("document.documentElement.scrollWidth");
-  assert.ok(found <= width, `${view} is ${found} pixels wide in a window of ${width}`);
+  const excess = await page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth");
+  assert.equal(excess, 0, `${view} scrolls sideways in a window of ${width}`);
+  assert.deepEqual(await page.evaluate(UNREADABLE_TEXTS), [], `${view} in a window of ${width}`);
   assert.deepEqual(await page.evaluate(BROKEN_FLAGS), [], `${view} in a window of ${width}`);
 }
 
-/** The view fits at 400 and at 1280 pixels. With `WALNUT_SCREENSHOTS`, both pictures are written to that folder. */
+/** The view fits at each of `WIDTHS`. With `WALNUT_SCREENSHOTS`, the pictures are written to that folder. */
 export async function checkWidths(page: Page, view: string): Promise<void> {
-  for (const width of [400, 1280]) {
+  for (const width of WIDTHS) {
     await page.show(width, "light");
     await checkFits(page, view, width);
     const pictures = process.env["WALNUT_SCREENSHOTS"];

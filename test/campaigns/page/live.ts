@@ -14,7 +14,8 @@ import { Cluster } from "../../support/cluster.js";
 import { freePort } from "../../support/ports.js";
 import { TestServers } from "../../support/servers.js";
 import { Chromium } from "./chromium.js";
-import { checkHarmless, checkWidths, has, idOf } from "./expressions.js";
+import { checkHarmless, checkWidths, contains, idOf } from "./expressions.js";
+import { shows } from "./visibility.js";
 import { startOpen } from "./open-command.js";
 
 const browser = await Chromium.start();
@@ -31,45 +32,49 @@ for (const binary of [walnut(), reference()]) {
     const open = await startOpen(`--endpoints=http://${named!.address}`);
     t.after(() => open.stop());
     const page = await browser.open(open.url);
-    await page.until(`${ANSWERING} === 3 && ${has(".members .badge", "leader")} && ${has(".checks li", "quorum")}`);
-    await page.until(has("main", binary.name === reference().name ? "no figures by client" : "No other client"));
+    await page.until(
+      `${ANSWERING} === 3 && ${shows(".members .badge", "leader")} && ${contains(".checks li", "quorum")}`,
+    );
+    await page.until(shows("main", binary.name === reference().name ? "no figures by client" : "No other client"));
     await checkWidths(page, "cluster");
 
     await page.tabTo('a[href="#/browse"]');
     await page.press("Enter");
-    await page.until(has("main", "There are no keys here."));
+    await page.until(shows("main", "There are no keys here."));
     await other!.client.put("first", "1");
-    await page.until(`${has(".listing a", "first")} && ${has(".feed li", "created")}`);
+    await page.until(`${shows(".listing a", "first")} && ${shows(".feed li", "created")}`);
     await page.tabTo(".listing a");
     await other!.client.put(HTML, HTML);
     await other!.client.put("first", HTML);
-    await page.until(`${has(".listing a", "<script>")} && ${has(".preview", HTML)}`);
+    await page.until(`${shows(".listing a", "<script>")} && ${contains(".preview", HTML)}`);
     assert.equal(await page.evaluate("document.activeElement.textContent"), "first", "the focus stays on its row");
 
     await named!.kill();
     await other!.client.put("second", "2");
-    await page.until(`${has(".listing a", "second")} && ${has("#as-of", "Live")}`);
+    await page.until(`${shows(".listing a", "second")} && ${shows("#as-of", "Live")}`);
     await checkWidths(page, "keys");
     await page.evaluate(`location.hash = "#/cluster"`);
-    await page.until(`${has("h1", `${named!.name} does not answer`)} && ${has(".finding", named!.name)}`);
+    await page.until(`${shows("h1", `${named!.name} does not answer`)} && ${shows(".finding", named!.name)}`);
     assert.equal(await page.evaluate(ANSWERING), 2);
-    await page.until(`${has(".scope", `${named!.name} could not be checked`)} && ${HAS_INCOMPLETE_CHECK}`);
-    await page.until(has(".finding > .commands", `Start ${named!.name}`));
+    await page.until(`${shows(".scope", `${named!.name} could not be checked`)} && ${HAS_INCOMPLETE_CHECK}`);
+    await page.until(shows(".finding > .commands", `Start ${named!.name}`));
     await page.until(
-      `${has("details:not([open])", "member remove")} && ${has("details:not([open]) .checks", "quorum")}`,
+      `${contains("details:not([open])", "member remove")} && ${contains("details:not([open]) .checks", "quorum")}`,
     );
     await checkWidths(page, "cluster with a finding");
     await cluster.restart(named!);
-    await page.until(`${ANSWERING} === 3 && !document.querySelector('.down') && !${has(".finding", "not answer")}`);
+    await page.until(
+      `${ANSWERING} === 3 && !document.querySelector('.down') && !${contains(".finding", "not answer")}`,
+    );
 
     const lease = 0x1234n;
     const secret = JSON.stringify({ kind: "Secret", apiVersion: "v1", data: { token: CREDENTIAL } });
     await page.evaluate(`location.hash = "#/versions?key=${idOf("app/token")}"`);
-    await page.until(has("main", "There is no such key now"));
+    await page.until(shows("main", "There is no such key now"));
     await other!.client.call("LeaseGrant", { ID: lease, TTL: 3000 });
     await other!.client.call("Put", { key: Buffer.from("app/token"), value: Buffer.from(secret), lease });
     await page.until(
-      `${has(".token-name", "apiVersion")} && ${has(".lease", " min ")} && ${has(".undo", "the key stays")} && !document.querySelector(".undo pre")`,
+      `${shows(".token-name", "apiVersion")} && ${shows(".lease", " min ")} && ${contains(".undo", "the key stays")} && !document.querySelector(".undo pre")`,
     );
     assert.equal(await page.evaluate(`document.body.textContent.includes(${JSON.stringify(CREDENTIAL)})`), false);
     await page.tabTo("article .code button");
@@ -77,15 +82,15 @@ for (const binary of [walnut(), reference()]) {
     await page.until("/Copied|Selected/.test(document.activeElement.textContent)");
     await checkWidths(page, "a key");
     await page.evaluate(`location.hash = "#/leases"`);
-    await page.until(`${has(".leases", "0000000000001234")} && ${has(".leases a", "app/token")}`);
+    await page.until(`${shows(".leases", "0000000000001234")} && ${shows(".leases a", "app/token")}`);
     await checkWidths(page, "leases");
 
     await page.tabTo("#key");
     await page.send("Input.insertText", { text: "ECON" });
     await page.press("Enter");
-    await page.until(`${has(".found mark", "econ")} && ${has(".lead", "1 match among all 4 keys")}`);
+    await page.until(`${shows(".found mark", "econ")} && ${shows(".lead", "1 match among all 4 keys")}`);
     await page.evaluate(`location.hash = "#/keys"`);
-    await page.until(`document.querySelector("a.tile") && ${has("#as-of", "Copy as of")}`);
+    await page.until(`document.querySelector("a.tile") && ${shows("#as-of", "Copy as of")}`);
     await checkHarmless(page, open.url);
   });
 }
@@ -102,13 +107,13 @@ test("the quota card shows use against limit, the fullest prefix first, and foll
   const open = await startOpen(`--endpoints=http://${address}`);
   t.after(() => open.stop());
   const page = await browser.open(`${open.url}#/cluster`);
-  await page.until(has(".quotas th", "/shop/"));
+  await page.until(shows(".quotas th", "/shop/"));
   const rows = `[...document.querySelectorAll(".quotas tr[data-id]")].map((row) =>
     [...[...row.cells].map((cell) => cell.textContent), row.querySelector(".meter").className].join("|"))`;
   const shop = "/shop/|512 KiB of 1.0 MiB|50 %|meter good";
   assert.deepEqual(await page.evaluate(rows), [shop, "/apps/<img src=x>/|100 B of 1.0 kB|10 %|meter good"]);
   await fill("/apps/<img src=x>/b", 900);
-  await page.until(has(".quotas td", "100 %"));
+  await page.until(shows(".quotas td", "100 %"));
   assert.deepEqual(await page.evaluate(rows), ["/apps/<img src=x>/|1.0 kB of 1.0 kB|100 %|meter critical", shop]);
   await checkWidths(page, "cluster with quotas");
   await checkHarmless(page, open.url);
@@ -125,13 +130,13 @@ test("the mark of the backup is green only while the doctor's check passes", asy
   const open = await startOpen(`--endpoints=http://${address}`);
   t.after(() => open.stop());
   const page = await browser.open(`${open.url}#/cluster`);
-  await page.until(has(".figure .badge.good", "current"));
+  await page.until(shows(".figure .badge.good", "current"));
   renameSync(store, `${store}.away`);
   // An idle member looks at its store every 30 s, and the page runs its checks every 10 s, so the usual wait is too short.
-  const hasFinding = `${has(".finding", "The backup fails")} || ${has(".finding", "The store no longer has")}`;
+  const hasFinding = `${shows(".finding", "The backup fails")} || ${shows(".finding", "The store no longer has")}`;
   await page.until(hasFinding, undefined, 90_000);
   assert.equal(await page.evaluate("document.querySelector('.figure .badge.good')"), null);
-  await page.until(`${has(".figure .badge", "see the findings")} && ${has("summary", "not run: hashes")}`);
+  await page.until(`${shows(".figure .badge", "see the findings")} && ${shows("summary", "not run: hashes")}`);
   await checkWidths(page, "cluster with a lost backup");
   await checkHarmless(page, open.url);
 });
@@ -158,21 +163,21 @@ test("with TLS and client certificates, the page has all members of a mixed clus
   );
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(`${ANSWERING} === 3 && ${has(".checks li", "quorum")}`);
+  await page.until(`${ANSWERING} === 3 && ${contains(".checks li", "quorum")}`);
   // The card leaves out a client that mostly asks for the status, as this one has done so far.
   const { client } = cluster.members[2]!;
-  await page.until(has(".clients", "DeleteRange"), () => client.call("DeleteRange", { key: Buffer.from("absent") }));
+  await page.until(shows(".clients", "DeleteRange"), () => client.call("DeleteRange", { key: Buffer.from("absent") }));
   await page.evaluate(`location.hash = "#/browse"`);
-  await page.until(has("main", "There are no keys here."));
+  await page.until(shows("main", "There are no keys here."));
   await (await cluster.leader()).client.put("first", "1");
-  await page.until(`${has(".listing a", "first")} && ${has(".feed li", "created")}`);
+  await page.until(`${shows(".listing a", "first")} && ${shows(".feed li", "created")}`);
   await page.evaluate(`location.hash = "#/keys"`);
-  await page.until(`document.querySelector("a.tile") && ${has("#as-of", "Copy as of")}`);
+  await page.until(`document.querySelector("a.tile") && ${shows("#as-of", "Copy as of")}`);
   await checkWidths(page, "sizes");
   const [killed] = cluster.others(await cluster.leader());
   await killed!.kill();
   await page.evaluate(`location.hash = "#/cluster"`);
-  await page.until(`${has(".scope", `${killed!.name} could not be checked`)} && ${HAS_INCOMPLETE_CHECK}`);
+  await page.until(`${shows(".scope", `${killed!.name} could not be checked`)} && ${HAS_INCOMPLETE_CHECK}`);
   await checkHarmless(page, open.url);
 });
 
@@ -189,24 +194,24 @@ test("a member that hangs delays no other row, and the undo command of a deletio
   const key = '-it\'s $(a) \u001b[2J\n"key"';
   process.kill(hung!.server.pid, "SIGSTOP");
   try {
-    await page.until(has("h1", `${hung!.name} does not answer`));
-    await page.until(has(".figure", `revision ${await leader.client.put(key, "old")}`));
+    await page.until(shows("h1", `${hung!.name} does not answer`));
+    await page.until(shows(".figure", `revision ${await leader.client.put(key, "old")}`));
   } finally {
     process.kill(hung!.server.pid, "SIGCONT");
   }
   await page.until(`${ANSWERING} === 3`);
 
   await page.evaluate(`location.hash = "#/browse"`);
-  await page.until(has(".listing a", String.raw`\x1b[2J\n`));
+  await page.until(shows(".listing a", String.raw`\x1b[2J\n`));
   await leader.client.call("DeleteRange", { key: Buffer.from(key) });
-  await page.until(has(".feed li", "deleted"));
+  await page.until(shows(".feed li", "deleted"));
   await page.evaluate("document.querySelector('.feed a').click()");
   await page.until("document.querySelector('.deleted .undo pre')");
-  await page.until(has(".deleted .undo h3", "all other keys with this --prefix"));
+  await page.until(shows(".deleted .undo h3", "all other keys with this --prefix"));
   const commands = await page.evaluate<string>("document.querySelector('.deleted .undo pre').textContent");
   const script = `walnut() { ${walnut().command.map(shellWord).join(" ")} "$@"; }\n${commands}`;
   await promisify(execFile)("sh", ["-ec", script], { cwd: servers.folder });
-  await page.until(`${has("article:first-child h2", "created")} && ${has("article:first-child pre", "old")}`);
+  await page.until(`${shows("article:first-child h2", "created")} && ${shows("article:first-child pre", "old")}`);
   await checkHarmless(page, open.url);
 });
 
@@ -223,23 +228,27 @@ test("Kubernetes' objects have previews and whole labels, a value opens beside i
   t.after(() => open.stop());
   const page = await browser.open(`${open.url}#/browse?key=${idOf(pods)}`);
   await page.show(1280, "light");
-  await page.until(["Pod Running", "xxx…", "1.0 MB", " left"].map((text) => has(".listing td", text)).join(" && "));
+  await page.until(
+    ["Pod Running", "xxx…", "1.0 MB", " left"].map((text) => contains(".listing td", text)).join(" && "),
+  );
 
   await page.tabTo(".listing a");
   await page.press("Enter");
-  await page.until(`${has("#value pre", "xxx")} && document.activeElement.matches(".listing a[aria-current]")`);
+  await page.until(`${shows("#value pre", "xxx")} && document.activeElement.matches(".listing a[aria-current]")`);
   await checkWidths(page, "a value beside its list");
   await client.put(`${pods}large`, JSON.stringify({ data: { token: CREDENTIAL }, kind: "Secret", apiVersion: "v1" }));
-  await page.until(`${has("#value", "credentials are masked")} && ${has(".preview", "Secret 1 entry")}`);
+  await page.until(`${shows("#value", "credentials are masked")} && ${contains(".preview", "Secret 1 entry")}`);
   assert.ok(!(await page.evaluate<string>("document.body.innerHTML")).includes(CREDENTIAL));
   await client.call("DeleteRange", { key: Buffer.from(`${pods}large`) });
-  await page.until(has("#value", "There is no such key now"));
+  await page.until(shows("#value", "There is no such key now"));
   await page.press("Escape");
-  await page.until(`document.querySelector("#value:empty") && ${has("h1", pods)}`);
+  await page.until(`document.querySelector("#value:empty") && ${shows("h1", pods)}`);
 
   await client.call("Compact", { revision: await client.put("/other/prefix/key", "2"), physical: true });
   await page.evaluate(`location.hash = "#/keys"`);
-  await page.until(`${has(".tile:not(.unlabelled) .label", "deployments/")} && !${has(".tile .label", "/registry")}`);
+  await page.until(
+    `${shows(".tile:not(.unlabelled) .label", "deployments/")} && !${contains(".tile .label", "/registry")}`,
+  );
   await checkWidths(page, "sizes");
 
   // The page has just read keys and a snapshot, but the only client is this test.
@@ -247,11 +256,11 @@ test("Kubernetes' objects have previews and whole labels, a value opens beside i
   await page.until("document.querySelector('.clients')", () => client.put("last", "1"));
   assert.equal(await page.evaluate("document.querySelectorAll('.clients tbody tr').length"), 1);
   const [killed] = cluster.others(leader);
-  await page.until(has(".journal li", " bootstrapped a new cluster: "));
+  await page.until(shows(".journal li", " bootstrapped a new cluster: "));
   assert.equal(await page.evaluate("document.body.textContent.match(/bootstrapped/g).length"), 1);
   await killed!.kill();
-  await page.until(has(".journal li", ` cannot reach ${killed!.name}. `));
-  await page.until(has('[data-id="The last hour"] [data-kind="lost-peer"]', killed!.name));
+  await page.until(shows(".journal li", ` cannot reach ${killed!.name}. `));
+  await page.until(shows('[data-id="The last hour"] [data-kind="lost-peer"]', killed!.name));
   await checkWidths(page, "cluster with events");
   await checkHarmless(page, open.url);
 });

@@ -24,7 +24,8 @@ import { changeSum } from "../../../src/storage/bolt/testing/change-sum.js";
 import { CREDENTIAL, HTML, startMember, writeSampleKeys } from "../../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../../support/tree.js";
 import { Chromium } from "./chromium.js";
-import { checkFits, checkHarmless, checkWidths, has, idOf } from "./expressions.js";
+import { checkFits, checkHarmless, checkWidths, contains, idOf, WIDTHS } from "./expressions.js";
+import { shows } from "./visibility.js";
 import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-page-"));
@@ -58,7 +59,7 @@ test("every view can be reached and used with the keyboard, and keys and values 
   const open = await startOpen(healthy);
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(`${has("h1.passed", "Healthy")} && ${has("#as-of", "As of")}`);
+  await page.until(`${shows("h1.passed", "Healthy")} && ${shows("#as-of", "As of")}`);
 
   await page.tabTo('a[href="#/keys"]');
   await page.press("Enter");
@@ -78,7 +79,7 @@ test("every view can be reached and used with the keyboard, and keys and values 
   assert.equal(await page.evaluate("document.querySelector('article pre').textContent"), HTML);
 
   await page.evaluate(`location.hash = "#/search?text=GONE"`);
-  await page.until(has(".found li", "app/gone (deleted)"));
+  await page.until(shows(".found li", "app/gone (deleted)"));
 
   await page.evaluate(`location.hash = "#/versions?key=${idOf("large/one")}"`);
   await page.until(title("large/one"));
@@ -100,14 +101,18 @@ test("the keys of a directory have previews, and a value opens beside them", asy
   t.after(() => open.stop());
   const page = await browser.open(`${open.url}#/keys?key=${idOf("app/")}`);
   await page.show(1280, "light");
-  await page.until(`${has(".preview", '{"color":"blue","size":4}')} && ${has(".preview", "deleted")}`);
+  await page.until(`${contains(".preview", '{"color":"blue","size":4}')} && ${contains(".preview", "deleted")}`);
   await page.tabTo("a[data-key]");
   await page.press("Enter");
-  await page.until(`${has("#value pre", '"size": 4')} && ${title("app/")}`);
+  await page.until(`${shows("#value pre", '"size": 4')} && ${title("app/")}`);
+  await page.tabTo("#value .stored summary");
+  await page.press("Enter");
+  await page.until(shows("#value .stored pre", '{"color":"blue","size":4}'));
+  await checkWidths(page, "a stored value");
   await page.evaluate(
     `location.hash = "#/keys?key=${idOf("/registry/secrets/")}&open=${idOf("/registry/secrets/default/token")}"`,
   );
-  await page.until(`${has(".preview", "Secret 1 entry")} && ${has("#value", "credentials are masked")}`);
+  await page.until(`${contains(".preview", "Secret 1 entry")} && ${shows("#value", "credentials are masked")}`);
   assert.ok(!(await page.evaluate<string>("document.body.innerHTML")).includes(CREDENTIAL));
   await checkHarmless(page, open.url);
 });
@@ -123,17 +128,33 @@ test("the terminal's warning of damage stands above every view, and each time ha
     const open = await startOpen(file);
     t.after(() => open.stop());
     const page = await browser.open(`${open.url}#/${view}`);
-    await page.until(`${has("#warnings", `${file} is damaged`)} && document.querySelector("h1:not(.waiting)")`);
+    await page.until(`${shows("#warnings", `${file} is damaged`)} && document.querySelector("h1:not(.waiting)")`);
     if (view.startsWith("search")) {
-      await page.until(has(".lead", "keys that were read"));
+      await page.until(shows(".lead", "keys that were read"));
       await page.send("Emulation.setTimezoneOverride", { timezoneId: "Asia/Kolkata" });
       await page.reload();
-      await page.until(`${has("#as-of", "UTC+05:30")} && ${has("#warnings small", "UTC+05:30")}`);
+      await page.until(`${shows("#as-of", "UTC+05:30")} && ${shows("#warnings small", "UTC+05:30")}`);
       await checkWidths(page, "a damaged file");
     }
     await checkHarmless(page, open.url);
     assert.equal(await open.stop(), 1);
   }
+});
+
+test("a snapshot that is cut off claims no compaction", async (t) => {
+  const file = join(folder, "cut.db");
+  const bytes = readFileSync(join(healthy, "member", "snap", "db"));
+  // Where the page with the last compaction lies differs from run to run, so it is lost with all its copies.
+  for (let at = bytes.indexOf("members_removed"); at >= 0; at = bytes.indexOf("members_removed"))
+    bytes.fill(0, at - (at % 4096), at - (at % 4096) + 4096);
+  writeFileSync(file, bytes.subarray(0, 2 ** 21));
+  const open = await startOpen(file);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/keys`);
+  await page.until(`${shows("#warnings", "is damaged")} && ${shows("main", "older versions cannot be read")}`);
+  await page.evaluate(`location.hash = "#/timeline"`);
+  await page.until(shows(".tl-notes", "its history cannot be read"));
+  await checkWidths(page, "a cut file");
 });
 
 test("a lost write, which reading does not notice, is reported in the views of db and of the log", async (t) => {
@@ -149,7 +170,7 @@ test("a lost write, which reading does not notice, is reported in the views of d
     const open = await startOpen(source);
     t.after(() => open.stop());
     const page = await browser.open(`${open.url}#/${view}`);
-    await page.until(has("#warnings", "is not the one that was written"));
+    await page.until(shows("#warnings", "is not the one that was written"));
     assert.equal(await open.stop(), 1);
   }
 });
@@ -161,10 +182,10 @@ test("the directory of a running member has no green mark, because its db was no
   const open = await startOpen(path);
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(has("h1.verdict:not(.passed)", "In use by a server"));
+  await page.until(shows("h1.verdict:not(.passed)", "In use by a server"));
 });
 
-test("no view is wider than the window, light or dark, from 400 to 1280 pixels", async (t) => {
+test("no view is wider than the window, light or dark, from a phone to a wide screen", async (t) => {
   if (pictures !== undefined) mkdirSync(pictures, { recursive: true });
   const views = {
     verdict: "verdict",
@@ -187,7 +208,7 @@ test("no view is wider than the window, light or dark, from 400 to 1280 pixels",
       const ready = { keys: ".parts" }[view] ?? "h1:not(.waiting)";
       await page.until(`document.querySelector(${JSON.stringify(ready)})`);
       for (const scheme of ["light", "dark"] as const) {
-        for (const width of [1280, 400]) {
+        for (const width of WIDTHS) {
           await page.show(width, scheme);
           await checkFits(page, view, width);
           if (pictures === undefined) continue;

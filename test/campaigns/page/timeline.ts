@@ -122,9 +122,9 @@ class Timeline {
   async check(name: string): Promise<void> {
     const { page } = this;
     for (const [width, scheme] of [
-      [400, "light"],
+      [320, "light"],
       [400, "dark"],
-      [1280, "dark"],
+      [1920, "dark"],
       [1280, "light"],
     ] as const) {
       await page.show(width, scheme);

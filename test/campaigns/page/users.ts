@@ -10,7 +10,8 @@ import { freePort } from "../../support/ports.js";
 import { SecureSite } from "../../support/secure-site.js";
 import { TestServers } from "../../support/servers.js";
 import { Chromium } from "./chromium.js";
-import { checkHarmless, checkWidths, has } from "./expressions.js";
+import { checkHarmless, checkWidths, contains } from "./expressions.js";
+import { shows } from "./visibility.js";
 import { startOpen } from "./open-command.js";
 
 const browser = await Chromium.start();
@@ -46,7 +47,7 @@ test("root sees users, permissions and certificates, and an application begins a
   const root = await startOpen(dir);
   t.after(() => root.stop());
   const page = await browser.open(`${root.url}#/users`);
-  await page.until(has(".users th", HTML));
+  await page.until(shows(".users th", HTML));
   const row = (name: string): Promise<string> =>
     page.evaluate(
       `[...document.querySelectorAll(".users tr")].find((row) => row.dataset.id === ${JSON.stringify(name)}).textContent`,
@@ -62,10 +63,10 @@ test("root sees users, permissions and certificates, and an application begins a
   const shop = await startOpen(`--endpoints=${site.urls[0]}`, ...flags);
   t.after(() => shop.stop());
   const its = await browser.open(shop.url);
-  await its.until(`${has("h1", "/shop/")} && ${has(".listing a", "cart")} && ${has("#as-of", "Live")}`);
+  await its.until(`${shows("h1", "/shop/")} && ${shows(".listing a", "cart")} && ${shows("#as-of", "Live")}`);
   assert.equal(await its.evaluate(TABS), "Keys,Cluster");
   await its.evaluate(`location.hash = "#/cluster"`);
-  await its.until(`${has(".members .badge", "leader")} && ${has(".checks li", "quorum")}`);
+  await its.until(`${shows(".members .badge", "leader")} && ${contains(".checks li", "quorum")}`);
   await checkWidths(its, "cluster of an application");
   await checkHarmless(its, shop.url);
 });
@@ -81,13 +82,15 @@ test("etcd: an application with several prefixes sees their list, and searches t
   });
   await commands(
     [`--endpoints=${plain}`],
-    ...["/a/item", "/b/item", "/c/item"].map((key) => ["put", key, "1"]),
+    ...["/a/item", "/b/item", "/c/item", "/d/item", "/e/item"].map((key) => ["put", key, "1"]),
     ["user", "add", "root:secret"],
     ["user", "add", "app", "--no-password"],
     ["role", "add", "app"],
     ["role", "grant-permission", "app", "readwrite", "/a/", "--prefix"],
     ["role", "grant-permission", "app", "write", "/b/", "--prefix"],
     ["role", "grant-permission", "app", "read", "/c/", "--prefix"],
+    ["role", "grant-permission", "app", "read", "/d/item"],
+    ["role", "grant-permission", "app", "read", "/e/a", "/e/z"],
     ["user", "grant-role", "app", "app"],
     ["auth", "enable"],
   );
@@ -99,18 +102,20 @@ test("etcd: an application with several prefixes sees their list, and searches t
   );
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(has("h1", "Keys of app"));
+  await page.until(shows("h1", "Keys of app"));
   assert.equal(
     await page.evaluate("[...document.querySelectorAll('.permissions a')].map((a) => a.textContent).join()"),
-    "/a/,/c/",
+    "/a/,/c/,/d/item",
   );
   await checkWidths(page, "permissions");
   await page.tabTo(".permissions a");
   await page.press("Enter");
-  await page.until(has(".listing a", "item"));
-  await page.evaluate(`location.hash = "#/search?text=item"`);
-  await page.until(has(".found a", "/a/item"));
-  await page.evaluate("document.querySelector('button.more').click()");
-  await page.until(`${has(".found a", "/c/item")} && ${has(".lead", "2 matches among all 2 keys")}`);
+  await page.until(shows(".listing a", "item"));
+  await page.tabTo("#key");
+  await page.send("Input.insertText", { text: "item" });
+  await page.press("Enter");
+  await page.until(
+    `${shows(".found a", "/e/item")} && ${shows(".lead", "4 matches among all 4 keys that this user may read")}`,
+  );
   await checkHarmless(page, open.url);
 });

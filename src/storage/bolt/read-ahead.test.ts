@@ -30,3 +30,22 @@ test("leaves of ten pages each are read ahead, several with one system call", as
   assert.deepEqual(problems, []);
   assert.ok(reads.mock.callCount() < LEAVES / 2, `${reads.mock.callCount()} reads for the check of the file`);
 });
+
+test("scattered leaves with overflow pages take one system call each", async (t) => {
+  const d = { disk: new SimDisk(), clock: new SimClock(), log: silentLog };
+  const db = await openBolt(d, PATH);
+  t.after(() => db.close());
+  const write = db.beginWrite();
+  const bucket = write.createBucket(bytesOf("key"));
+  for (let i = 0; i < LEAVES; i++) bucket.put(Uint8Array.of(i), new Uint8Array(15_000).fill(i));
+  await write.commit();
+  const root = db.beginRead().bucket(bytesOf("key"))!.rootPage();
+  const file = await d.disk.open(PATH, "read");
+  t.after(() => file.close());
+  const pages = new PageStore(file, PATH, db.pageSize, db.pages.highWater, 0, { now: () => 0 });
+  pages.lendChildOf(root, 0);
+  const reads = t.mock.method(file, "readNow");
+  const scattered = [50, 10, 40, 20, 59, 30];
+  for (const i of scattered) assert.deepEqual(pages.lendChildOf(root, i).valueAt(0), new Uint8Array(15_000).fill(i));
+  assert.equal(reads.mock.callCount(), scattered.length);
+});

@@ -12,6 +12,8 @@ import { parseHeader, type Page, type PageOrigin } from "./page.js";
 const AHEAD_PAGES = 64;
 /** Largest step that still counts as reading in file order: branches and free lists are between the leaves. */
 const STEP_MAX = 8;
+/** Pages that are read for a single leaf of large values. Few have more, from Walnut or from etcd. */
+const LARGE_LEAF_PAGES = 5;
 
 export class ReadAhead {
   readonly #file: Pick<DiskFile, "readNow">;
@@ -23,6 +25,7 @@ export class ReadAhead {
   #bytes: Uint8Array = EMPTY_BYTES;
   /** The last requested page, or the last of its overflow pages. */
   #last = 0;
+  #lastSpan = 1;
 
   /** @param isReused for callers that keep no view of a page when they request the next one: one buffer is enough then */
   constructor(file: Pick<DiskFile, "readNow">, pageSize: number, isReused: boolean) {
@@ -31,25 +34,37 @@ export class ReadAhead {
     this.#isReused = isReused;
   }
 
-  /** Returns a page with its overflow pages; undefined when the pages are not read in order, or it cannot be read this way. */
+  /** Returns a page with its overflow pages; undefined when that saves no system call, or it cannot be read this way. */
   pageAt(origin: PageOrigin, highWater: number): Uint8Array | undefined {
     const { id } = origin;
-    const step = id - this.#last;
+    const pages = this.#pagesToRead(id);
     if (id < this.#first || id >= this.#end) {
-      if (step < 1 || step > STEP_MAX || !this.#read(id, highWater)) return undefined;
+      if (pages === 0 || !this.#read(id, pages, highWater)) return undefined;
     }
     let span = this.#spanOf(origin, highWater);
     // The end of the buffer may cut a page off: then the buffer is filled again, beginning with this page.
     const isCutOff = id + span > this.#end && id > this.#first && span <= AHEAD_PAGES;
-    if (isCutOff && this.#read(id, highWater)) span = this.#spanOf(origin, highWater);
+    if (isCutOff && this.#read(id, Math.max(pages, span), highWater)) span = this.#spanOf(origin, highWater);
     if (id + span > this.#end) return undefined;
     const start = (id - this.#first) * this.#pageSize;
     return this.#bytes.subarray(start, start + span * this.#pageSize);
   }
 
+  /**
+   * Leaves of large values have several pages. A second read for their overflow pages would also look like a traversal to the system, which then
+   * reads ahead from the disk for each leaf of a scattered range.
+   */
+  #pagesToRead(id: number): number {
+    const step = id - this.#last;
+    if (step >= 1 && step <= STEP_MAX) return AHEAD_PAGES;
+    const isLikelyLarge = this.#lastSpan > 1 && this.#lastSpan <= LARGE_LEAF_PAGES;
+    return this.#isReused && isLikelyLarge ? LARGE_LEAF_PAGES : 0;
+  }
+
   /** Called with each page, however it was read: the step to the next one begins after its overflow pages. */
   noteRead({ id, span }: Page): void {
     this.#last = id + span - 1;
+    this.#lastSpan = span;
   }
 
   drop(): void {
@@ -66,9 +81,9 @@ export class ReadAhead {
   }
 
   /** Returns whether page `first` was read. */
-  #read(first: number, highWater: number): boolean {
+  #read(first: number, pages: number, highWater: number): boolean {
     this.drop();
-    const size = Math.min(AHEAD_PAGES, highWater - first) * this.#pageSize;
+    const size = Math.min(pages, highWater - first) * this.#pageSize;
     if (!this.#isReused || this.#bytes.length < size) this.#bytes = new Uint8Array(size);
     let count: number;
     try {

@@ -7,6 +7,7 @@ import { test, type TestContext } from "node:test";
 import { createSecureContext } from "node:tls";
 import { gzipSync } from "node:zlib";
 import { HANG_MS } from "../../base/testing/until.js";
+import { mebibytes } from "../../base/units.js";
 import { GrpcError, GrpcStatus, type Handler } from "../grpc/index.js";
 import { messagePrefix } from "../grpc/framing.js";
 import { echo, type Fixture, grpcFixture } from "../grpc/testing/fixture.js";
@@ -313,4 +314,21 @@ test("the error page of a proxy is reported with its HTTP status", async (t) => 
   const { port } = proxy.address() as { port: number };
   const channel = open(t, `127.0.0.1:${port}`);
   await assert.rejects(ask(channel, "/t.T/Put"), failsWith(GrpcStatus.unknown, "Received HTTP status code 413"));
+});
+
+test("a large answer is not copied again each time that its size doubles", async (t) => {
+  const answer = Buffer.alloc(mebibytes(20), "answer");
+  const server = createHttp2Server().on("stream", (stream) => {
+    stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    stream.resume().write(messagePrefix(answer.length));
+    stream.end(answer);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => void server.close());
+  const channel = open(t, `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const copies = t.mock.method(Uint8Array.prototype, "set");
+  assert.ok(answer.equals(await ask(channel, "/test/Large")));
+  const largest = Math.max(...copies.mock.calls.map(({ arguments: [source] }) => source.length));
+  assert.ok(largest >= mebibytes(4) && largest < mebibytes(8), `${largest} bytes were copied at once`);
 });

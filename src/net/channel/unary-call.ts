@@ -16,7 +16,7 @@ import type { Metadata, RequestHeads } from "./request-heads.js";
 const RESENDS_MAX = 3;
 
 const MESSAGE_BYTES_MAX = 0xffff_ffff;
-/** An answer up to this size is assembled without growing its buffer. */
+/** An answer up to this size is assembled without growing its buffer. A larger one gets its whole buffer once this much has arrived. */
 const FIRST_BUFFER_BYTES = mebibytes(4);
 
 /** Shared by all calls, which is safe because it is copied into the output. */
@@ -108,6 +108,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
         FIRST_BUFFER_BYTES,
       );
       this.#deframer.push(bytes, start, end);
+      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve();
     }
     this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
     if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));

@@ -1,7 +1,6 @@
 /** The real stores and the real codec. Their libraries are loaded when a setting needs them. */
 import { createHash } from "node:crypto";
 import type { Platform } from "../../../base/platform/index.js";
-import { openFileMemory } from "../../../base/platform/node/file-memory.js";
 import type { BackupDependencies } from "../dependencies.js";
 import type { ObjectStore } from "../object-store.js";
 import { openCodec } from "./codec/codec.js";
@@ -34,7 +33,7 @@ export async function openBackupDependencies(
   const location = parseBackupUrl(settings.url);
   const codec = await openCodec(settings.recipients ?? [], settings.identityFile);
   const store = await openStore(location);
-  return { disk, clock, log, random, openFileMemory, store, codec, sha256: () => createHash("sha256") };
+  return { disk, clock, log, random, store, codec, sha256: () => createHash("sha256") };
 }
 
 /** The same for whoever uploads entries and snapshots, which needs a key or the recipient `none`. @throws BackupError `BACKUP_SETTING_INVALID` */

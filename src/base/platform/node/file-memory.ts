@@ -18,11 +18,7 @@ const ALIGNMENT = 64;
 // Constants of Linux.
 const READ_AND_WRITE = 3;
 const MAP_SHARED = 1;
-const MAP_FIXED = 0x10;
 const MADV_REMOVE = 9;
-
-/** The addresses of closed chunks. They are used again, because a server rehearses its backup for years, and may have only 65,530 mappings. */
-const spareAddresses: number[] = [];
 
 /**
  * Where the file cannot be mapped, because of the operating system, a missing native library or a full disk, the memory is that of the process.
@@ -74,12 +70,11 @@ class MappedChunks {
     return cLibrary().koffi.view(start, bytes);
   }
 
-  /** The addresses stay mapped, so a view that is left over cannot end the process. */
+  /** The addresses stay valid, and read as zeros. */
   close(): void {
     this.#isPossible = false;
     this.#used = CHUNK_BYTES;
     for (const address of this.#addresses) mapping().advise(address, CHUNK_BYTES, MADV_REMOVE);
-    spareAddresses.push(...this.#addresses.splice(0));
     if (this.#descriptor !== undefined) closeSync(this.#descriptor);
     this.#descriptor = undefined;
   }
@@ -99,9 +94,7 @@ class MappedChunks {
     const offset = this.#addresses.length * CHUNK_BYTES;
     // A write to a page without space on the disk would end the process.
     if (allocate(this.#descriptor, offset, CHUNK_BYTES) !== 0) return undefined;
-    const spare = spareAddresses.pop();
-    const flags = spare === undefined ? MAP_SHARED : MAP_SHARED | MAP_FIXED;
-    const address = mapping().map(spare ?? 0, CHUNK_BYTES, READ_AND_WRITE, flags, this.#descriptor, offset);
+    const address = mapping().map(0, CHUNK_BYTES, READ_AND_WRITE, MAP_SHARED, this.#descriptor, offset);
     return address === -1 ? undefined : address;
   }
 }

@@ -528,8 +528,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/mvcc/store.js",
-        "this.#index.visitAt({ key, end: undefined }, revision - 1,",
-        "this.#index.visitAt({ key, end: undefined }, revision - 2,",
+        "this.#index.visitAt({ key, end: undefined }, revision - 1, (row,",
+        "this.#index.visitAt({ key, end: undefined }, revision - 2, (row,",
       ),
     ],
   },
@@ -568,8 +568,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps",
-        "for (const [i, key] of [].entries()) { yield* txn.deleteRangeInSteps",
+        "for (const [i, number] of order.entries()) { yield* txn.deleteRangeInSteps",
+        "for (const [i, number] of [].entries()) { yield* txn.deleteRangeInSteps",
       ),
     ],
   },
@@ -579,8 +579,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "const txn = store.write(); for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined });",
-        "let txn = store.write(); for (const [i, key] of keys.entries()) { yield* txn.deleteRangeInSteps({ key: latin1FromBytes(key), end: undefined }); txn.end(); txn = store.write();",
+        "const txn = store.write(); for (const [i, number] of order.entries()) { yield* txn.deleteRangeInSteps({ key: keys.textAt(number), end: undefined });",
+        "let txn = store.write(); for (const [i, number] of order.entries()) { yield* txn.deleteRangeInSteps({ key: keys.textAt(number), end: undefined }); txn.end(); txn = store.write();",
       ),
     ],
   },
@@ -668,7 +668,14 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "rights-kept-after-a-change",
     what: "cached permissions are not updated when users or roles change",
-    changes: [change("src/server/auth/auth-tables.js", "this.#revision++; this.#rights.clear();", "this.#revision++;")],
+    changes: [
+      change("src/server/auth/auth-tables.js", "if (equalBytes(user.name, name))", "if (false)"),
+      change(
+        "src/server/auth/auth-tables.js",
+        "if (user.roles.includes(name)) this.#rights",
+        "if (false) this.#rights",
+      ),
+    ],
   },
   {
     name: "puts-not-checked-when-applied",

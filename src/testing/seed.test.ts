@@ -39,5 +39,8 @@ test("a cluster begins with the keys of a file, and a reset writes them again", 
 test("a seed that cannot be read or written fails the start, and names the cause", async () => {
   await assert.rejects(startEtcd({ seed: "no-such-file.yaml" }), /no-such-file\.yaml/);
   await assert.rejects(startEtcd({ seed: { a: undefined } }), /the value of a /);
-  await assert.rejects(startEtcd({ seed: { large: "x".repeat(2_000_000) } }), /seed: cannot write large: SERVER_REQUEST_TOO_LARGE/);
+  await assert.rejects(
+    startEtcd({ seed: { large: "x".repeat(2_000_000) } }),
+    /seed: cannot write large: SERVER_REQUEST_TOO_LARGE/,
+  );
 });

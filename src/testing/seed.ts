@@ -20,7 +20,7 @@ export async function readSeed(seed: StartEtcdOptions["seed"]): Promise<Seed> {
   if (Object.prototype.toString.call(seed) === "[object URL]") return keysOfFile(fileURLToPath(String(seed.href)));
   if (typeof seed !== "object" || seed === null)
     throw new TypeError("seed: give an object of keys, or the path of a file");
-  return keysOfObject(seed as Readonly<Record<string, unknown>>);
+  return keysOfObject(seed);
 }
 
 /** Writes one revision for each key, in their order. */

@@ -3,7 +3,7 @@
  * calls of that method are running. Streams that nobody reads are reset when they hold too much.
  */
 import { Fifo } from "../../base/collections/fifo.js";
-import { ErrorCode, Http2Connection } from "../http2/index.js";
+import { ErrorCode, type Http2Connection } from "../http2/index.js";
 import type { ServerCall } from "./call.js";
 import { excessOf } from "./unread-streams.js";
 import type { ConnectionCall, ConnectionSettings } from "./connection-settings.js";

@@ -1,5 +1,5 @@
 /** The pings of a connection: a client that sends too many is disconnected, and so is a silent one that does not answer ours. */
-import { ErrorCode, Http2Connection } from "../http2/index.js";
+import { ErrorCode, type Http2Connection } from "../http2/index.js";
 import type { ConnectionCall, ConnectionSettings } from "./connection-settings.js";
 
 /** Number of tolerated pings before a connection is closed, as in grpc-go. */

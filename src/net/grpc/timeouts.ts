@@ -1,5 +1,5 @@
 /** Ends a connection or a call whose client stalls: before its first request, within a frame or a request, or while an answer waits. */
-import { ErrorCode, Http2Connection } from "../http2/index.js";
+import { ErrorCode, type Http2Connection } from "../http2/index.js";
 import { ServerCall } from "./call.js";
 import type { GrpcLimits } from "./limits.js";
 import { GrpcError, GrpcStatus } from "./status.js";

@@ -14,7 +14,7 @@ import type {
 } from "../../storage/membership/peer-transport.js";
 import { identityHeaders } from "./headers.js";
 import { Pipeline } from "./pipeline.js";
-import { PeerClient } from "./peer-client.js";
+import type { PeerClient } from "./peer-client.js";
 import { Routes } from "./routes.js";
 import { release } from "./snapshot-sender.js";
 import { PeerStatus } from "./peer-status.js";

@@ -6,7 +6,7 @@ import type { DatabaseStream } from "../../storage/membership/peer-transport.js"
 import { listPeer } from "./metrics.js";
 import { Prober } from "./prober.js";
 import { Pipeline } from "./pipeline.js";
-import { PeerClient } from "./peer-client.js";
+import type { PeerClient } from "./peer-client.js";
 import { channelOf } from "./message-checks.js";
 import { SnapshotSender } from "./snapshot-sender.js";
 import { PeerStatus } from "./peer-status.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -92,7 +92,7 @@ test("variables from a file with a byte-order mark, or whose lines end with CR a
 });
 
 test("a member does not start empty beside the directory that a carriage return has selected before", (t) => {
-  const folders = ["old\r", "m1\r.etcd", "above\r/m2\r", "both", "both\r"];
+  const folders = ["old\r", "m1\r.etcd", "above\r/m2\r", "both", "both\r", "slash/\r", "\ufeffmarked", "linked\r"];
   const files = [...folders.map((dir) => `${dir}/member/snap/db`), "log\r/0.wal", "empty\r/other"];
   workIn(t, Object.fromEntries(files.map((path) => [path, ""])));
   const start = (...args: string[]): void => rejectMisnamedDirectories(settingsOf(parseArguments(args).given).member);
@@ -103,6 +103,10 @@ test("a member does not start empty beside the directory that a carriage return 
   assert.throws(() => start("--data-dir=above/m2"), /above\\r\/m2\\r", which/);
   assert.throws(() => start("--data-dir=both"), /move away the one that you do not need/);
   assert.throws(() => start("--data-dir=new", "--wal-dir=log"), /--wal-dir .*log\\r", which/);
+  assert.throws(() => start("--data-dir=slash/\r"), /slash\/\\r", which .*: move its contents into .*\/slash$/);
+  assert.throws(() => start("--data-dir=marked"), /marked", which/);
+  symlinkSync("linked\r", "linked");
+  start("--data-dir=linked");
   mkdirSync("\r");
   writeFileSync("\r/0.wal", "");
   assert.throws(() => start("--data-dir=new", "--wal-dir=\r"), /rename it to .*\/new\/member\/wal$/);

@@ -2,10 +2,11 @@
  * etcd takes a carriage return in a setting for a part of the directory's name. Walnut removes it, and so would start empty beside the
  * member's data.
  */
-import { readdirSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { layoutOf } from "../../storage/data-directory/layout.js";
 import type { MemberOptions } from "../../server/member/options.js";
+import { withoutEditorMarks } from "../environment.js";
 import { rejectFlag } from "./arguments.js";
 
 /** @throws ArgumentError `FLAG_INVALID` if a directory with data differs from one of these only by carriage returns */
@@ -15,13 +16,17 @@ export function rejectMisnamedDirectories({ dataDir, walDir }: Pick<MemberOption
 }
 
 function rejectMisnamed(flag: string, path: string, hasData: (path: string) => boolean): void {
-  const ofEmptySetting = resolve("\r");
-  const misnamed = [...spellingsOf(path), ofEmptySetting].find((other) => other !== path && hasData(other));
+  // Such a character is also a name by itself: in an empty setting, and after a final slash.
+  const below = (folder: string): string[] => misspelt(folder, "").map((name) => join(folder, name));
+  const others = [...spellingsOf(path).flatMap((spelling) => [spelling, ...below(spelling)]), ...below(".")];
+  const misnamed = others.find((other) => hasData(other) && !isSameFolder(other, path));
   if (misnamed === undefined) return;
   const found = `${flag} is ${path}, but a carriage return in the settings has once selected ${JSON.stringify(misnamed)}, which has a member's data`;
   const advice = hasData(path)
     ? "move away the one that you do not need; `walnut doctor DIR` shows what each has"
-    : `rename it to ${path}`;
+    : dirname(misnamed) === path
+      ? `move its contents into ${path}`
+      : `rename it to ${path}`;
   rejectFlag(`${found}: ${advice}`);
 }
 
@@ -29,10 +34,17 @@ function rejectMisnamed(flag: string, path: string, hasData: (path: string) => b
 function spellingsOf(path: string): string[] {
   const [parent, name] = [dirname(path), basename(path)];
   if (parent === path) return [path];
-  return spellingsOf(parent).flatMap((folder) => {
-    const others = namesIn(folder).filter((other) => other !== name && other.replaceAll("\r", "") === name);
-    return [name, ...others].map((each) => join(folder, each));
-  });
+  return spellingsOf(parent).flatMap((folder) => [name, ...misspelt(folder, name)].map((each) => join(folder, each)));
+}
+
+/** The entries of a folder that have this name only without the characters that Walnut removes from settings. */
+function misspelt(folder: string, name: string): string[] {
+  return namesIn(folder).filter((other) => other !== name && withoutEditorMarks(other) === name);
+}
+
+/** Also through a link. @param existing a folder that exists */
+function isSameFolder(existing: string, path: string): boolean {
+  return existsSync(path) && realpathSync(existing) === realpathSync(path);
 }
 
 function hasMember(dataDir: string): boolean {

@@ -227,6 +227,7 @@ export class AuthTables {
     if (this.#isEnabled && name === ROOT) throw mustKeepRoot("the role root cannot be deleted");
     const { name: key } = this.mustRole(name);
     this.#table.delete(AUTH_ROLES_BUCKET, key);
+    this.#rights.clear(); // otherwise each holder below would search the cache
     for (const userKey of this.#table.keys(AUTH_USERS_BUCKET)) {
       const user = User.decode(this.#table.get(AUTH_USERS_BUCKET, userKey)!);
       if (!user.roles.includes(name)) continue;

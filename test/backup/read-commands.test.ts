@@ -159,10 +159,7 @@ test("a time selects its timeline, an index the newest, and the other one is nam
   assert.match(byTime.stderr, /that time is in timeline 1; the newest one is 2/);
   assert.match(byTime.stdout, /the database at revision 3\n/);
   assert.equal((await read("diff time.db", "continued", KEY, "--timeline=1")).code, 0);
-  assert.match(
-    (await read("diff time.db", "continued", KEY)).stdout,
-    /\nb {2}file:\S+continued\n[^]*color {2}blue → green/,
-  );
+  assert.match((await read("diff time.db", "continued", KEY)).stdout, /\nb {2}file:\S+continued: revision 1000000004/);
   const future = await read("recover", "continued", KEY, "--to=2099-01-01T00:00:00Z", "-o", "future.db");
   assert.match(future.stderr, /is in the future.*Check the time zone before you restore future\.db/);
   const byIndex = await read("recover", "continued", KEY, `--to=${blue.index}`, "-o", "index.db");

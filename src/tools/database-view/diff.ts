@@ -53,13 +53,16 @@ export async function diffDatabases(
   return { history: { kind: relationOf(a, b, partedAt), revision, changes, ...sameIndex }, keys };
 }
 
-/** Whether they are of different clusters, and not even a restore connects them: they share no member, and no change that both still have. */
+/**
+ * Whether they are of different clusters, and not even a restore connects them: they share no member, and differ in the first change
+ * that both still have. Without such a change it is not known: a restore compacts all that it shares with its origin.
+ */
 export async function areUnrelated(a: DatabaseFile, b: DatabaseFile): Promise<boolean> {
   const [ofA, ofB] = [a.memberIds(), b.memberIds()];
   if (ofA.length === 0 || ofB.length === 0 || ofA.some((id) => ofB.includes(id))) return false;
   const compacted = Math.max(a.compactRevision, b.compactRevision, 1);
   const { kind, revision } = (await diffDatabases(a, b)).history;
-  return kind === "unknown" || (kind === "parted" && revision <= compacted + 1);
+  return kind === "parted" && revision <= compacted + 1;
 }
 
 /** Every restored database is at the same entry of term 1, whatever its snapshot was. */

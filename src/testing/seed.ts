@@ -15,7 +15,7 @@ export async function readSeed(seed: StartEtcdOptions["seed"]): Promise<Seed> {
   if (seed === undefined) return [];
   // Most tests have no seed, and need no reader of YAML.
   const { keysOfFile, keysOfObject } = await import("../tools/key-files/index.js");
-  if (typeof seed === "string") return keysOfFile(seed);
+  if (typeof seed === "string") return keysOfFile(seed.startsWith("file://") ? fileURLToPath(seed) : seed);
   // Under Jest, a test's `URL` is not ours.
   if (Object.prototype.toString.call(seed) === "[object URL]") return keysOfFile(fileURLToPath(String(seed.href)));
   if (typeof seed !== "object" || seed === null)

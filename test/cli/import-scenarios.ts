@@ -147,7 +147,8 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
         "It takes one transaction.",
       ].join("\n");
       const dry = await importInto(usual, ...args, "--dry-run");
-      assert.deepEqual(dry, { stdout: `${plan}\nNothing was written, because of --dry-run.\n`, stderr: "", code: 0 });
+      const stderr = "walnut: left out of flags.yaml, because of --prefix: 1 key, beginning with /y in line 6\n";
+      assert.deepEqual(dry, { stdout: `${plan}\nNothing was written, because of --dry-run.\n`, stderr, code: 0 });
       assert.equal(await usual.revision(), revision);
 
       const done = await importInto(usual, ...args);
@@ -162,6 +163,36 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
       assert.equal(await usual.revision(), revision + 1);
       await paste(undoLines(done));
       assert.deepEqual(await usual.contents(), start);
+    });
+
+    void it("never calls a cluster equal to a file that it has not compared", async () => {
+      await usual.reset();
+      const { ID } = await usual.client.leaseGrant(LeaseGrantRequest.create({ TTL: 600 }));
+      await usual.put("/app/mode", "safe", ID);
+      const path = file("mode.yaml", "/app/mode: safe\n");
+      const leased = await command("diff", path, usual.url);
+      assert.match(leased.stdout, /only in a +\/app\/mode\n +safe\n +the other has this key only with a lease/);
+      const mistyped = await command("diff", path, usual.url, "--prefix=/ap/p");
+      assert.match(mistyped.stderr, /nothing was compared/);
+      const nothing = await importInto(usual, path, "--prefix=/ap/p");
+      assert.deepEqual([leased.code, mistyped.code, nothing.code], [1, 2, 1]);
+    });
+
+    void it("shows a final line feed in its plan, but no password of a URL, no moved secret and no private key", async () => {
+      await usual.reset({ "/b/on": "true", "/b/db": "postgres://shop:hunter2@db/x" });
+      const path = file("moved.json", { "/secrets/on": "true\n", "/secrets/token": "hunter4" });
+      assert.doesNotMatch(
+        (await importInto(usual, path, "--prefix=/secrets/", "--dest-prefix=/b/", "--dry-run")).stdout,
+        /hunter/,
+      );
+      const plain = file("plain.json", { "/b/on": "true\n", "/b/db": "postgres://shop:hunter3@db/x" });
+      const { stdout } = await importInto(usual, plain, "--dry-run");
+      assert.match(stdout, /shop:\*\*\*@db\/x, with another password\nchange {2}\/b\/on {2}true → "true\\n"/);
+      assert.doesNotMatch(stdout, /hunter/);
+      mkdirSync(join(servers.folder, "repo/shop"), { recursive: true });
+      for (const name of ["ca.pem", "cert.pem", "key.pem"]) file(`repo/shop/${name}`, "hunter5");
+      const refused = await importInto(usual, "repo", "--dry-run");
+      assert.deepEqual([refused.stdout, /has the private keys/.test(refused.stderr)], ["", true]);
     });
 
     void it("refuses a faulty source with its line, before the first write", async () => {
@@ -234,7 +265,8 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
         ] as const) {
           await small.reset();
           const { stdout } = await command("export", usual.url, `--format=${format}`, "--raw", "--show-secrets");
-          assert.equal((await importInto(small, file(path, stdout))).stderr, "");
+          const { stderr } = await importInto(small, file(path, stdout));
+          assert.equal(stderr, pairs.length === 0 ? "walnut: the source has no keys\n" : "");
           assert.deepEqual(await small.contents(), contents);
           assert.equal((await command("diff", path, small.url)).code, 0);
         }

@@ -94,6 +94,8 @@ test("the keys of a crashed member come with the number of writes that they lack
     assert.equal((await walnut(`${command} data`)).stderr, "", command);
   }
   assert.match(await pageWarnings("crashed"), behind);
+  const refused = await walnut("import crashed --endpoints=http://127.0.0.1:1");
+  assert.match(refused.stderr, /IMPORT_REFUSED: nothing was written: .*db is behind its log/);
 });
 
 for (const [file, finding] of [

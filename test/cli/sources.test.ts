@@ -181,7 +181,11 @@ const TABLE: Readonly<Record<string, Row>> = {
     db: OPENED("file", "blue, green"),
     snapshot: OPENED("file", "blue, green"),
     archive: OPENED("archive", "blue by a request, green by a request", /is an archive: .* newest snapshot/),
-    backup: OPENED("archive", "blue by a request, green by a request"),
+    backup: OPENED(
+      "archive",
+      "blue by a request, green by a request",
+      /^walnut: older snapshots .*archive verify.*\n$/,
+    ),
     server: OPENED("server", "blue, green"),
     ...noDb(),
   },

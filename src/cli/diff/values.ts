@@ -1,10 +1,17 @@
 /** `walnut diff` of files and of unrelated clusters, whose histories and revisions have nothing in common: only the values count. */
 import { counted } from "../../base/display/counted.js";
-import { type KeySource, kindOf, type Match, matchSorted, movedKeys } from "../../tools/import/index.js";
+import {
+  type KeySource,
+  kindOf,
+  type Match,
+  matchSorted,
+  movedKeys,
+  type SourcePair,
+} from "../../tools/import/index.js";
 import { isOutputLost } from "../output.js";
 import { LineWriter } from "../print/line-writer.js";
-import { base64, shownKey } from "../print/print.js";
-import { changeTexts, linesWith, valueText } from "../print/value-text.js";
+import { base64, note, shownKey } from "../print/print.js";
+import { changeTexts, keyForMasks, linesWith, valueText } from "../print/value-text.js";
 import { EXIT_DIFFERENT, EXIT_FAILED, KINDS, totalLines } from "./outcome.js";
 
 export interface ValueFlags {
@@ -17,24 +24,34 @@ export interface ValueFlags {
 /** Returns the exit code. Keys are named as `b` has them. */
 export async function diffValues(a: KeySource, b: KeySource, flags: ValueFlags): Promise<number> {
   const { prefix = "", destPrefix = prefix, json, showSecrets } = flags;
+  const [from, to] = [Buffer.from(prefix), Buffer.from(destPrefix)];
   const counts = { "only-a": 0, "only-b": 0, value: 0 };
   let leased = 0;
+  let isEmpty = true;
   const lines = new LineWriter();
   const summary = { type: "summary", history: "not-compared", a: { name: a.name }, b: { name: b.name } };
   lines.add(json ? [JSON.stringify(summary)] : [`a  ${a.name}`, `b  ${b.name}`, ""]);
-  for await (const matches of matchSorted(movedKeys(a.pairs, Buffer.from(prefix), Buffer.from(destPrefix)), b.pairs)) {
-    for (const match of matches) {
-      const kind = kindOf(match);
+  for await (const matches of matchSorted(movedKeys(a.pairs, from, to), b.pairs)) {
+    isEmpty = false;
+    for (const found of matches) {
+      // A key that should stay, but has a lease on the other side, is missing there as soon as that ends.
+      const match = { key: found.key, a: unlessLeased(found.a), b: unlessLeased(found.b) };
+      const kind = (match.a ?? match.b) === undefined ? "leased" : kindOf(match);
       if (kind === "leased") leased++;
       if (kind === "leased" || kind === "equal") continue;
       counts[kind]++;
-      const shown = textsOf(match, showSecrets);
+      const shown = textsOf({ ...match, key: keyForMasks(match.key, from, to) }, showSecrets);
+      if (match.a !== found.a || match.b !== found.b) shown.push("the other has this key only with a lease");
       lines.add(
         json ? [jsonOf(match, kind, shown)] : linesWith(`${KINDS[kind].padEnd(9)}  ${shownKey(match.key)}`, shown),
       );
     }
     if (lines.isFull) await lines.flush();
     if (isOutputLost()) return EXIT_FAILED;
+  }
+  if (isEmpty && destPrefix !== "") {
+    note(`nothing was compared: neither source has a key that begins with ${shownKey(to)}. Check the prefix`);
+    return EXIT_FAILED;
   }
   const differences = counts["only-a"] + counts["only-b"] + counts.value;
   if (json) lines.add([JSON.stringify({ type: "total", differences, ...counts, leased })]);
@@ -46,6 +63,8 @@ export async function diffValues(a: KeySource, b: KeySource, flags: ValueFlags):
   await lines.flush();
   return differences > 0 ? EXIT_DIFFERENT : 0;
 }
+
+const unlessLeased = (pair: SourcePair | undefined): SourcePair | undefined => (pair?.lease === 0n ? pair : undefined);
 
 function textsOf({ key, a, b }: Match, showSecrets: boolean): string[] {
   if (a !== undefined && b !== undefined) return changeTexts(key, a.value, b.value, showSecrets);

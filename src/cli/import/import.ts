@@ -13,6 +13,7 @@ import { note } from "../print/print.js";
 import { createBar, openBar } from "../print/progress.js";
 import { type AnySource, anySourceAt, hasDatabase, withKeys } from "../sources/any-source.js";
 import { withDamageNotes } from "../sources/damage-notes.js";
+import { noteUnapplied } from "../sources/scope-notes.js";
 import { checkDatabaseFlags, type DatabaseFlags } from "../sources/sources.js";
 import { printPlan, printResult } from "./report.js";
 import { Written } from "./written.js";
@@ -73,6 +74,7 @@ async function planOf(
   { globals, client, prefix }: Destination,
   flags: ImportFlags,
 ): Promise<ImportPlan> {
+  if (hasDatabase(source)) await noteUnapplied(platform.disk, source, refuseOutdated);
   const [from, to] = [Buffer.from(flags.prefix ?? ""), Buffer.from(prefix)];
   const bar = createBar("Comparing {value} keys");
   const options = {
@@ -98,11 +100,22 @@ async function planOf(
     throw new ImportError("IMPORT_REFUSED", { finding: `${source.given} is damaged, so nothing was written`, advice });
   }
   if (Object.values(plan.counts).every((count) => count === 0)) {
-    const which =
-      from.length === 0 ? "" : ` that begin with ${flags.prefix}. To put its keys below a prefix, use --dest-prefix`;
-    note(`the source has no keys${which}`);
+    if (from.length === 0) note("the source has no keys");
+    else {
+      await plan.close();
+      const finding = `${source.given} has no keys that begin with ${flags.prefix}`;
+      throw new ImportError("IMPORT_REFUSED", {
+        finding,
+        advice: "check --prefix; to put its keys below a prefix, use --dest-prefix",
+      });
+    }
   }
   return plan;
+}
+
+/** Its keys would overwrite and prune the writes that only its log has. */
+function refuseOutdated(why: string): never {
+  throw new ImportError("IMPORT_REFUSED", `nothing was written: ${why}`);
 }
 
 /** For a source that is a server. A password or a token is meant for the destination, so no other server gets it. */

@@ -4,20 +4,24 @@ import type { Change, ImportPlan } from "../../tools/import/index.js";
 import { isOutputLost } from "../output.js";
 import { LineWriter } from "../print/line-writer.js";
 import { base64, print, shownKey } from "../print/print.js";
-import { changeTexts, linesWith, valueText } from "../print/value-text.js";
+import { changeTexts, keyForMasks, linesWith, valueText } from "../print/value-text.js";
 import type { Written } from "./written.js";
 
 interface PlanFlags {
+  readonly prefix?: string;
+  readonly destPrefix?: string;
   readonly dryRun: boolean;
   readonly json: boolean;
   readonly showSecrets: boolean;
 }
 
-export async function printPlan(plan: ImportPlan, { dryRun, json, showSecrets }: PlanFlags): Promise<void> {
+export async function printPlan(plan: ImportPlan, flags: PlanFlags): Promise<void> {
+  const { prefix = "", destPrefix = prefix, dryRun, json, showSecrets } = flags;
+  const [from, to] = [Buffer.from(prefix), Buffer.from(destPrefix)];
   const lines = new LineWriter();
   for (const change of plan.changes()) {
     const { kind, key, modRevision } = change;
-    const texts = textsOf(change, showSecrets);
+    const texts = textsOf({ ...change, key: keyForMasks(key, from, to) }, showSecrets);
     if (json) lines.add([JSON.stringify({ type: "key", key: base64(key), change: kind, modRevision, shown: texts })]);
     else lines.add(linesWith(`${kind}  ${shownKey(key)}`, texts));
     if (lines.isFull) await lines.flush();
@@ -43,7 +47,7 @@ function summaryLines({ counts, writes }: ImportPlan, transactions: number, isDr
   const steps =
     transactions === 1
       ? "It takes one transaction."
-      : `It takes ${transactions} transactions, and clients see each at once. If it is interrupted, the same command finishes it.`;
+      : `It takes ${transactions} transactions, so clients can see the states between them. If it is interrupted, the same command finishes it.`;
   return [
     "",
     `Plan: ${counted(create, "key")} to create, ${change} to change, ${counts.delete} to delete; ${others}.`,

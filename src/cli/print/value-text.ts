@@ -1,7 +1,8 @@
-/** Values, and what changes in them, for the plans and the comparisons that people review. Credentials are masked as in `export`. */
+/** Values, and what changes in them, for the plans and the comparisons that people review. Credentials are masked as in `export`, and so are the passwords of URLs. */
 import { counted } from "../../base/display/counted.js";
-import { textFromUtf8, utf8FromText } from "../../base/binary/text.js";
-import { MASK } from "../../base/display/mask.js";
+import { equalBytes } from "../../base/binary/bytes.js";
+import { bytesFromLatin1, latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
+import { MASK, maskUrlPasswords } from "../../base/display/mask.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { changesOfObject } from "../../tools/history/history-lines.js";
 import { describeChanges, textOf } from "../../tools/history/value-changes.js";
@@ -10,6 +11,7 @@ import { hasCredentials, mayBeObject, readShownValue } from "../../tools/kuberne
 import type { JsonObject } from "../../tools/kubernetes/index.js";
 
 const SHOWN_BYTES_MAX = 80;
+const AT_SIGN = 0x40;
 /** Printable, and without spaces at its ends, which nobody would see. */
 const PLAIN = /^[^\s"](?:[^\n\r\t]*\S)?$/;
 
@@ -17,7 +19,8 @@ const PLAIN = /^[^\s"](?:[^\n\r\t]*\S)?$/;
 export function valueText(key: Uint8Array, value: Uint8Array, showSecrets: boolean): string {
   const object = maybeObject(key, value, showSecrets);
   if (object === undefined && !showSecrets && hasCredentials(key, value)) return MASK;
-  const bytes = object === undefined ? value : utf8FromText(formatJson(object));
+  const whole = object === undefined ? value : utf8FromText(formatJson(object));
+  const bytes = showSecrets ? whole : withoutUrlPasswords(whole);
   const head = bytes.subarray(0, SHOWN_BYTES_MAX);
   const text = textOf(head);
   const shown = text !== undefined && PLAIN.test(text) ? text : quoteBytes(head);
@@ -30,11 +33,28 @@ export function changeTexts(key: Uint8Array, before: Uint8Array, after: Uint8Arr
   if (old !== undefined && now !== undefined) return orSpelling(changesOfObject(old, now));
   const both = `${valueText(key, before, showSecrets)} → ${valueText(key, after, showSecrets)}`;
   if (!showSecrets && (hasCredentials(key, before) || hasCredentials(key, after))) return [both];
-  const changes = describeChanges(before, after);
+  const [from, to] = showSecrets ? [before, after] : [withoutUrlPasswords(before), withoutUrlPasswords(after)];
+  if (equalBytes(from, to)) return [`${both}, with another password`];
+  const changes = isOneLine(from) && isOneLine(to) ? [] : describeChanges(from, to);
   if (changes.length > 0) return changes;
   if (Math.max(before.length, after.length) <= SHOWN_BYTES_MAX) return [both];
   const at = before.findIndex((byte, nth) => byte !== after[nth]);
   return [`${both}, different from byte ${at < 0 ? before.length : at}`];
+}
+
+/** Whether a value is masked depends on its key. This stands for both keys of a value that is moved from one prefix to another. */
+export function keyForMasks(moved: Uint8Array, from: Uint8Array, to: Uint8Array): Uint8Array {
+  return equalBytes(from, to) ? moved : Buffer.concat([from, moved.subarray(to.length), Uint8Array.of(0), moved]);
+}
+
+/** Plans end up in the logs of CI, and settings often have the URL of a database. */
+function withoutUrlPasswords(value: Uint8Array): Uint8Array {
+  return value.includes(AT_SIGN) ? bytesFromLatin1(maskUrlPasswords(latin1FromBytes(value))) : value;
+}
+
+/** A short text that is no document, with or without a final line feed, which only quotes can show. */
+function isOneLine(value: Uint8Array): boolean {
+  return value.length <= SHOWN_BYTES_MAX && /^(?!\s*[[{])[^\n]*\n?$/.test(latin1FromBytes(value));
 }
 
 /** A line that begins with `start`. Several texts get indented lines of their own. */

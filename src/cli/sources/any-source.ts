@@ -3,8 +3,10 @@ import { closeSync, existsSync, openSync, readdirSync, readSync, type Stats } fr
 import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
+import { counted } from "../../base/display/counted.js";
 import { decodeTextFile } from "../../base/input/text-file.js";
 import type { Disk } from "../../base/platform/disk.js";
+import { RpcError } from "../../client/index.js";
 import { dataDirsNear } from "../../storage/data-directory/index.js";
 import { DatabaseFile, openPairs, type PairSource } from "../../tools/database-view/index.js";
 import { type KeySource, sortedPairs, type SourcePair } from "../../tools/import/index.js";
@@ -15,7 +17,7 @@ import { FILES } from "../cluster-dir/layout.js";
 import { processIo } from "../command-line/command-io.js";
 import { type Clients, globalsOf } from "../connection/client-flags.js";
 import { currentEndpoint, openClient } from "../connection/global-flags.js";
-import { note } from "../print/print.js";
+import { note, shownKey } from "../print/print.js";
 import { openBar, withBar } from "../print/progress.js";
 import type { ReadingPlatform } from "./damage-notes.js";
 import { databaseLocation, sourceAt, sourceOrServerAt } from "./source.js";
@@ -28,6 +30,8 @@ const CLUSTER_DIR_FILES = [
   [FILES.client.keys],
   ["ca.pem", "cert.pem", "key.pem"],
 ];
+
+const hasPrivateKeys = (has: (name: string) => boolean): boolean => CLUSTER_DIR_FILES.some((names) => names.every(has));
 
 export type AnySource =
   | Source
@@ -47,9 +51,10 @@ export async function anySourceAt(disk: Disk, given: string, near: "use" | "refu
   if (found === undefined && hasKeyFileName(given) && !given.includes("://")) return { kind: "keys", given };
   if (found?.isDirectory() !== true) return near === "use" ? sourceOrServerAt(disk, given) : exactSourceAt(disk, given);
   const dataDirs = await dataDirsNear(disk, resolve(given));
-  if (near === "use" && dataDirs.length > 0) return sourceAt(disk, given);
-  if (CLUSTER_DIR_FILES.some((names) => names.every((name) => existsSync(resolve(given, name)))))
+  // A data directory inside a cluster directory may be an old one: the cluster knows better.
+  if (!dataDirs.includes(resolve(given)) && hasPrivateKeys((name) => existsSync(resolve(given, name))))
     return { kind: "cluster", given };
+  if (near === "use" && dataDirs.length > 0) return sourceAt(disk, given);
   const source = await sourceAt(disk, given, "never");
   if (source.kind !== "unknown") return source;
   // An empty folder is more likely a disk that is not mounted than a list of no keys.
@@ -105,7 +110,14 @@ export async function withKeys<Value>(
   }
   return withDatabase(platform, source, flags, async (local) => {
     const place = await databaseLocation(platform.disk, local, note, clients);
-    const opened = await withBar("Copying", (show) => openPairs(platform, place, { prefix }, show));
+    const opened = await withBar("Copying", (show) => openPairs(platform, place, { prefix }, show)).catch(
+      (cause: unknown) => {
+        if (!(cause instanceof RpcError) || !cause.text.endsWith("permission denied")) throw cause;
+        const which = prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`;
+        const detail = `this user may not read all keys of ${source.given}${which}: give the prefix of its permission as --prefix`;
+        throw new SourceError("INSPECT_NOT_FOUND", detail, { cause });
+      },
+    );
     try {
       if (opened instanceof DatabaseFile) await platform.checkFile({ path: opened.name }, opened.view);
       return await work({ name: opened.name, pairs: keysOf(opened, prefix) });
@@ -129,13 +141,27 @@ export async function* keysOf(source: PairSource, prefix: Uint8Array): AsyncGene
 function keysOfFile(disk: Disk, given: string, prefix: Uint8Array): KeySource {
   const name = given === STANDARD_INPUT ? "standard input" : given;
   async function* read(): ReturnType<typeof readKeyFile> {
-    if (given === STANDARD_INPUT) return yield* readKeyStream(processIo().stdin(), name, { prefix });
-    const bar = openBar("Reading");
+    const outside = { count: 0, first: "" };
+    const onOutside = (key: Uint8Array, line: number): void => {
+      if (outside.count++ === 0) outside.first = `${shownKey(key)} in line ${line}`;
+    };
+    const bar = given === STANDARD_INPUT ? undefined : openBar("Reading");
+    const options = {
+      prefix,
+      onOutside,
+      hasPrivateKeys,
+      onProgress: (done: number, total: number) => bar?.show(done, total),
+    };
     try {
-      yield* readKeyFile(given, { prefix, onProgress: (done, total) => bar?.show(done, total) });
+      yield* given === STANDARD_INPUT ? readKeyStream(processIo().stdin(), name, options) : readKeyFile(given, options);
     } finally {
       bar?.close();
     }
+    // People type the keys of a map, and a misspelt one would count as deleted.
+    if (outside.count > 0)
+      note(
+        `left out of ${name}, because of --prefix: ${counted(outside.count, "key")}, beginning with ${outside.first}`,
+      );
   }
   return { name, pairs: sortedPairs({ disk, folder: tmpdir() }, name, read()) };
 }

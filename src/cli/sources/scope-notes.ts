@@ -26,21 +26,30 @@ export async function noteUnapplied(
   separate?: Source,
 ): Promise<void> {
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return;
+  if ((await disk.stat(source.layout.dbPath)) === undefined) return;
+  const text = await maybeLagText(disk, source, separate);
+  if (text !== undefined) tell(text);
+}
+
+async function maybeLagText(
+  disk: Disk,
+  source: Extract<Source, { layout: unknown }>,
+  separate: Source | undefined,
+): Promise<string | undefined> {
   const { maybeUnapplied } = await import("../../recovery/restore/unapplied.js");
   const { dbPath } = source.layout;
-  if ((await disk.stat(dbPath)) === undefined) return;
   try {
     const log = await maybeLogOf(disk, source, separate);
     const unapplied = log && (await maybeUnapplied({ disk, clock: new NodeClock() }, log.layout));
-    if (unapplied === undefined) return;
+    if (unapplied === undefined) return undefined;
     const { consistentIndex, count, lastIndex } = unapplied;
-    tell(
+    return (
       `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +
-        `${counted(count, "later write")}, up to entry ${lastIndex}. The keys shown here may be old or missing. ` +
-        `To apply the log, start the member, or ${snapshotAdvice(source)}`,
+      `${counted(count, "later write")}, up to entry ${lastIndex}. Its keys may be old or missing. ` +
+      `To apply the log, start the member, or ${snapshotAdvice(source)}`
     );
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    tell(`it is unknown whether ${dbPath} has all writes of its log: ${describeError(error)}`);
+    return `it is unknown whether ${dbPath} has all writes of its log: ${describeError(error)}`;
   }
 }

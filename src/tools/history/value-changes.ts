@@ -15,6 +15,8 @@ export function describeChanges(before: Uint8Array, after: Uint8Array): string[]
       `${before.length} bytes became ${after.length}; they differ from byte ${firstDifference(before, after)} on`,
     ];
   }
+  if (now === `${old}\n` && old.includes("\n")) return ["a line feed was added at the end"];
+  if (old === `${now}\n` && now.includes("\n")) return ["the line feed at the end was removed"];
   const documents = [jsonOf(old), jsonOf(now)] as const;
   if (isDocument(documents[0]) && isDocument(documents[1])) {
     return shorten([...changesIn(documents[0], documents[1], "")]);

@@ -74,7 +74,10 @@ async function fill(plan: ImportPlan, client: Client, source: KeySource, options
   }
   if (prune === undefined || copied > 0) return;
   const finding = `${source.name} has no keys for ${quoteBytes(prune)}, so --prune would delete all keys there`;
-  throw new ImportError("IMPORT_REFUSED", { finding, advice: "check --prefix, or use `walnut del --prefix`" });
+  throw new ImportError("IMPORT_REFUSED", {
+    finding,
+    advice: "check --prefix; to put its keys below a prefix, use --dest-prefix",
+  });
 }
 
 /** All keys below the prefix, also those that only the cluster has. */
@@ -84,8 +87,16 @@ async function* matchByPrefix(
   plan: ImportPlan,
   prefix: Uint8Array,
 ): AsyncGenerator<readonly Match<SourcePair, KeyValue>[]> {
+  const cluster = await ServerPairs.open(client, "the cluster", { prefix }).catch((cause: unknown) => {
+    if (!isDenied(cause)) throw cause;
+    const finding = `this user may not read all keys that begin with ${quoteBytes(prefix)}`;
+    throw new ImportError(
+      "IMPORT_REFUSED",
+      { finding, advice: "give the prefix of its permission, with its final slash" },
+      { cause },
+    );
+  });
   plan.limits = { ...plan.limits, operations: await operationsLimit(client, prefix, plan.limits.operations) };
-  const cluster = await ServerPairs.open(client, "the cluster", { prefix });
   yield* matchSorted(source.pairs, cluster.pairs({ prefix, revision: 0 }));
 }
 

@@ -6,14 +6,20 @@ const bytesOf = (path: string): Buffer => Buffer.from(path, "latin1");
 const realPathOf = (path: Buffer): string => realpathSync.native(path, "latin1");
 
 /** Names that begin with a dot are left out, such as `.git`. @throws KeyFileError, and the errors of the file system */
-export function* readFolder(folder: string, prefix: Uint8Array | undefined): Generator<FilePair> {
+export function* readFolder(
+  folder: string,
+  prefix: Uint8Array | undefined,
+  hasPrivateKeys?: (has: (name: string) => boolean) => boolean,
+): Generator<FilePair> {
   const root = realPathOf(Buffer.from(folder));
   const inside = root.replace(/\/?$/, "/");
 
   /** @param folders the real paths from the root down to the one that is read */
   function* walk(folders: readonly string[], keyStart: string): Generator<FilePair> {
     const current = folders.at(-1)!;
-    for (const name of readdirSync(bytesOf(current), "latin1").sort()) {
+    const names = readdirSync(bytesOf(current), "latin1").sort();
+    const isPrivate = hasPrivateKeys?.((name) => names.includes(name)) === true;
+    for (const name of names) {
       if (name.startsWith(".")) continue;
       const key = bytesOf(keyStart + name);
       const place = `${folder.replace(/\/$/, "")}/${key.toString()}`;
@@ -24,6 +30,11 @@ export function* readFolder(folder: string, prefix: Uint8Array | undefined): Gen
       if (found.isDirectory()) yield* walk([...folders, path], `${keyStart}${name}/`);
       else if (!found.isFile()) throw invalid(place, "this is neither a file nor a folder; remove it");
       else if (!isBelow(key, prefix)) continue;
+      else if (isPrivate)
+        throw invalid(
+          place,
+          "its folder has the private keys of a cluster or a client; move that folder out of the source",
+        );
       else if (found.size > VALUE_BYTES_MAX) throw invalid(place, "this file is larger than any server takes");
       else yield { key, value: readFileSync(bytesOf(path)), lease: 0n, line: 0 };
     }

@@ -32,10 +32,11 @@ export interface MapOptions {
   readonly syntax: "yaml" | "json";
   /** Only keys that begin with it are returned. */
   readonly prefix?: Uint8Array | undefined;
+  readonly onOutside?: ((key: Uint8Array, line: number) => void) | undefined;
 }
 
 /** The keys in the order of the file. @throws KeyFileError */
-export function readKeyMap(text: string, { name, syntax, prefix }: MapOptions): FilePair[] {
+export function readKeyMap(text: string, { name, syntax, prefix, onOutside }: MapOptions): FilePair[] {
   const tree = new Tree(text, syntax, (line) => placeOf(name, line));
   const seen = new Set<string>();
   return tree.topFields().flatMap((field) => {
@@ -45,7 +46,10 @@ export function readKeyMap(text: string, { name, syntax, prefix }: MapOptions): 
     const latin1 = Buffer.from(key).toString("latin1");
     if (seen.has(latin1)) throw repeatedKey(place, key);
     seen.add(latin1);
-    if (!isBelow(key, prefix)) return [];
+    if (!isBelow(key, prefix)) {
+      onOutside?.(key, line);
+      return [];
+    }
     if (isMap(field.value) && field.value.has(MASKED_MARK)) throw incomplete(place, key, "masked", "--show-secrets");
     return { key, value: tree.bytesOf(field.value), lease: 0n, line };
   });
@@ -178,9 +182,11 @@ class Tree {
   /** The library's message may go on with a part of the file, after a colon. */
   #refuseYaml({ pos: [start], message }: YAMLError): never {
     const [line = ""] = this.#text.slice(start).split("\n", 1);
+    const conflict = /^<{7} /m.exec(this.#text);
+    if (conflict !== null) this.#refuse(conflict.index, "a conflict of git is not resolved");
     const what = line.includes("\u00a0")
       ? "the line has a no-break space; use an ordinary one"
-      : message.replace(/: .*/s, "");
+      : `${message.replace(/: .*/s, "")}; check the indentation and the space after the colon, and quote a value that has a colon or begins with a symbol`;
     return this.#refuse(start, `invalid YAML: ${what}`);
   }
 

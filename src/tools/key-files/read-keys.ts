@@ -17,6 +17,10 @@ const UTF16_MARK_BYTE_MIN = 0xfe;
 export interface ReadOptions {
   /** Only keys that begin with it are returned. */
   readonly prefix?: Uint8Array | undefined;
+  /** Called for each key of a map that does not begin with the prefix. */
+  readonly onOutside?: (key: Uint8Array, line: number) => void;
+  /** Whether a folder with these names holds private keys, so that its files are refused. */
+  readonly hasPrivateKeys?: (has: (name: string) => boolean) => boolean;
   /** Called with the bytes of a file that were read, and its size. */
   readonly onProgress?: (done: number, total: number) => void;
 }
@@ -44,7 +48,7 @@ export async function* readKeyFile(path: string, options: ReadOptions = {}): Asy
   try {
     const found = await stat(path);
     if (found.isDirectory()) {
-      for (const pair of readFolder(path, options.prefix)) yield [pair];
+      for (const pair of readFolder(path, options.prefix, options.hasPrivateKeys)) yield [pair];
       return;
     }
     const stream = createReadStream(path);
@@ -62,7 +66,7 @@ export async function* readKeyFile(path: string, options: ReadOptions = {}): Asy
 export async function* readKeyStream(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
-  { prefix }: ReadOptions = {},
+  { prefix, onOutside }: ReadOptions = {},
 ): AsyncGenerator<readonly FilePair[]> {
   let kind: "lines" | "map" | "undecided" = LINES_NAME.test(name) ? "lines" : "undecided";
   let [unread, line] = ["", 0];
@@ -78,7 +82,7 @@ export async function* readKeyStream(
   }
   if (kind !== "map") return;
   const isJson = JSON_NAME.test(name) || (!YAML_NAME.test(name) && /^\s*\{/.test(unread));
-  yield readKeyMap(unread, { name, syntax: isJson ? "json" : "yaml", prefix });
+  yield readKeyMap(unread, { name, syntax: isJson ? "json" : "yaml", prefix, onOutside });
 }
 
 /** The text in pieces that end with a line. UTF-16 is one piece, because its line feeds cannot be told by a byte. */

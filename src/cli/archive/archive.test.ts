@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { FolderStore } from "../../backup/continuous/node/folder/folder-store.js";
 import { serveMetrics } from "./serve-metrics.js";
-import { parseClusterId } from "../command-line/flag-values.js";
+import { checkNoPath, parseClusterId } from "../command-line/flag-values.js";
 import { runCommand } from "../command-line/dispatch.js";
 import { archiveVerify } from "./verify.js";
 import { offlinePlatform } from "../sources/source.js";
@@ -44,4 +48,19 @@ test("a path for --to is rejected with the URL to give, before a flag of the old
     const printed = mock.calls.map((call) => String(call.arguments[0])).join("");
     assert.ok(printed.includes(`give --to ${url}.`), printed);
   }
+});
+
+test("no new backup begins in the folder of an older archive, but one that is there continues", async (t) => {
+  const path = mkdtempSync(join(tmpdir(), "walnut-older-"));
+  t.after(() => rmSync(path, { recursive: true }));
+  writeFileSync(join(path, "archive.json"), "{}");
+  assert.throws(() => checkNoPath(path), { message: /^Make a new, empty folder, and give --to file:\/\/\/NEW/ });
+
+  const store = new FolderStore({ url: pathToFileURL(path).href, path });
+  t.after(() => store.close());
+  const write = (): Promise<boolean> => store.create("log/000001/000000000000001", Uint8Array.of(1));
+  await assert.rejects(write(), { code: "BACKUP_SETTING_INVALID", message: /a new, empty folder/ });
+  assert.deepEqual(readdirSync(path), ["archive.json"]);
+  mkdirSync(join(path, "timelines"));
+  assert.equal(await write(), true);
 });

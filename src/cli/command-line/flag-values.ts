@@ -1,4 +1,5 @@
 /** Parsers for the values of flags in `command-table.ts`. Each throws `InvalidArgumentError` with a sentence on the valid values. */
+import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { InvalidArgumentError } from "commander";
 import { parseDuration } from "../../base/go/go-values.js";
@@ -44,9 +45,13 @@ export const parsePid = wholeNumber(1, 9_999_999_999, "the ID of a process");
 /** For `archive run --to`. A URL is checked later, by code that repeats no secret in it. */
 export function checkNoPath(text: string): string {
   if (text === "" || /:\/\/|@/.test(text)) return text;
+  if (existsSync(`${text}/archive.json`))
+    return invalid(
+      "Make a new, empty folder, and give --to file:///NEW/FOLDER. " +
+        "This one has an archive in the older format, which is no longer written: keep it for recoveries.",
+    );
   return invalid(
-    `It is a path, and the older archive format is no longer written: give --to ${pathToFileURL(text).href}. ` +
-      "If that folder has an older archive, keep it for recoveries, and give the URL of a new, empty folder.",
+    `It is a path, and the older archive format is no longer written: give --to ${pathToFileURL(text).href}.`,
   );
 }
 

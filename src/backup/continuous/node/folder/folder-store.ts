@@ -19,6 +19,8 @@ import { codeOf, Files, unless, type Owner } from "./files.js";
 const UNFINISHED = ".unfinished";
 /** The name of an unfinished file: the time at which it was begun, and a UUID. */
 const UNFINISHED_NAME = /^(\d+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+/** Marks a folder in the older archive format. */
+const OLDER_ARCHIVE_FILE = "archive.json";
 const BLOCK_BYTES = mebibytes(1);
 /** One sync of a whole snapshot would look like a hang, and keep the uploads of the log waiting. */
 const BLOCKS_PER_SYNC = 4;
@@ -230,9 +232,20 @@ export class FolderStore implements ObjectStore {
   async #makeFolders(key: string, owner: Owner | undefined): Promise<void> {
     for (const folder of this.#foldersOf(key)) {
       if (await this.#isFolder(folder)) continue;
+      await this.#checkNoOlderArchive();
       await this.#files.makeFolder(join(this.#root, folder), owner);
       await this.#files.syncFolder(dirname(join(this.#root, folder)));
     }
+  }
+
+  /** Tools read the path of such a folder as the archive, and so would miss a backup in it. One that is already there continues. */
+  async #checkNoOlderArchive(): Promise<void> {
+    if ((await this.#files.stat(join(this.#root, OLDER_ARCHIVE_FILE))) === undefined) return;
+    if ((await this.#files.stat(resolve(this.#root, TIMELINES_FOLDER))) !== undefined) return;
+    throw new BackupError(
+      "BACKUP_SETTING_INVALID",
+      `${this.url} has an archive in the older format: give the URL of a new, empty folder, and keep this one for recoveries`,
+    );
   }
 
   async #isFolder(folder: string): Promise<boolean> {

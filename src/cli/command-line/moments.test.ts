@@ -23,6 +23,9 @@ test("typed times and the stamps of logs are read", (t) => {
   setZone(t, "Europe/Berlin");
   const expected = {
     "14:02": ["2026-12-21T13:02:00Z", 60_000],
+    "9:05": ["2026-12-21T08:05:00Z", 60_000],
+    "Dec 1 9:05:07": ["2026-12-01T08:05:07Z", 1000],
+    now: ["2026-12-21T13:30:00Z", 1],
     "15:00:07": ["2026-12-20T14:00:07Z", 1000],
     "2026-07-01 14:02": ["2026-07-01T12:02:00Z", 60_000],
     "2026-12-21": ["2026-12-20T23:00:00Z", 24 * 3_600_000],
@@ -44,6 +47,11 @@ test("typed times and the stamps of logs are read", (t) => {
   };
   for (const [text, moment] of Object.entries(expected)) assert.deepEqual(read(text), moment, text);
   assert.equal(describeMoment(NOW), "2026-12-21 14:30:00 UTC+01:00, which is 2026-12-21T13:30:00.000Z");
+});
+
+test("a moment in UTC is not said twice", (t) => {
+  setZone(t, "UTC");
+  assert.equal(describeMoment(NOW), "2026-12-21T13:30:00.000Z");
 });
 
 test("a text that could be taken for another moment is refused", (t) => {

@@ -16,7 +16,7 @@ const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "
 const WEEKDAY = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun),? /;
 /** `2026-12-21`; `Dec 21` of journalctl; `21 Dec 2026` of `kubectl describe`. */
 const DATE = String.raw`(?<iso>\d{4}-\d\d-\d\d)|(?<named>(?:${MONTHS.join("|")}) +\d\d?|\d\d? (?:${MONTHS.join("|")}) \d{4})`;
-const CLOCK = String.raw`(?<minute>\d\d:\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d{1,9}))?)?`;
+const CLOCK = String.raw`(?<minute>\d\d?:\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d{1,9}))?)?`;
 /** Go repeats an offset as an abbreviation. One without an offset is refused: several zones share it. */
 const ZONE = String.raw` ?(?:(?:UTC)?(?<hours>[+-]\d\d)(?::?(?<minutes>\d\d))?(?: [A-Z]{3,5})?|(?<utc>Z|UTC|GMT))`;
 const STAMP = new RegExp(`^(?:(?:${DATE})[ T])?${CLOCK}(?:${ZONE})?$`);
@@ -29,6 +29,7 @@ const STAMP = new RegExp(`^(?:(?:${DATE})[ T])?${CLOCK}(?:${ZONE})?$`);
  */
 export function maybeMoment(typed: string, now: number): Moment | undefined {
   const text = typed.trim().replace(WEEKDAY, "");
+  if (text === "now") return { first: now, last: now };
   if (text.endsWith(" ago")) {
     const ms = Math.floor(now - (parseTime(text.slice(0, -" ago".length)) ?? Infinity));
     return ms >= 0 ? { first: ms, last: ms } : undefined;
@@ -37,7 +38,7 @@ export function maybeMoment(typed: string, now: number): Moment | undefined {
   const { iso, named, minute, second, fraction, hours, minutes, utc } = STAMP.exec(text)?.groups ?? {};
   const zone = utc !== undefined ? "Z" : hours && `${hours}:${minutes ?? "00"}`;
   if (minute === undefined || (zone !== undefined && (iso ?? named) === undefined)) return undefined;
-  const clock = `${minute}:${second ?? "00"}.${(fraction ?? "").padEnd(3, "0").slice(0, 3)}`;
+  const clock = `${minute.padStart(5, "0")}:${second ?? "00"}.${(fraction ?? "").padEnd(3, "0").slice(0, 3)}`;
   const dates = iso !== undefined ? [iso] : named !== undefined ? datesOf(named, now) : todayAndYesterday(now);
   const date = dates.find((each) => Date.parse(`${each}T${clock}${zone ?? ""}`) <= now) ?? dates.at(-1)!;
   const wall = `${date}T${clock}`;
@@ -47,10 +48,12 @@ export function maybeMoment(typed: string, now: number): Moment | undefined {
   return { first, last: first + (second === undefined ? MINUTE_MS : fraction === undefined ? 1000 : 1) - 1 };
 }
 
-/** Such as `2026-12-21 14:02:00 UTC+01:00, which is 2026-12-21T13:02:00.000Z`; only the latter where the local zone is not known. */
+/** Such as `2026-12-21 14:02:00 UTC+01:00, which is 2026-12-21T13:02:00.000Z`; only the latter where the local zone is UTC, or not known. */
 export function describeMoment(ms: number): string {
   const iso = LOCAL_TIME.iso(ms);
-  return zoneFault() === undefined ? `${LOCAL_TIME.local(ms)} ${zoneText(offsetAt(ms))}, which is ${iso}` : iso;
+  return zoneFault() === undefined && offsetAt(ms) !== 0
+    ? `${LOCAL_TIME.local(ms)} ${zoneText(offsetAt(ms))}, which is ${iso}`
+    : iso;
 }
 
 /** The dates that one with the name of its month can be, the latest first. */

@@ -126,6 +126,7 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
         ...(to?.kind === "time" ? { toMs: to.last } : {}),
         ...(revisions === undefined ? {} : { revisionOf: (index) => revisions.of(index) }),
         admission,
+        isExcerpt: local.isExcerpt === true,
         follow: flags.follow,
         json: flags.json,
         heading: true,

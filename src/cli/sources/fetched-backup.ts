@@ -38,7 +38,7 @@ export function withFetched<Value>(
   work: (local: Local) => Promise<Value>,
 ): Promise<Value> {
   return withHiddenFolder(url, async (folder, shown) => {
-    const { timeline, warnings, hasGap, cluster } = await fetch(folder);
+    const { timeline, warnings, hasGap, isExcerpt, cluster } = await fetch(folder);
     for (const warning of warnings) note(warning);
     const [snapshot] = await listSnapshots(platform.disk, folder);
     const members =
@@ -46,7 +46,7 @@ export function withFetched<Value>(
         ? { knownMembers: cluster?.members ?? [] }
         : { membersDb: join(folder, SNAPSHOTS_FOLDER, snapshot.name) };
     const source = { kind: "archive", given: url, path: folder, folder, layout: layoutOfMember(folder) } as const;
-    return work({ source, folder, timeline, members, hasGap, shown, endpoint: cluster?.endpoint });
+    return work({ source, folder, timeline, members, hasGap, isExcerpt, shown, endpoint: cluster?.endpoint });
   });
 }
 

@@ -188,6 +188,8 @@ export interface Local {
   readonly source: Source;
   readonly folder?: string;
   readonly timeline?: number;
+  /** See `Fetched`. */
+  readonly isExcerpt?: boolean;
   /** For the backup of the cluster directory: a member that has answered. */
   readonly endpoint?: string | undefined;
   /** A part of a `LogSource`. */

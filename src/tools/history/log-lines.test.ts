@@ -178,6 +178,51 @@ test("a replaced entry is not shown in place of its successor, although db has a
   assert.deepEqual(notes, []);
 });
 
+test("an entry that is not committed has a mark and no outcome, also in a followed log", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 600 });
+  await wal.save({ term: 1, vote: 1n, commit: 1 }, [put(1, "a"), put(2, "b"), put(3, "c")]);
+  await wal.close();
+  for (const follow of [false, true]) {
+    const read = async (json: boolean): Promise<readonly string[]> =>
+      (await readLog(fixture, FOLDER, { committedTo: 2, follow, json }, (lines) => lines.length < 3)).lines;
+    assert.deepEqual(
+      (await read(false)).map((line) => line.replace(/^.*put /, "")),
+      ['"a" "x"', '"b" "x"', '"c" "x"  [not committed in this log]'],
+    );
+    assert.deepEqual(
+      (await read(true)).map((line) => line.endsWith(',"outcome":"unknown","uncommitted":true}')),
+      [false, false, true],
+    );
+  }
+});
+
+test("a note says where the log begins or ends, if the first wanted point is outside of it", async () => {
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine, { segmentsKept: 0 });
+  const began = machine.clock.wallNow();
+  for (let i = 0; i < 120; i++) {
+    machine.clock.advance(2_000);
+    await timePassesUntil(machine, running.member.writes.put(putRequest("k", "v")));
+  }
+  await stopMember(running);
+  const notesOf = async (options: Parameters<typeof readLog>[2]): Promise<readonly string[]> =>
+    (await readLog(machine, WAL, options)).notes;
+  assert.deepEqual(await notesOf({ fromMs: began - 1000 }), []);
+  const [oldest, next] = (await machine.disk.list(WAL))
+    .map(({ name }) => name)
+    .filter(parseSegmentName)
+    .sort();
+  await machine.disk.removeFile(`${WAL}/${oldest}`);
+  const first = parseSegmentName(next!)!.index;
+  for (const options of [{ fromIndex: first - 1 }, { fromMs: began }])
+    assert.deepEqual(await notesOf(options), [`the log begins at entry ${first}: older requests are not known`]);
+  for (const options of [{}, { fromIndex: first }, { fromIndex: first + 3 }, { fromMs: began + 200_000 }])
+    assert.deepEqual(await notesOf(options), []);
+  assert.match((await notesOf({ fromIndex: 2150 })).join(), /^the log ends at entry \d+, before entry 2150$/);
+});
+
 test("an older segment under the name of a later one is damage, and its requests are printed once", async (t) => {
   const fixture = new WalFixture();
   runClock(t, fixture);

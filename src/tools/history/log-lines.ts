@@ -67,6 +67,8 @@ export interface LogOptions extends FilterOptions {
   readonly revisionOf?: (index: number) => number | undefined;
   /** From `readOutcomes`. Without it, the lines say nothing about outcomes. */
   readonly admission?: Admission;
+  /** The files are only the wanted part of a backup, whose log may begin earlier. */
+  readonly isExcerpt?: boolean;
 }
 
 export interface LogOutput {
@@ -103,6 +105,8 @@ const REVISION_WIDTH = 9;
 const TIME_WIDTH = 23;
 const BOUNDS_WIDTH = 45;
 const NAME_WIDTH = 10;
+/** As in `wal dump`. */
+const UNCOMMITTED = "[not committed in this log]";
 
 /** @throws WalError `WAL_NOT_FOUND` */
 export async function writeLog(
@@ -115,7 +119,7 @@ export async function writeLog(
   const files = await FileDates.read(d.disk, source, d.timesOf);
   const fromIndex = Math.max(options.fromIndex ?? 0, files.firstIndexSince(options.fromMs ?? 0));
   const times = await EntryTimes.read(d, source, files, fromIndex);
-  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, source));
+  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, source), files.firstIndex);
   await lines.writeHeading();
   await new LogReader(d, source.walFolder, lines).read({ fromIndex, follow: options.follow ?? false });
   await lines.finish();
@@ -151,9 +155,20 @@ class LogLines extends IgnoringReceiver {
   #snapshot = 0;
   /** Why entries are missing before the next one, if that is known. */
   #gap: "damage" | "purge" | undefined;
+  /** The indexes in the names of the oldest segment, and of the first one that was read. */
+  readonly #oldestSegment: number;
+  #firstSegment: number | undefined;
 
-  constructor(d: LogDependencies, options: LogOptions, output: LogOutput, times: EntryTimes, names: MemberNames) {
+  constructor(
+    d: LogDependencies,
+    options: LogOptions,
+    output: LogOutput,
+    times: EntryTimes,
+    names: MemberNames,
+    oldestSegment: number,
+  ) {
     super();
+    this.#oldestSegment = oldestSegment;
     this.#d = d;
     this.#options = options;
     this.#output = output;
@@ -190,6 +205,7 @@ class LogLines extends IgnoringReceiver {
   }
 
   override onSegment(segment: SegmentName): void {
+    this.#firstSegment ??= segment.index;
     this.#times.onSegment(segment.sequence);
   }
 
@@ -229,6 +245,7 @@ class LogLines extends IgnoringReceiver {
     ) {
       this.#noteGap(this.#last + 1, index - 1);
     }
+    const isOldest = this.#last === 0 && this.#gap === undefined && this.#firstSegment === this.#oldestSegment;
     this.#gap = undefined;
     this.#last = index;
     if (index <= this.#toIndex) this.#options.admission?.onEntry(entry, bytes); // it ignores those that it has seen
@@ -236,6 +253,7 @@ class LogLines extends IgnoringReceiver {
     const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
     if (!isNormal) this.#parts.kind = RequestField.none;
     this.#times.onEntry(this.#parts, bytes, index);
+    if (isOldest) this.#noteBeginning(index);
     if (isNormal) this.#names.onRequest(this.#parts, bytes, dataStart, dataEnd);
     else this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
     this.#search?.onEntry(this.#times.member);
@@ -254,6 +272,21 @@ class LogLines extends IgnoringReceiver {
       const plain = { type: entry.type, term: entry.term, index, data };
       this.#addLine(index, "", confChangeText(plain), () => entryRequestJson(plain));
     }
+  }
+
+  /** Call it with the oldest entry, once its time is known. */
+  #noteBeginning(index: number): void {
+    const { fromIndex = Infinity, fromMs = Infinity, isExcerpt } = this.#options;
+    const isEarlier = fromIndex < index || fromMs < this.#times.bounds().before;
+    if (index > 1 && isEarlier && isExcerpt !== true)
+      this.#output.note(`the log begins at entry ${index}: older requests are not known`);
+  }
+
+  /** A number that was meant as a time is an index far beyond the end. */
+  #noteEnd(): void {
+    const isReadToEnd = this.#options.toMs === undefined && this.#toIndex >= this.#fromIndex;
+    if (isReadToEnd && this.#last > 0 && this.#last < this.#fromIndex)
+      this.#output.note(`the log ends at entry ${this.#last}, before entry ${this.#fromIndex}`);
   }
 
   /** Entries are also missing after damage, and in an archive whose archiver was stopped for too long. */
@@ -432,7 +465,7 @@ class LogLines extends IgnoringReceiver {
     this.#times.onWait();
     this.#endSearch(); // no error: the member can still join
     this.#shownTo = Math.max(this.#shownTo, this.#last);
-    await this.#write(Infinity);
+    await this.#writeRest();
   }
 
   /** Returns false, after a note, if `member` is unknown. */
@@ -451,20 +484,37 @@ class LogLines extends IgnoringReceiver {
     if (lines.length > 0 && !(await this.#output.write(lines))) this.#isReaderGone = true;
   }
 
+  /** Writes all lines that wait, and returns how many of them were marked as not committed. */
+  async #writeRest(): Promise<number> {
+    await this.#write(this.#names.isSingle ? Infinity : Math.max(this.#commit, this.#options.committedTo ?? 0));
+    if (this.#lines.lineCount === 0 || this.#isReaderGone) return 0;
+    const lines = textFromUtf8(this.#lines.take(Infinity)).split("\n").slice(0, -1);
+    const marked = lines.map((line) =>
+      this.#options.json === true ? uncommittedJson(line) : `${line}  ${UNCOMMITTED}`,
+    );
+    if (!(await this.#output.write(utf8FromText(`${marked.join("\n")}\n`)))) this.#isReaderGone = true;
+    return lines.length;
+  }
+
   /** Writes the lines of the entries that the log does not show to be committed. */
   async finish(): Promise<void> {
     this.isMemberUnknown = !this.#endSearch();
     if (this.isMemberUnknown) return;
-    await this.#write(this.#names.isSingle ? Infinity : Math.max(this.#commit, this.#options.committedTo ?? 0));
-    const count = this.#lines.lineCount;
-    if (count === 0 || this.#isReaderGone) return;
-    await this.#write(Infinity);
+    this.#noteEnd();
+    const count = await this.#writeRest();
+    if (count === 0) return;
     this.#output.note(
       count === 1
         ? "the last of these entries may not be committed: another leader can replace it"
         : `the last ${count} of these entries may not be committed: another leader can replace them`,
     );
   }
+}
+
+/** An entry that another leader can replace has no outcome yet. */
+function uncommittedJson(line: string): string {
+  const unknown = { outcome: "unknown", error: undefined, succeeded: undefined, uncommitted: true };
+  return escapeLine(JSON.stringify({ ...(JSON.parse(line) as object), ...unknown }));
 }
 
 /** Without passwords, tokens and values with credentials. */

@@ -43,6 +43,8 @@ export interface Fetched {
   readonly warnings: readonly string[];
   /** Whether entries are missing from the log. No replay needs them. */
   readonly hasGap: boolean;
+  /** Whether the log was fetched from a snapshot before `need.from`, so that its beginning need not be that of the backup. */
+  readonly isExcerpt: boolean;
 }
 
 /** @throws BackupError, DiskError */
@@ -58,13 +60,19 @@ export async function fetchBackup(d: BackupDependencies, catalog: Catalog, optio
   const range = index === undefined ? { from, to } : { from: undefined, to: undefined };
   await (need.kind === "log" ? fetcher.fetchRange({ ...need, ...range }) : fetcher.fetchNewest(need.log));
   const others = options.timeline === undefined ? await fetcher.otherTimelines() : [];
-  const { warnings, hasGap } = fetcher;
-  return { timeline: chosen.timeline.number, warnings: [...chosen.warnings, ...warnings, ...others], hasGap };
+  const { warnings, hasGap, isExcerpt } = fetcher;
+  return {
+    timeline: chosen.timeline.number,
+    warnings: [...chosen.warnings, ...warnings, ...others],
+    hasGap,
+    isExcerpt,
+  };
 }
 
 class Fetcher {
   readonly warnings: string[] = [];
   hasGap = false;
+  isExcerpt = false;
   readonly #d: BackupDependencies;
   readonly #catalog: Catalog;
   readonly #opened: Opened;
@@ -94,6 +102,7 @@ class Fetcher {
     const isBeyond =
       from !== undefined && "index" in from && from.index > ((await positionOf(this.#opened))?.index ?? 0);
     this.#reaches.start = before.length === 0 || isBeyond;
+    this.isExcerpt = before.length > 0;
     if (isReplayed) {
       const base = await this.#fetchBase(before.length > 0 ? before.toReversed() : this.#snapshots);
       return this.#fetchLog(base, base, to);

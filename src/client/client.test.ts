@@ -248,3 +248,22 @@ test("a snapshot arrives in order; leaving the loop early cancels it", async (t)
     break;
   }
 });
+
+test("a call for one member asks for its URL if that is missing", async (t) => {
+  const client = new Client({
+    endpoints: [(await serve(t, {})).address],
+    dialTimeoutMs: HANG_MS,
+    callTimeoutMs: HANG_MS,
+  });
+  t.after(() => client.close());
+  const missing = undefined as unknown as string;
+  for (const call of [
+    () => client.status(missing),
+    () => client.hash(missing),
+    () => client.hashKv(missing, 0),
+    () => client.defragment(missing),
+    () => client.moveLeader(missing, 1n),
+    () => client.snapshot(missing).next(),
+  ])
+    await assert.rejects(call, { name: "TypeError", message: /give its URL first/ });
+});

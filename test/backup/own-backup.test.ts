@@ -64,7 +64,7 @@ test("with a cluster directory alone, the commands and the Timeline read the bac
     assert.ok(plan.endsWith(`walnut undo --revision 4 --cluster-dir prod --timeline 1 --endpoints ${site.urls[0]}\n`));
     assert.equal(await site.client("shop").get("/shop/color"), undefined);
     const { activity, range } = await timelineOf(site, "prod");
-    assert.deepEqual([activity.warnings, range.changes[0]!.by], [[], "shop, m1"]);
+    assert.deepEqual([activity.warnings, range.changes[0]!.by], [[], "by shop on member m1"]);
     assert.match(range.changes[0]!.time, /^\d{4}-/);
     assert.match(await site.must(range.undo!.listing), /2 keys deleted/);
   });

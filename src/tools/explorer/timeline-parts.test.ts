@@ -123,6 +123,20 @@ test("a burst of deletions is a mass deletion; locks, rollouts and expired event
   assert.deepEqual(found(loop), ["0-58: 30 jobs/done/"]);
 });
 
+test("a mass deletion names its user only if that one sent all its requests", () => {
+  const userOf = (users: readonly string[]): string | undefined => {
+    const finder = new MassDeletions(true);
+    for (const [i, user] of users.entries())
+      finder.add(
+        i,
+        changeOf(i, { revision: i + 1, deletes: 10, key: utf8FromText("jobs/"), user: utf8FromText(user) }),
+      );
+    return finder.end()[0]?.user;
+  };
+  assert.equal(userOf(["ann", "ann", "ann"]), "ann");
+  assert.equal(userOf(["ann", "bob", "ann"]), "");
+});
+
 test("the deletion of a namespace begins where it is marked, and ends with its own key", () => {
   const steps: Step[] = [
     [0, "updates", "/registry/namespaces/shop"],

@@ -73,7 +73,8 @@ test("the commands for a secured cluster, its backup and its directory work as t
     const page = await openView(t, "timeline", ...source);
     await choose(page, nth, name === "cluster" ? undefined : site.urls[0]);
     await page.until(`${shows(".tl-listed", "8 mass deletions")} && ${shows(".tl-listed", "1 other deleted key")}`);
-    await page.until(`${shows(".tl-changes .tl-by", "root, m1")} && ${shows("#as-of", "ago)")}`);
+    await page.until(`${shows(".tl-changes .tl-by", "by root on member m1")} && ${shows("#as-of", "ago)")}`);
+    await page.until(shows(".tl-deletions .tl-by", "by root"));
     if (name === "backup") {
       await page.until(shows("#warnings", "checks them for damage"));
       await site.must(await page.evaluate("document.querySelector('#warnings').textContent.split('`')[1]"));

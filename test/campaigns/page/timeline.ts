@@ -214,6 +214,7 @@ test("mouse, touch and keyboard choose the same range, and its command undoes ex
   await timeline.drag("mouse", bar(4), bar(3));
   const command = await timeline.command();
   assert.match(await timeline.text(".tl-facts"), /1 updated, 30 deleted in 31 requests/);
+  assert.match(await timeline.text(".tl-range .tl-warning"), /also reverts what other clients changed.* 1 update\.$/);
 
   await timeline.press("Escape");
   await page.until("location.hash === '#/timeline' && !document.querySelector('.tl-range pre')");
@@ -227,6 +228,7 @@ test("mouse, touch and keyboard choose the same range, and its command undoes ex
 
   await timeline.click(".tl-deletions button");
   assert.match(await timeline.command(), / --prefix=/);
+  assert.equal(await page.evaluate("document.querySelector('.tl-range .tl-warning')"), null);
   await timeline.check("markup");
   await timeline.undo(endpoint);
   assert.deepEqual(await contentOf(client), new Map([...wanted, ["app/key-1", "overwritten"]]));
@@ -241,6 +243,25 @@ test("mouse, touch and keyboard choose the same range, and its command undoes ex
   await page.evaluate("location.hash = '#/timeline?index=20'");
   await page.until("document.querySelector('.tl-recovery pre')?.textContent.includes(' --to 20 ')");
   await timeline.check("moment");
+});
+
+test("a click on one of ten mass deletions brings its command into view", async (t) => {
+  const { path, client } = await startScene(t, "ten");
+  for (let i = 0; i < 10; i++) {
+    await putMany(client, `p${i}/`, 20);
+    await client.deleteRange(prefixDeletionOf(`p${i}/`));
+  }
+  const timeline = await Timeline.open(t, path);
+  for (const width of [1280, 375]) {
+    await timeline.page.show(width, "light");
+    await timeline.page.evaluate("scrollTo(0, 0)");
+    await timeline.click(".tl-deletions button");
+    await timeline.command();
+    await timeline.page.until(`(() => {
+      const { top, bottom } = document.querySelector(".tl-range pre").getBoundingClientRect();
+      return top >= 0 && bottom <= innerHeight;
+    })()`);
+  }
 });
 
 test(

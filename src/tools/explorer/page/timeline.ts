@@ -83,7 +83,7 @@ class TimelinePage {
   readonly #momentPanel = element("div", { "aria-live": "polite" });
   readonly #chart = new Chart(
     (range) => this.#choose(range && { range, filter: {} }),
-    (choice) => this.#choose(choice),
+    (choice) => this.#choose(choice, true),
   );
   readonly #list = new ChangeList(
     (after) => void this.#readRange(after),
@@ -134,7 +134,7 @@ class TimelinePage {
     this.#chart.show(view);
     this.#chart.select(this.#choice?.range);
     this.#foot.replaceChildren(
-      ...deletionList(view, (choice) => this.#choose(choice)),
+      ...deletionList(view, (choice) => this.#choose(choice, true)),
       element("p", { class: "tl-notes" }, view.notes.join(" ")),
     );
     return view;
@@ -166,17 +166,18 @@ class TimelinePage {
     if (!this.#signal.aborted) history.replaceState(undefined, "", linkTo("timeline", this.#address()));
   }
 
-  #choose(choice: Choice | undefined): void {
+  /** @param scrolls brings the commands into view, which a drag must not do to its chart */
+  #choose(choice: Choice | undefined, scrolls = false): void {
     this.#choice = choice;
     this.#keepAddress();
     this.#chart.select(choice?.range);
     if (this.#view?.progress !== null) return;
     this.#panel.markOutdated();
-    void this.#readRange(undefined);
+    void this.#readRange(undefined, scrolls);
   }
 
   /** @param after continues the list after this request */
-  #readRange(after: number | undefined): Promise<void> {
+  #readRange(after: number | undefined, scrolls = false): Promise<void> {
     const [choice, view] = [this.#choice, this.#view!];
     const { of, first, last } = this.#shown;
     const range = choice === undefined ? { from: first, to: last, latest: 1 } : { ...choice.range, ...choice.filter };
@@ -184,6 +185,7 @@ class TimelinePage {
     const show = (result: RangeView): void => {
       this.#list.show(result, { isChosen: choice !== undefined, isContinued: after !== undefined, unit: view.unit });
       if (after === undefined) this.#panel.show(view, choice, result);
+      if (scrolls) this.#panel.element.scrollIntoView({ block: "nearest" });
     };
     return this.#ranges.run("range", query, show, (error) => this.#panel.showError(error));
   }

@@ -24,7 +24,7 @@ export function versionsPage(view: VersionsView, isCopy: boolean): HTMLElement[]
             "p",
             {},
             element("a", { href: linkTo("versions", { key: key.id, replay: 1 }) }, "Replay the log"),
-            " for what is uncertain or missing here. It can take minutes.",
+            " to see who made each change and when, where that is missing or uncertain. A long log can take minutes.",
           ),
         ]
       : []),

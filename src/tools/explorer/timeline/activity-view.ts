@@ -1,4 +1,5 @@
 /** The chart of a timeline: how many keys were created, updated and deleted when, and where many vanished at once. */
+import { escapeLine } from "../../../base/display/control-characters.js";
 import { durationInWords } from "../../../base/display/durations.js";
 import { zoneText } from "../../../base/display/utc-time.js";
 import { zonedBounds } from "../zoned-time.js";
@@ -153,7 +154,7 @@ class Chart {
     return `${this.kind === "entry" ? "entries" : "revisions"} ${value} to ${value + step - 1}`;
   }
 
-  #deletionView({ from, to, keys, accuracy, prefix, namespace, isLeaseEnd }: MassDeletion): DeletionView {
+  #deletionView({ from, to, keys, accuracy, prefix, namespace, user, isLeaseEnd }: MassDeletion): DeletionView {
     const { table, log } = this.#reading;
     const first = table.get(table.countBelow("index", from));
     const name = prefix.length === 0 ? "with any prefix" : nameOf(this.#wording, prefix).text;
@@ -164,6 +165,7 @@ class Chart {
       keys,
       accuracy,
       what: namespace === undefined ? name : `namespace ${namespace}`,
+      user: escapeLine(user),
       isLeaseEnd,
       when: log === undefined ? `revision ${from}` : zonedBounds(first, this.#wording.time),
     };

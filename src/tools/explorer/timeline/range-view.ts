@@ -155,6 +155,11 @@ function changeView(wording: Wording, { log }: Reading, change: Change): ChangeV
     key: nameOf(wording, key, key.length === TEXT_BYTES_MAX),
     isPrefix: isOfSeveral(change),
     time: log === undefined ? "" : zonedBounds(change, wording.time),
-    by: log === undefined ? "" : [user, escapeLine(log.names.textOf(change.member))].filter(Boolean).join(", "),
+    by: log === undefined ? "" : byText(user, escapeLine(log.names.textOf(change.member))),
   };
+}
+
+/** Such as `by ann on member default`, without the parts that are not known. */
+function byText(user: string, member: string): string {
+  return [...(user === "" ? [] : [`by ${user}`]), ...(member === "-" ? [] : [`on member ${member}`])].join(" ");
 }

@@ -58,6 +58,8 @@ export interface DeletionView {
   readonly accuracy: "exact" | "about" | "at least";
   /** Their prefix or namespace. */
   readonly what: string;
+  /** Empty unless one known user sent all its requests. */
+  readonly user: string;
   readonly isLeaseEnd: boolean;
   readonly when: string;
 }

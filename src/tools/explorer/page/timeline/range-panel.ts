@@ -70,6 +70,8 @@ export class RangePanel {
     this.#from = from;
     const clear = on(element("button", { type: "button" }, "Clear"), "click", () => this.#actions.choose(undefined));
     const zoom = from === to ? undefined : element("a", { href: this.#actions.zoomLink(choice.range) }, "Zoom in");
+    const filter = this.#filterOf(choice);
+    const coversOthers = filter === undefined && requests > 1 && undo !== null;
     this.#replace(
       element(
         "div",
@@ -83,8 +85,9 @@ export class RangePanel {
         element("strong", {}, `${isEstimate ? "Estimated: " : ""}${countsText(total)}`),
         ` in ${countText(requests, unit === "entry" ? "request" : "revision")}${when === "" ? "" : `, ${when}`}`,
         " ",
-        this.#filterOf(choice),
+        filter,
       ),
+      coversOthers ? element("p", { class: "tl-warning" }, othersText(total)) : undefined,
       ...(undo === null ? [element("p", { class: "tl-notes" }, "There is nothing to undo.")] : this.#commandsOf(undo)),
     );
   }
@@ -134,6 +137,11 @@ export class RangePanel {
     this.element.removeAttribute("aria-busy");
     this.element.replaceChildren(...children.filter((child) => child !== undefined));
   }
+}
+
+function othersText({ updates, deletes }: RangeView["total"]): string {
+  const text = "This range covers all keys, so its command also reverts what other clients changed in it.";
+  return updates > 0 && deletes > 0 ? `${text} Besides the deletions, it has ${countText(updates, "update")}.` : text;
 }
 
 function pointsText({ unit, from, to }: UndoView["points"]): string {

@@ -48,6 +48,7 @@ export function deletionList({ deletions, total }: ActivityView, choose: (choice
       { type: "button" },
       element("strong", {}, `${keysText(deletion)} ${deletion.isLeaseEnd ? "lost their lease" : "deleted"}`),
       element("span", { class: "tl-what" }, deletion.what),
+      deletion.user === "" ? undefined : element("span", { class: "tl-by" }, `by ${deletion.user}`),
       element("span", { class: "tl-when" }, deletion.when),
     );
     return element(

@@ -2,7 +2,7 @@
  * Finds the places where many keys vanished: by one request, or by a burst of requests in one namespace of Kubernetes or below one prefix. Keys
  * that come and go, as locks do, make no burst: each created key counts against it.
  */
-import { latin1FromBytes } from "../../../../base/binary/text.js";
+import { latin1FromBytes, textFromUtf8 } from "../../../../base/binary/text.js";
 import { objectKeyOf } from "../../../undo/kubernetes/objects.js";
 import { nextSlash } from "../../name.js";
 import { type Change, commonPrefix, wholeParts } from "./change.js";
@@ -28,6 +28,8 @@ export interface MassDeletion {
   readonly prefix: Uint8Array;
   /** Where all keys are of one namespace. */
   readonly namespace: string | undefined;
+  /** Empty unless one known user sent all requests. */
+  readonly user: string;
   readonly isLeaseEnd: boolean;
 }
 
@@ -124,6 +126,7 @@ export class MassDeletions {
       accuracy: change.revision === 0 ? "about" : all.accuracy,
       prefix: commonPrefix(all.prefix, change.key),
       namespace: all.namespace,
+      user: all.user !== "" && all.user === textFromUtf8(change.user) ? all.user : "",
       isLeaseEnd: all.isLeaseEnd && change.kind === "revoke",
     };
     if (burst.score > burst.bestScore) [burst.best, burst.bestScore] = [burst.all, burst.score];
@@ -147,7 +150,7 @@ export class MassDeletions {
   }
 }
 
-function deletionOf({ index, revision, key, kind, isLowerBound }: Change): MassDeletion {
+function deletionOf({ index, revision, key, kind, user, isLowerBound }: Change): MassDeletion {
   return {
     from: index,
     to: index,
@@ -155,6 +158,7 @@ function deletionOf({ index, revision, key, kind, isLowerBound }: Change): MassD
     accuracy: revision > 0 ? "exact" : isLowerBound ? "at least" : "about",
     prefix: key.slice(), // a view would keep its page in memory
     namespace: undefined,
+    user: textFromUtf8(user),
     isLeaseEnd: kind === "revoke",
   };
 }

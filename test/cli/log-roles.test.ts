@@ -130,5 +130,7 @@ test("a long table shows its ends and counts the rest, and each other file is ex
   assert.match(text, /after the snapshot at entry 21\n +replays entries 22 to 26 from 5 segments\nverdict +whole$/);
   const all = reportLines(report, true);
   assert.equal(all.filter((line) => line.includes(".wal ")).length, 23);
+  assert.match(all.join("\n"), /\nsnapshots +\d+ records in the log; the one at index 0 only marks the beginning/);
+  assert.match(all.join("\n"), /opened: a start begins to read here, at the snapshot's entry 21,/);
   assert.equal(all.filter((line) => line.endsWith("--max-wals=10 keeps the newest 10")).length, 3);
 });

@@ -38,10 +38,10 @@ export function reportLines(report: LogReport, showsAll: boolean): string[] {
     `log         ${report.walDir}`,
     `member      ${memberIdText(nodeId)} of cluster ${memberIdText(clusterId)}`,
     `segments    ${log.counts.segments}, ${log.counts.bytes} bytes, ${log.counts.records} records`,
-    `entries     ${describeEntries(log)}`,
-    `snapshots   ${log.counts.snapshots}`,
+    `entries     ${describeEntries(report)}`,
+    `snapshots   ${describeSnapshotRecords(report)}`,
     `hard state  term ${term}, vote ${memberIdText(vote)}, commit ${commit}`,
-    ...table(fileHeading, files, (file) => fileRow(file, report.segmentsKept), showsAll),
+    ...table(fileHeading, files, (file) => fileRow(file, report), showsAll),
     ...table(snapshotHeading, snapshotFiles, snapshotRow, showsAll),
     "",
     ...labelled("db", databaseLines(report)),
@@ -55,8 +55,21 @@ function labelled(label: string, lines: readonly string[]): string[] {
 }
 
 /** Returns `125, 1 to 57, 1077 to 1144`. Entries between two ranges are only contained in a snapshot. */
-function describeEntries({ counts, ranges }: LogHistory): string {
-  return [counts.entries, ...ranges.map(({ low, high }) => `${low} to ${high}`)].join(", ");
+function describeEntries({ log: { counts, ranges }, files }: LogReport): string {
+  const overwritten = files.reduce(
+    (sum, { content }) => sum + (content === undefined ? 0 : countOverwritten(content)),
+    0,
+  );
+  const count = `${counts.entries}${overwrittenText(overwritten)}`;
+  return [count, ...ranges.map(({ low, high }) => `${low} to ${high}`)].join(", ");
+}
+
+const overwrittenText = (count: number): string => (count === 0 ? "" : ` (${count} overwritten)`);
+
+function describeSnapshotRecords({ log, files }: LogReport): string {
+  const records = `${counted(log.counts.snapshots, "record")} in the log`;
+  const hasFirst = files.some(({ content }) => content?.snapshots.includes(0) === true);
+  return hasFirst ? `${records}; the one at index 0 only marks the beginning, and has no file` : records;
 }
 
 function table<Item extends { readonly role: string }>(
@@ -92,7 +105,7 @@ function bytesOf({ role, bytes, content }: LogFile): { usedBytes: number; reserv
   return { usedBytes, reservedBytes: Math.max(0, bytes - usedBytes) };
 }
 
-function fileRow(file: LogFile, segmentsKept: number): string[] {
+function fileRow(file: LogFile, report: LogReport): string[] {
   const { name, content } = file;
   const overwritten = content === undefined ? 0 : countOverwritten(content);
   const snapshots = content?.snapshots ?? [];
@@ -100,21 +113,23 @@ function fileRow(file: LogFile, segmentsKept: number): string[] {
   const isBeforeGap = content === undefined && parseSegmentName(name) !== undefined;
   return [
     name,
-    isBeforeGap
-      ? "not read"
-      : `${rangeText(content?.indexes)}${overwritten === 0 ? "" : ` (${overwritten} overwritten)`}`,
+    isBeforeGap ? "not read" : `${rangeText(content?.indexes)}${overwrittenText(overwritten)}`,
     rangeText(content?.terms),
     (snapshots.length > 3 ? [snapshots[0], "...", snapshots.at(-1)] : snapshots).join(", ") || "-",
     humanBytes(usedBytes),
     humanBytes(reservedBytes),
-    roleText(file, segmentsKept),
+    roleText(file, report),
   ];
 }
 
-function roleText({ role, replayed }: LogFile, segmentsKept: number): string {
+function roleText({ name, role, replayed }: LogFile, { segmentsKept, start }: LogReport): string {
+  const after = start === undefined ? 0 : replayedAfter(start);
+  const hasSnapshot = after > 0 && (parseSegmentName(name)?.index ?? Infinity) <= after;
   const texts: Record<FileRole, string> = {
     replayed: `replayed: ${replayed && entriesText(replayed)}`,
-    opened: "opened: a start needs it, but replays none of its entries",
+    opened: hasSnapshot
+      ? `opened: a start begins to read here, at the snapshot's entry ${after}, but replays none of its entries`
+      : "opened: a start reads on to the end of the log, but finds no entry to replay here",
     held: "held: the running member releases it with its next snapshot",
     kept: `kept: not replayed, but --max-wals=${segmentsKept} keeps ${segmentsKept === 0 ? "all" : `the newest ${segmentsKept}`}`,
     purgeable: `purgeable: with --max-wals=${segmentsKept}, the next purge removes it`,

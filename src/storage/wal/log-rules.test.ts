@@ -139,7 +139,10 @@ for (const [what, code, builder] of rejected) {
       assert.ok(error instanceof WalError, String(error));
       assert.equal(error.code, code, error.message);
       assert.ok(error.segment !== undefined && error.offset !== undefined);
-      assert.match(error.message, /\.wal, byte \d+: .*nothing was changed: db often has these entries/);
+      assert.match(
+        error.message,
+        /\.wal, byte \d+: .*nothing was changed: db often has these entries.*`walnut doctor /,
+      );
       return true;
     });
     fixture.assertClean();

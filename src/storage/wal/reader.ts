@@ -481,7 +481,8 @@ class LogRun {
     missing: { low: number; high: number | undefined } | undefined,
     evidence: readonly string[] = [],
   ): WalError {
-    const advice = "nothing was changed: db often has these entries, too; restore a snapshot only if it does not";
+    const advice =
+      "nothing was changed: db often has these entries, too, and `walnut doctor DATA_DIR` shows whether it does; restore a snapshot only if it does not";
     return new WalError(
       code,
       { finding, evidence: [...evidence, describeMissing(missing)], advice },

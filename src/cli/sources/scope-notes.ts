@@ -46,6 +46,7 @@ async function maybeLagText(
     return (
       `${dbPath} is behind its log, as after a crash: it ends with entry ${consistentIndex}, and the log has ` +
       `${counted(count, "later write")}, up to entry ${lastIndex}. Its keys may be old or missing. ` +
+      "Only writes that are committed can be applied. " +
       `To apply the log, start the member, or ${snapshotAdvice(source)}`
     );
   } catch (error) {

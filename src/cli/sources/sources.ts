@@ -66,7 +66,8 @@ export interface DatabaseFlags extends BackupFlags {
 export function checkDatabaseFlags(sources: readonly Source[], flags: DatabaseFlags): void {
   checkBackupFlags(sources, flags);
   if (flags.to === undefined || sources.some(({ kind }) => kind === "backup")) return;
-  const detail = "--to needs the URL of a backup as the source: for a data directory, use `walnut recover --to` first";
+  const detail =
+    "--to needs the URL of a backup as the source: for a data directory or an archive, use `walnut recover --to` first";
   throw new SourceError("INSPECT_NOT_FOUND", detail);
 }
 

@@ -140,7 +140,8 @@ class Search {
     try {
       await withDeducedTimeline(this.#d, options, async (timeline) => {
         const { stretch, backup } = timeline;
-        if (walFolder !== undefined) this.#failures.add(`the log has the entries ${stretch.first} to ${stretch.last}`);
+        if (walFolder !== undefined)
+          this.#failures.add(`the log has the entries ${stretch.first} to ${stretch.last} as committed`);
         const located = points === undefined ? undefined : timeline.locate(points, this.#prefix);
         await this.#offer(timeline, located, { firstIndex: stretch.first, backup });
       });

@@ -272,7 +272,7 @@ export class DeducedTimeline implements Timeline {
     const { first, last } = this.stretch;
     if (first > last) return "a database has no log entries: give a revision, or the data directory of a member";
     const older = first > 1 ? "; for an older request, give its revision" : "";
-    return `the log has the entries ${first} to ${last}${older}`;
+    return `the log has the entries ${first} to ${last} as committed${older}`;
   }
 
   #notReached(name: string, why: string): ReplayError {

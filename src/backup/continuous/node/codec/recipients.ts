@@ -23,9 +23,9 @@ export function recipientsToWriteFor(
   if (recipients.length === 0 && identityFile === undefined) {
     throw new BackupError(
       "BACKUP_SETTING_INVALID",
-      "the backup has no key. Give --backup-identity-file FILE, the same on all members. If there is no such file yet, make it with " +
+      "the backup has no key. Give --backup-identity-file FILE, with the same key wherever this backup is written. If there is no such file yet, make it with " +
         "`age-keygen -o FILE`, and keep a copy off this machine. For a backup without encryption, set --backup-recipient=none. " +
-        "In a program, these options are backup.identityFile and backup.recipients",
+        "In a program that starts a member, these options are backup.identityFile and backup.recipients",
     );
   }
   return recipients;

@@ -8,8 +8,8 @@ import { run } from "../support/tools.js";
 
 const PROGRAM = `
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
-import { Etcd3 } from "walnut/etcd3";
-import { startEtcd } from "walnut/testing";
+import { Etcd3 } from "../dist/package/etcd3.cjs";
+import { startEtcd } from "../dist/package/testing.cjs";
 
 const exporter = new InMemorySpanExporter();
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
@@ -31,7 +31,7 @@ test("the recipe for OpenTelemetry records each call below the active span, with
   const page = readFileSync(join(PROJECT, "docs/develop/client.md"), "utf8");
   const [, recipe] = /^```mjs\n([^]*?)^```/m.exec(page)!;
   const { code, stdout, stderr } = await run(process.execPath, ["--input-type=module", "--eval", recipe + PROGRAM], {
-    cwd: PROJECT,
+    cwd: join(PROJECT, "toolchain"), // where the API has the version that the SDK needs
   });
   assert.deepEqual([stderr, code], ["", 0]);
   const spans = JSON.parse(stdout) as { name: string; status: number; attributes: Record<string, unknown> }[];

@@ -21,7 +21,12 @@ const twoDigits = (value: number): string => String(value).padStart(2, "0");
  */
 export function zoneFault(): string | undefined {
   const zone = process.env["TZ"];
-  if (zone === undefined || zone === "" || /^[A-Z]{3,}[+-]?\d\d?$/.test(zone) || isZoneInUse(zone.replace(/^:/, "")))
+  if (
+    zone === undefined ||
+    zone === "" ||
+    /^(GMT|[A-Z]{3,}[+-]?\d\d?)$/.test(zone) ||
+    isZoneInUse(zone.replace(/^:/, ""))
+  )
     return undefined;
   return `TZ is ${JSON.stringify(zone)}, which Walnut cannot read: unset it, or set it to a name such as Europe/Berlin`;
 }

@@ -7,11 +7,11 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const NO_VALUE = new Uint8Array(0);
 
-/** Whether the first line of a file is such a line, and not the beginning of a map. */
-export function isExportedLine(text: string): boolean {
+/** Whether the first line of a file is such a line, and not the beginning of a map. Where it may be a whole map, it needs a revision. */
+export function isExportedLine(text: string, mayBeMap: boolean): boolean {
   const fields = maybeJson(text);
   const hasAny = (...names: string[]): boolean => isObject(fields) && names.some((name) => name in fields);
-  return hasAny("key", "keyBase64") && hasAny("value", "valueBase64", "revision");
+  return hasAny("key", "keyBase64") && (hasAny("revision") || (!mayBeMap && hasAny("value", "valueBase64")));
 }
 
 /** Undefined for an empty line, and for a key that does not begin with the prefix. @throws KeyFileError */

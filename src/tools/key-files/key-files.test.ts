@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { keysOfFile, keysOfObject, type Pair } from "./index.js";
+import { keysOfFile, keysOfObject, type Pair, readKeyMap, readKeyStream } from "./index.js";
 
 const textsOf = (pairs: readonly Pair[]): Record<string, string> =>
   Object.fromEntries(pairs.map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]));
@@ -102,4 +102,18 @@ test("the values of an object are text, bytes or JSON", () => {
   const pairs = keysOfObject({ a: "x", b: 1.5, c: false, d: { e: [1] }, f: Buffer.from("y") });
   assert.deepEqual(textsOf(pairs), { a: "x", b: "1.5", c: "false", d: '{"e":[1]}', f: "y" });
   assert.throws(() => keysOfObject({ a: undefined }), /the value of a must be/);
+});
+
+test("a value that is only an anchor is refused, and a map may have the keys `key` and `value`", async () => {
+  assert.throws(
+    () => readKeyMap("/password: &Xy12z\n", { name: "k.yaml", syntax: "yaml" }),
+    /line 1: .*quote what begins with &/,
+  );
+  async function* oneLine(): AsyncGenerator<Uint8Array> {
+    yield await Promise.resolve(Buffer.from('{"key":"a","value":"b","other":"c"}'));
+  }
+  const keys: string[] = [];
+  for await (const pairs of readKeyStream(oneLine(), "k.json"))
+    keys.push(...pairs.map(({ key }) => Buffer.from(key).toString()));
+  assert.deepEqual(keys, ["key", "value", "other"]);
 });

@@ -173,6 +173,8 @@ class Tree {
         if (node.anchor !== undefined) anchors.set(node.anchor, node);
         if (node.tag !== undefined && typeOf(node) === undefined)
           this.#refuse(start, "the tag is not known; quote what begins with !");
+        if (isNothing(node) && node.anchor !== undefined)
+          this.#refuse(start, "the value is empty, because & begins an anchor; quote what begins with &");
         if (isNothing(node) && /^[ \t]*#\S/.test(this.#text.slice(start, start + 80)))
           this.#refuse(start, "the value is empty, because # begins a comment; quote what begins with #");
       },

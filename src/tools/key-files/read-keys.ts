@@ -73,8 +73,10 @@ export async function* readKeyStream(
   const linesRead = (): number => line + unread.split("\n").length - 1;
   for await (const piece of textPieces(chunks, name, linesRead)) {
     unread += piece;
-    if (kind === "undecided" && /\S/.test(unread))
-      kind = isExportedLine(/\S[^\r\n]*/.exec(unread)![0]) ? "lines" : "map";
+    if (kind === "undecided" && /\S/.test(unread)) {
+      const [first = "", second] = unread.trim().split(/[\r\n]/, 2);
+      kind = isExportedLine(first, hasKeyFileName(name) && second === undefined) ? "lines" : "map";
+    }
     if (kind !== "lines") continue;
     const lines = unread.replace(/\r?\n$/, "").split(/\r\n?|\n/);
     unread = "";

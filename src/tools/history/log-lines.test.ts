@@ -178,7 +178,7 @@ test("a replaced entry is not shown in place of its successor, although db has a
   assert.deepEqual(notes, []);
 });
 
-test("an entry that is not committed has a mark and no outcome, also in a followed log", async (t) => {
+test("an entry that is not committed has a mark and no outcome, except in a followed log", async (t) => {
   const fixture = new WalFixture();
   runClock(t, fixture);
   const wal = await fixture.create({ segmentBytes: 600 });
@@ -189,11 +189,11 @@ test("an entry that is not committed has a mark and no outcome, also in a follow
       (await readLog(fixture, FOLDER, { committedTo: 2, follow, json }, (lines) => lines.length < 3)).lines;
     assert.deepEqual(
       (await read(false)).map((line) => line.replace(/^.*put /, "")),
-      ['"a" "x"', '"b" "x"', '"c" "x"  [not committed in this log]'],
+      ['"a" "x"', '"b" "x"', follow ? '"c" "x"' : '"c" "x"  [not committed in this log]'],
     );
     assert.deepEqual(
       (await read(true)).map((line) => line.endsWith(',"outcome":"unknown","uncommitted":true}')),
-      [false, false, true],
+      [false, false, !follow],
     );
   }
 });

@@ -465,7 +465,8 @@ class LogLines extends IgnoringReceiver {
     this.#times.onWait();
     this.#endSearch(); // no error: the member can still join
     this.#shownTo = Math.max(this.#shownTo, this.#last);
-    await this.#writeRest();
+    // Without a mark, which nearly each line of a quiet cluster would have. A note follows if one is replaced.
+    await this.#write(Infinity);
   }
 
   /** Returns false, after a note, if `member` is unknown. */

@@ -8,7 +8,7 @@ import { nextSlash } from "../../name.js";
 import { type Change, commonPrefix, wholeParts } from "./change.js";
 
 /** Fewer keys are no mass deletion. */
-const KEYS_MIN = 20;
+export const KEYS_MIN = 20;
 /** The largest ones are kept. */
 const FOUND_MAX = 200;
 const BURSTS_MAX = 10_000;

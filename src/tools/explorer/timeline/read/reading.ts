@@ -207,7 +207,9 @@ export class Reading {
     const finder = new MassDeletions((this.log?.accuracy.widthOf(0.9) ?? Infinity) <= USEFUL_WIDTH_MS);
     for (let position = 0; position < table.length; position++) {
       if (position % BATCH === 0) await this.pace.pause("Searching for mass deletions", position, table.length);
-      finder.add(position, table.get(position));
+      const change = table.get(position);
+      if (this.results?.small.has(position) === true) change.isLowerBound = false;
+      finder.add(position, change);
     }
     this.deletions = finder.end();
   }

@@ -5,6 +5,7 @@
 import { matchEntries, type Step } from "../../../history/match-entries.js";
 import type { ChangeTable } from "./change-table.js";
 import { type Change, type Counts, keyOf } from "./change.js";
+import { KEYS_MIN } from "./mass-deletions.js";
 import { possibleSteps } from "./possible-steps.js";
 import type { StoredRevision } from "./stored-revisions.js";
 
@@ -19,6 +20,8 @@ export class Results {
   /** The revision before the change at `start`. */
   revision: number;
   readonly #unclear: number[] = [];
+  /** Unclear requests that are no mass deletion, whichever revision they made. */
+  readonly small = new Set<number>();
   readonly #table: ChangeTable;
   readonly #floor: number;
 
@@ -58,7 +61,10 @@ export class Results {
       const [match, count] = [matches[at]!, counts[at]];
       if (match.kind === "row") this.#setRevision(low + at, changes[at]!, revisions[match.row]!);
       else if (match.kind === "nothing" && count !== undefined) this.#setNothing(low + at, changes[at]!, base + count);
-      else this.#unclear.push(low + at);
+      else {
+        this.#unclear.push(low + at);
+        if (changes[at]!.isLowerBound && !mayDeleteMany(revisions, counts, at)) this.small.add(low + at);
+      }
     }
     this.start = low + first;
     this.revision = base + counts[first]!;
@@ -78,4 +84,15 @@ export class Results {
   #setNothing(position: number, change: Change, revision: number): void {
     this.#table.setResult(position, Object.assign(change, NOTHING, { revision, isLowerBound: false }));
   }
+}
+
+/** Whether a mass deletion is among the revisions between the nearest certain places around an entry. */
+export function mayDeleteMany(
+  revisions: readonly Pick<StoredRevision, "deletes">[],
+  counts: readonly (number | undefined)[],
+  entry: number,
+): boolean {
+  const from = counts.findLast((count, at) => at <= entry && count !== undefined);
+  const to = counts.find((count, at) => at > entry && count !== undefined);
+  return revisions.slice(from, to).some(({ deletes }) => deletes >= KEYS_MIN);
 }

@@ -38,6 +38,8 @@ test("a cluster begins with the keys of a file, and a reset writes them again", 
 
 test("a seed that cannot be read or written fails the start, and names the cause", async () => {
   await assert.rejects(startEtcd({ seed: "no-such-file.yaml" }), /no-such-file\.yaml/);
+  await assert.rejects(startEtcd({ seed: Promise.resolve({}) as never }), /found Promise/);
+  await assert.rejects(startEtcd({ seed: { a: new Set([1]) } }), /found Set/);
   await assert.rejects(startEtcd({ seed: { a: undefined } }), /the value of a /);
   await assert.rejects(
     startEtcd({ seed: { large: "x".repeat(2_000_000) } }),

@@ -187,8 +187,16 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
       );
       const plain = file("plain.json", { "/b/on": "true\n", "/b/db": "postgres://shop:hunter3@db/x" });
       const { stdout } = await importInto(usual, plain, "--dry-run");
-      assert.match(stdout, /shop:\*\*\*@db\/x, with another password\nchange {2}\/b\/on {2}true → "true\\n"/);
+      assert.match(stdout, /shop:\*\*\*@db\/x\nchange {2}\/b\/on {2}true → "true\\n"/);
       assert.doesNotMatch(stdout, /hunter/);
+      await usual.put("/b/api", '{"url":"http://api:8080","limit":5,"owner":"ops@example.com"}');
+      const nested = file("nested.yaml", '/b/api: { url: "http://api:8080", limit: 5000, owner: ops@example.com }');
+      assert.match((await importInto(usual, nested, "--dry-run")).stdout, /^change {2}\/b\/api {2}limit: 5 → 5000$/m);
+      // An unset variable must not turn --dry-run into the prefix of a real import.
+      assert.match(
+        (await importInto(usual, nested, "--dest-prefix", "--dry-run")).stderr,
+        /--dest-prefix has no value/,
+      );
       mkdirSync(join(servers.folder, "repo/shop"), { recursive: true });
       for (const name of ["ca.pem", "cert.pem", "key.pem"]) file(`repo/shop/${name}`, "hunter5");
       const refused = await importInto(usual, "repo", "--dry-run");

@@ -50,6 +50,8 @@ export async function importKeys(
     reject(
       "--prune needs a --prefix or --dest-prefix that is not empty: it deletes the keys below it that the source lacks",
     );
+  if (flags.destPrefix?.startsWith("--") === true)
+    reject(`--dest-prefix has no value: ${flags.destPrefix} looks like a flag`);
   const source = await anySourceAt(platform.disk, given, "refuse");
   checkDatabaseFlags([source].filter(hasDatabase), flags);
   const globals = await globalsOf({ ...flags });

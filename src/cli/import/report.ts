@@ -3,7 +3,7 @@ import { counted } from "../../base/display/counted.js";
 import type { Change, ImportPlan } from "../../tools/import/index.js";
 import { isOutputLost } from "../output.js";
 import { LineWriter } from "../print/line-writer.js";
-import { base64, print, shownKey } from "../print/print.js";
+import { base64, note, print, shownKey } from "../print/print.js";
 import { changeTexts, keyForMasks, linesWith, valueText } from "../print/value-text.js";
 import type { Written } from "./written.js";
 
@@ -63,8 +63,11 @@ export function printResult({ writes }: ImportPlan, written: Written, undo: read
   if (keys === 0) return;
   const list = revisions.map(({ from, to }) => (from === to ? from : `${from} to ${to}`)).join(", ");
   const amount = keys === writes ? counted(keys, "key") : `only ${keys} of ${writes} keys`;
-  print(
+  const lines = [
     `Wrote ${amount} in ${/\D/.test(list) ? "revisions" : "revision"} ${list}. To take that back:`,
     ...undo.map((command) => `  ${command}`),
-  );
+  ];
+  // Ctrl-C also ends the reader of a pipe, such as `tee`.
+  if (keys === writes) print(...lines);
+  else note(lines.join("\n"));
 }

@@ -2,7 +2,7 @@
 import { counted } from "../../base/display/counted.js";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { bytesFromLatin1, latin1FromBytes, textFromUtf8, utf8FromText } from "../../base/binary/text.js";
-import { MASK, maskUrlPasswords } from "../../base/display/mask.js";
+import { MASK } from "../../base/display/mask.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { changesOfObject } from "../../tools/history/history-lines.js";
 import { describeChanges, textOf } from "../../tools/history/value-changes.js";
@@ -12,6 +12,8 @@ import type { JsonObject } from "../../tools/kubernetes/index.js";
 
 const SHOWN_BYTES_MAX = 80;
 const AT_SIGN = 0x40;
+/** It ends at a quote, so that it never hides the next fields of JSON, in which a slash may be escaped. */
+const URL_PASSWORD = /(:\\?\/\\?\/[^\s/:@"]*:)[^\s"/@]*@/g;
 /** Printable, and without spaces at its ends, which nobody would see. */
 const PLAIN = /^[^\s"](?:[^\n\r\t]*\S)?$/;
 
@@ -20,7 +22,8 @@ export function valueText(key: Uint8Array, value: Uint8Array, showSecrets: boole
   const object = maybeObject(key, value, showSecrets);
   if (object === undefined && !showSecrets && hasCredentials(key, value)) return MASK;
   const whole = object === undefined ? value : utf8FromText(formatJson(object));
-  const bytes = showSecrets ? whole : withoutUrlPasswords(whole);
+  const bytes =
+    showSecrets || !whole.includes(AT_SIGN) ? whole : bytesFromLatin1(withoutUrlPasswords(latin1FromBytes(whole)));
   const head = bytes.subarray(0, SHOWN_BYTES_MAX);
   const text = textOf(head);
   const shown = text !== undefined && PLAIN.test(text) ? text : quoteBytes(head);
@@ -33,10 +36,8 @@ export function changeTexts(key: Uint8Array, before: Uint8Array, after: Uint8Arr
   if (old !== undefined && now !== undefined) return orSpelling(changesOfObject(old, now));
   const both = `${valueText(key, before, showSecrets)} → ${valueText(key, after, showSecrets)}`;
   if (!showSecrets && (hasCredentials(key, before) || hasCredentials(key, after))) return [both];
-  const [from, to] = showSecrets ? [before, after] : [withoutUrlPasswords(before), withoutUrlPasswords(after)];
-  if (equalBytes(from, to)) return [`${both}, with another password`];
-  const changes = isOneLine(from) && isOneLine(to) ? [] : describeChanges(from, to);
-  if (changes.length > 0) return changes;
+  const changes = isOneLine(before) && isOneLine(after) ? [] : describeChanges(before, after);
+  if (changes.length > 0) return showSecrets ? changes : changes.map(withoutUrlPasswords);
   if (Math.max(before.length, after.length) <= SHOWN_BYTES_MAX) return [both];
   const at = before.findIndex((byte, nth) => byte !== after[nth]);
   return [`${both}, different from byte ${at < 0 ? before.length : at}`];
@@ -48,8 +49,8 @@ export function keyForMasks(moved: Uint8Array, from: Uint8Array, to: Uint8Array)
 }
 
 /** Plans end up in the logs of CI, and settings often have the URL of a database. */
-function withoutUrlPasswords(value: Uint8Array): Uint8Array {
-  return value.includes(AT_SIGN) ? bytesFromLatin1(maskUrlPasswords(latin1FromBytes(value))) : value;
+function withoutUrlPasswords(text: string): string {
+  return text.replaceAll(URL_PASSWORD, `$1${MASK}@`);
 }
 
 /** A short text that is no document, with or without a final line feed, which only quotes can show. */

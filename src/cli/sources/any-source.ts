@@ -51,9 +51,11 @@ export async function anySourceAt(disk: Disk, given: string, near: "use" | "refu
   if (found === undefined && hasKeyFileName(given) && !given.includes("://")) return { kind: "keys", given };
   if (found?.isDirectory() !== true) return near === "use" ? sourceOrServerAt(disk, given) : exactSourceAt(disk, given);
   const dataDirs = await dataDirsNear(disk, resolve(given));
+  const has = (name: string): boolean => existsSync(resolve(given, name));
   // A data directory inside a cluster directory may be an old one: the cluster knows better.
-  if (!dataDirs.includes(resolve(given)) && hasPrivateKeys((name) => existsSync(resolve(given, name))))
-    return { kind: "cluster", given };
+  const isCluster =
+    dataDirs.length === 0 ? hasPrivateKeys(has) : has(FILES.client.keys) && !dataDirs.includes(resolve(given));
+  if (isCluster) return { kind: "cluster", given };
   if (near === "use" && dataDirs.length > 0) return sourceAt(disk, given);
   const source = await sourceAt(disk, given, "never");
   if (source.kind !== "unknown") return source;

@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { until } from "../../base/testing/until.js";
 import { RevocationsFile } from "./revocations-file.js";
-import { Revocations, serialOf } from "./revocations.js";
+import { serialOf } from "./revocation-list.js";
+import { Revocations } from "./revocations.js";
 import { TestAuthority } from "./testing/authority.js";
 
 test("a revocation outlasts a failed write, a restart with an older list, and damage beside it", async (t) => {

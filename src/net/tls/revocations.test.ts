@@ -6,7 +6,8 @@ import { join } from "node:path";
 import test from "node:test";
 import { createAuthority, readAuthorities } from "./authority.js";
 import { pem } from "./der.js";
-import { Revocations, revokedSerials, serialOf, withRevoked } from "./revocations.js";
+import { revokedSerials, serialOf, withRevoked } from "./revocation-list.js";
+import { Revocations } from "./revocations.js";
 import { TestAuthority } from "./testing/authority.js";
 
 test("a list keeps its entries when it grows, also beyond 64 KiB", () => {

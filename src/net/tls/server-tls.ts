@@ -26,7 +26,7 @@ import { subjectOf } from "./certificate-summary.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import type { LoadedCertificates } from "./loaded-certificates.js";
-import { serialOf } from "./revocations.js";
+import { serialOf } from "./revocation-list.js";
 import type { TlsSettings } from "./settings.js";
 import { type VerifiedChain, VerifiedChains } from "./verified-chains.js";
 import type { VerifiedConnections } from "./verified-connections.js";

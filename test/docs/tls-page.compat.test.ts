@@ -1,4 +1,4 @@
-/** The certificates that docs/tls.md makes. `commands.compat.test.ts` checks that a server and a client work with them. */
+/** The certificates that docs/operate/tls.md makes. `commands.compat.test.ts` checks that a server and a client work with them. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";
@@ -20,7 +20,7 @@ test("only the authority of the page can sign a certificate that the server acce
     const { code, stderr } = await run("sh", ["-ec", commands], { cwd: testServers.folder });
     assert.equal(code, 0, stderr);
   };
-  const [recipe] = stepsOf(readFileSync(join(PROJECT, "docs/tls.md"), "utf8"), "docs/tls.md");
+  const [recipe] = stepsOf(readFileSync(join(PROJECT, "docs/operate/tls.md"), "utf8"), "docs/operate/tls.md");
   await shell(recipe!.commands.replaceAll("10.0.0.1", "127.0.0.1"));
   const authorities = ["ca", "server", "alice"].filter((name) => new X509Certificate(readFileSync(file(name))).ca);
   assert.deepEqual(authorities, ["ca"]);

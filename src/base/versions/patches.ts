@@ -1,4 +1,4 @@
-/** What differs between the patch releases of etcd, as far as it matters beside Walnut (docs/migrating.md#which-versions). */
+/** What differs between the patch releases of etcd, as far as it matters beside Walnut (docs/start/migrating.md#which-versions). */
 import { clusterBehaviour } from "./cluster.js";
 import { isOlderVersion, minorVersion } from "./compare.js";
 

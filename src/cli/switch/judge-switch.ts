@@ -1,4 +1,4 @@
-/** Decides whether a member is ready for the switch (docs/migrating.md). No I/O. */
+/** Decides whether a member is ready for the switch (docs/start/migrating.md). No I/O. */
 import { counted } from "../../base/display/counted.js";
 import { mebibytes } from "../../base/units.js";
 import { maybeTooOld, SWITCH_WARNINGS } from "../../base/versions/index.js";

@@ -1,5 +1,5 @@
 /**
- * `walnut check switch`: whether Walnut can take the place of a running etcd, and with which commands (docs/migrating.md).
+ * `walnut check switch`: whether Walnut can take the place of a running etcd, and with which commands (docs/start/migrating.md).
  *
  * Invariant: it writes only to a temporary folder. A login is the one request that etcd writes to its log.
  */

@@ -44,8 +44,11 @@ const SHARED_STAGES: readonly Stage[] = [
     ),
     before: "directory_with_copies",
   },
-  // The later pages upgrade and restore the cluster of the first.
-  { pages: pathsOf("operate/production", "operate/upgrading", "recover/back-to-a-moment"), before: "" },
+  // The later pages upgrade, copy and restore the cluster of the first.
+  {
+    pages: pathsOf("operate/production", "operate/upgrading", "recover/drill", "recover/back-to-a-moment"),
+    before: "",
+  },
   // Recipes for other programs.
   {
     pages: pathsOf("start/kubernetes-store", "start/patroni", "start/apisix", "start/applications"),

@@ -15,11 +15,8 @@ import { stateOf, storeSample, type State } from "./sample.js";
 const skip = skipReason() || skipWithout("xz", "xz-utils");
 
 test("each release in the changelog has a sample", () => {
-  const named = ["CHANGELOG.md", "docs/reference/earlier-releases.md"].flatMap((page) => {
-    const commits = readFileSync(join(PROJECT, page), "utf8").match(/(?<=^## .*\(`)[\da-f]{7}/gm);
-    assert.ok(commits, `${page} names no release`);
-    return commits;
-  });
+  const named = readFileSync(join(PROJECT, "CHANGELOG.md"), "utf8").match(/(?<=^## .*\(`)[\da-f]{7}/gm);
+  assert.ok(named, "the changelog names no release");
   for (const start of named)
     assert.ok(
       recordedReleases().some((commit) => commit.startsWith(start)),

@@ -31,9 +31,11 @@ function compare(theirs: readonly number[], ours: readonly number[]): Comparison
   return { etcd, walnut, ratio: { ...ratios, median: walnut.median / etcd.median } };
 }
 
-/** The rows for the README, with their titles there. A rate becomes a time, so that less is better in each. */
+/**
+ * The rows for the README in their order, with their titles there. A rate becomes a time, so that less is better in each. The killed leader is
+ * last, because its ratio mostly measures etcd's request timeout.
+ */
 const HEADLINES = new Map([
-  ["leader killed: the longest call", "the longest call when the leader is killed"],
   ["three members, 16 puts of 2 KB in flight", "1,000 puts, 16 at a time"],
   [
     "secure, three members, 40 puts/s, after five minutes: CPU a put",
@@ -41,19 +43,20 @@ const HEADLINES = new Map([
   ],
   ["three members on a busy host, one put in flight", "1,000 puts, one at a time, on a busy host"],
   ["secure, three members, 40 puts/s: anonymous memory", "memory of a secure member after five minutes of puts"],
+  ["leader killed: the longest call", "the longest call when the leader is killed"],
 ]);
 
-/** In Markdown, from the row in which Walnut is furthest ahead. */
+/** In Markdown. */
 export function headlinesOf(rows: readonly Row[], etcdName: string): string {
-  const lines = rows.flatMap(({ title, unit, better, result }) => {
-    if (!HEADLINES.has(title) || typeof result === "string") return [];
+  const ordered = [...HEADLINES.keys()].flatMap((wanted) => rows.filter(({ title }) => title === wanted));
+  const lines = ordered.flatMap(({ title, unit, better, result }) => {
+    if (typeof result === "string") return [];
     const figures = [result.etcd, result.walnut].map(({ median }) => (better === "more" ? 1000 / median : median));
     const cells = figures.map((figure) => `${readable(figure)} ${better === "more" ? "s" : unit}`);
     const ratio = figures[1]! / figures[0]!;
-    return { ratio, text: `| ${[HEADLINES.get(title), ...cells, ratio.toFixed(2)].join(" | ")} |` };
+    return `| ${[HEADLINES.get(title), ...cells, ratio.toFixed(2)].join(" | ")} |`;
   });
-  const sorted = lines.sort((a, b) => a.ratio - b.ratio).map(({ text }) => text);
-  return [`| three members; less is better | ${etcdName} | Walnut | ratio |`, "|-|-:|-:|-:|", ...sorted].join("\n");
+  return [`| three members; less is better | ${etcdName} | Walnut | ratio |`, "|-|-:|-:|-:|", ...lines].join("\n");
 }
 
 export const describeRatio = (ratio: Spread): string => describeSpread(ratio, (value) => value.toFixed(2));

@@ -17,3 +17,10 @@ export async function isMachineIdle(): Promise<boolean> {
   }
   return false;
 }
+
+/** Ends the process if other programs use the machine. */
+export async function requireIdleMachine(): Promise<void> {
+  if (await isMachineIdle()) return;
+  console.error("Other programs use this machine, so no figures are written. Stop them, or run without --write.");
+  process.exit(1);
+}

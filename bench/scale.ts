@@ -1,22 +1,18 @@
 /**
- * Walnut beside etcd with millions of keys and gigabytes of values: restarts, maintenance, stalls, and how the cost per item grows.
+ * Walnut beside etcd with millions of keys and gigabytes of values: restarts, memory, and stalls during maintenance.
  * `npm run bench -- scale [--size 0.1 --parts kill,keys,values --write]`; `--write` puts the first table into `docs/reference/performance.md`.
  *
  * `--size` is a fraction of the full size, which needs 17 GB in the folder for temporary files, and as much memory to cache them.
  */
-import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { VERSION } from "../packaging/release.js";
-import { PROJECT, reference } from "../test/support/binaries.js";
+import { reference } from "../test/support/binaries.js";
 import { describeMachine } from "./figures.js";
-import { placeReport } from "./report.js";
+import { writeReport } from "./report.js";
 import { PARTS, runScale } from "./scale/run.js";
 import { scaleTables } from "./scale/tables.js";
 
-const PAGE = join(PROJECT, "docs/reference/performance.md");
 const MARKS = {
   begin: "<!-- scale: what follows is written by `npm run bench -- scale --write` -->",
   end: "<!-- scale: end -->",
@@ -43,6 +39,5 @@ const tables = scaleTables(results, reference().name);
 console.log(`${machine}\n\n${tables}`);
 if (values.write) {
   const report = `Walnut ${VERSION}, ${machine}. One run, with \`--size ${fraction} --parts ${values.parts}\`.\n\n${tables.split("\n\n")[0]}`;
-  writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
-  spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
+  writeReport("docs/reference/performance.md", report, MARKS);
 }

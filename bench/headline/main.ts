@@ -13,15 +13,13 @@
  * `--write` puts the rows of each measured group into the manual, and some into the README; it fails if other programs use the machine before or
  * after any load.
  */
-import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { buildExecutable } from "../../packaging/executable/build.js";
-import { PACKAGES, RELEASE, X64 } from "../../packaging/release.js";
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
 import { TestServers } from "../../test/support/servers.js";
+import { executableToMeasure } from "../executable.js";
 import { describeMachine } from "../figures.js";
-import { isMachineIdle } from "../idle-machine.js";
+import { requireIdleMachine } from "../idle-machine.js";
 import { LoadGenerator } from "../load/generator.js";
 import { NotMeasured, type Setting } from "./group.js";
 import { GROUPS } from "./groups.js";
@@ -50,7 +48,7 @@ async function measure(name: string, ours: ServerBinary, setting: Omit<Setting, 
       console.error(
         `${JSON.stringify(outcome[binary.family].at(-1), rounded)} in ${Math.round((performance.now() - began) / 1000)} s`,
       );
-      await requireIdleMachine();
+      if (values.write) await requireIdleMachine();
     }
   }
   return outcome;
@@ -59,17 +57,7 @@ async function measure(name: string, ours: ServerBinary, setting: Omit<Setting, 
 /** The command of the Walnut to measure. The executable takes no flags of Node, so it cannot write a profile. */
 async function walnutCommand(scratch: string): Promise<readonly string[]> {
   if (values.profile !== undefined) return walnut().command;
-  if (values.executable !== undefined) return [resolve(values.executable)];
-  console.error("building the executable");
-  mkdirSync(RELEASE, { recursive: true });
-  await buildExecutable({ scratch, epoch: 0 }, X64);
-  return [PACKAGES.executable];
-}
-
-async function requireIdleMachine(): Promise<void> {
-  if (!values.write || (await isMachineIdle())) return;
-  console.error("Other programs use this machine, so no figures are written. Stop them, or run without --write.");
-  process.exit(1);
+  return [await executableToMeasure(values.executable, scratch)];
 }
 
 async function besideEtcd(name: string): Promise<Pick<Result, "rows" | "remark">> {
@@ -84,7 +72,7 @@ async function besideEtcd(name: string): Promise<Pick<Result, "rows" | "remark">
 
 async function besideRelease(): Promise<Pick<Result, "rows" | "remark">> {
   const ratios = await withBuild(lastRelease(), (older) => compareBuilds(generator, [walnut(), older], rounds));
-  await requireIdleMachine();
+  if (values.write) await requireIdleMachine();
   return { rows: [], remark: tableOfRatios(ratios, lastRelease()) };
 }
 
@@ -111,7 +99,7 @@ if (values.write && values.profile !== undefined)
 if (values.profile !== undefined && values.executable !== undefined)
   throw new Error("an executable cannot write a profile: run --profile without --executable");
 
-await requireIdleMachine();
+if (values.write) await requireIdleMachine();
 const [machine, command] = await TestServers.with(
   async ({ folder }) => [await describeMachine(folder), await walnutCommand(folder)] as const,
 );

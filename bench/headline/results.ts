@@ -1,10 +1,9 @@
 /** The results behind the manual's figures. They are kept in `results.jsonl`, so that a run of over an hour can be made in parts. */
-import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT, VERSION } from "../../packaging/release.js";
 import { groupsOf } from "../../src/base/majority.js";
-import { placeReport } from "../report.js";
+import { writeReport } from "../report.js";
 import { drawBarChart } from "./bar-chart.js";
 import { headlinesOf, type Row, tableOf } from "./rows.js";
 
@@ -46,12 +45,7 @@ export function publish(result: Result, groups: readonly string[], etcdName: str
   writeFileSync(FILE, results.map((each) => `${JSON.stringify({ version: VERSION, ...each })}\n`).join(""));
   const rows = results.flatMap((each) => each.rows);
   writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, etcdName));
-  place("docs/reference/performance.md", `![Walnut compared with etcd](bench.svg)\n\n${reportOf(results, etcdName)}\n`);
-  place("README.md", `${headlinesOf(rows, etcdName)}\n`);
-}
-
-function place(file: string, report: string): void {
-  const path = join(PROJECT, file);
-  writeFileSync(path, placeReport(readFileSync(path, "utf8"), report, MARKS));
-  execFileSync("npx", ["oxfmt", path], { cwd: PROJECT });
+  const report = `![Walnut compared with etcd](bench.svg)\n\n${reportOf(results, etcdName)}`;
+  writeReport("docs/reference/performance.md", report, MARKS);
+  writeReport("README.md", headlinesOf(rows, etcdName), MARKS);
 }

@@ -217,14 +217,7 @@ export class LoadConnection {
       throw new Error(
         `the server allows ${streams} streams per connection, but ${this.#capacity} are needed: use more connections`,
       );
-    const common: HeaderField[] = [
-      { name: ":method", value: "POST" },
-      { name: ":scheme", value: "http" },
-      { name: ":authority", value: this.#authority },
-      { name: "content-type", value: "application/grpc" },
-      { name: "user-agent", value: "walnut-bench" },
-      { name: "te", value: "trailers" },
-    ];
+    const common = commonHeaders("http", this.#authority);
     const paths = [...new Set(this.#makers.map(({ path }) => path))];
     const tableBytes = settings.get(Setting.headerTableBytes) ?? TABLE_BYTES_DEFAULT;
     this.#headerWriter = new RequestHeaderWriter(common, paths, tableBytes);
@@ -376,7 +369,20 @@ export class LoadConnection {
   }
 }
 
-function callStatusOf(fields: ReadonlyMap<string, string>): CallStatus {
+/** The headers of every request, but for its path. */
+export function commonHeaders(scheme: string, authority: string): HeaderField[] {
+  return [
+    { name: ":method", value: "POST" },
+    { name: ":scheme", value: scheme },
+    { name: ":authority", value: authority },
+    { name: "content-type", value: "application/grpc" },
+    { name: "user-agent", value: "walnut-bench" },
+    { name: "te", value: "trailers" },
+  ];
+}
+
+/** Reads the status from the headers or trailers of a response. */
+export function callStatusOf(fields: ReadonlyMap<string, string>): CallStatus {
   const status = fields.get("grpc-status");
   return {
     httpStatus: fields.get(":status"),

@@ -5,6 +5,9 @@
 import { encode, type Message } from "../../test/support/messages.js";
 import { StreamConnection } from "./streams.js";
 
+/** The path of the Watch method. */
+export const WATCH = "/etcdserverpb.Watch/Watch";
+
 /** The create requests of the watchers on one stream. */
 export type StreamPlan = readonly Message[];
 
@@ -30,13 +33,14 @@ export class WatchReader {
   constructor(address: string, plans: readonly StreamPlan[], onEvent?: OnEvent) {
     this.#onEvent = onEvent;
     this.#received = plans.map(() => new Map());
-    this.#connection = new StreamConnection(address, "/etcdserverpb.Watch/Watch", plans.length, (...answer) =>
-      this.#answer(...answer),
-    );
-    for (const [stream, plan] of plans.entries()) {
-      for (const request of plan) this.#connection.send(stream, encode("WatchRequest", { create_request: request }));
+    this.#connection = new StreamConnection(address, [WATCH]);
+    for (const [number, plan] of plans.entries()) {
+      const id = this.#connection.open(WATCH, {
+        message: (bytes, start, end) => this.#answer(number, bytes, start, end),
+        end: (problem) => this.#connection.close(new Error(`stream ${number} ended: ${problem ?? "without an error"}`)),
+      });
+      for (const request of plan) this.#connection.send(id, encode("WatchRequest", { create_request: request }));
     }
-    this.#connection.flush();
   }
 
   /** Number of events so far, over all watchers. */
@@ -133,6 +137,18 @@ export class Cursor {
       value += (byte & 0x7f) * scale;
     }
     return value;
+  }
+
+  /** Counts the fields with a number in `bytes[start, end)`. */
+  count(bytes: Uint8Array, start: number, end: number, number: number): number {
+    let count = 0;
+    for (this.at = start; this.at < end;) {
+      const tag = this.varint(bytes);
+      const value = this.varint(bytes);
+      if (tag >>> 3 === number) count++;
+      if ((tag & 7) !== 0) this.at += value;
+    }
+    return count;
   }
 
   /** Finds the first field with a number in `bytes[start, end)`. @throws when there is none */

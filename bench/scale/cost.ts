@@ -1,4 +1,4 @@
-/** Measures what a task costs a server: time, CPU time, and for Walnut the longest stall of its event loop. */
+/** Measures what a task costs a server: time, and for Walnut the longest stall of its event loop. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type ServerBinary, walnut } from "../../test/support/binaries.js";
 import type { MemberConfig, Server, TestServers } from "../../test/support/servers.js";
@@ -6,7 +6,6 @@ import { keyOf } from "../load/requests.js";
 import { BENCH_FLAGS } from "../load-runner.js";
 import { readIntoPageCache } from "../page-cache.js";
 import { PROBE_MARK, type ProbeLine } from "../probe-line.js";
-import { cpuSeconds } from "../../test/support/process-stats.js";
 import { startIdleThread } from "./idle-thread.js";
 
 /** Time limit of a start or a call. */
@@ -18,8 +17,6 @@ const POLL_MS = 10;
 /** The cost of one task. */
 export interface Cost {
   readonly seconds: number;
-  /** Of all threads of the server. */
-  readonly cpuSeconds: number;
   /** The longest stall as elapsed time. Missing for etcd, which has no event loop, and for a start. */
   readonly stallMs?: number;
   /** The most CPU time of one turn. A stall far above it means that the thread waited, for the disk or for a processor. */
@@ -45,15 +42,15 @@ export async function measureRestart(
   const began = performance.now();
   const server = await testServers.start(binary, memberConfig, { flags: BENCH_FLAGS, readyWithinMs: DEADLINE_MS });
   await server.client.revision();
-  return { server, restart: { seconds: (performance.now() - began) / 1000, cpuSeconds: cpuSeconds(server.pid) } };
+  return { server, restart: { seconds: (performance.now() - began) / 1000 } };
 }
 
 /** Runs a task. @param server etcd, or `probedWalnut` */
 export async function costOf(server: Server, task: () => Promise<unknown>): Promise<Cost> {
-  if (server.binary.family !== "walnut") return timesOf(server, task);
+  if (server.binary.family !== "walnut") return timesOf(task);
   const endIdleThread = await startIdleThread();
   const from = await nextProbeLine(server);
-  const times = await timesOf(server, task);
+  const times = await timesOf(task);
   await nextProbeLine(server);
   const idleStallMs = await endIdleThread();
   const lines = server.log.filter(isProbeLine).map(parseProbeLine);
@@ -81,11 +78,10 @@ export async function costBesideReads(server: Server, task: () => Promise<unknow
   return { ...cost, readMs: reads.slowestMs };
 }
 
-async function timesOf({ pid }: Server, task: () => Promise<unknown>): Promise<Cost> {
-  const cpuBefore = cpuSeconds(pid);
+async function timesOf(task: () => Promise<unknown>): Promise<Cost> {
   const began = performance.now();
   await task();
-  return { seconds: (performance.now() - began) / 1000, cpuSeconds: cpuSeconds(pid) - cpuBefore };
+  return { seconds: (performance.now() - began) / 1000 };
 }
 
 /** Waits for a line that covers all turns until now, and returns its time. */

@@ -1,23 +1,26 @@
 /** The tasks on a store of many keys, with leases and watchers. A wrong count in an answer fails the run. */
 import assert from "node:assert/strict";
-import { Client, LeaseGrantRequest, PutRequest, RangeRequest } from "../../src/client/index.js";
+import { until } from "../../src/base/testing/until.js";
+import { Client, LeaseGrantRequest, PutRequest } from "../../src/client/index.js";
 import type { EtcdClient } from "../../test/support/client.js";
+import type { Message } from "../../test/support/messages.js";
 import type { Server } from "../../test/support/servers.js";
 import { keyOf } from "../load/requests.js";
+import { WatchReader } from "../load/watch-reader.js";
 import { memoryOf } from "../../test/support/process-stats.js";
 import { type Cost, costBesideReads, costOf, DEADLINE_MS } from "./cost.js";
 import type { Sizes } from "./sizes.js";
-import { WatcherBursts } from "./watchers.js";
 
-/** Keys in one page of a list, as Kubernetes asks for them. */
-export const PAGE_KEYS = 500;
+const WATCHERS_PER_CONNECTION = 1_000;
+const STREAMS_PER_CONNECTION = 10;
+const KEYS_PER_RANGE = 10;
 const LEASES_IN_FLIGHT = 100;
 /** No lease expires during a run. */
 const LEASE_SECONDS = 3_600;
 
 /** The results of one server. */
 export interface KeysFigures extends Readonly<
-  Record<"leases" | "watchers" | "count" | "pages" | "hash" | "compaction" | "defragment", Cost>
+  Record<"leases" | "watchers" | "hash" | "compaction" | "defragment", Cost>
 > {
   readonly residentBytes: number;
   /** The answer to HashKV, which must be the same for all servers. */
@@ -33,7 +36,7 @@ export async function measureManyKeys(
 ): Promise<KeysFigures> {
   const { client } = server;
   const revision = await client.revision();
-  const watching = new WatcherBursts(server.address);
+  let readers: WatchReader[] = [];
   // For many calls: the client of the tests would take longer than the servers.
   const fastClient = new Client({
     endpoints: [server.address],
@@ -43,14 +46,13 @@ export async function measureManyKeys(
   try {
     report("leases and watchers");
     const leases = await costOf(server, () => grantLeases(fastClient, sizes.leases));
-    watching.prepare(sizes.earlierWatchers);
-    await watching.open();
-    watching.prepare(sizes.watchers);
-    const watchers = await costOf(server, () => watching.open());
+    const watchers = await costOf(server, async () => {
+      readers = openWatchers(server.address, sizes.watchers);
+      await until(() => createdBy(readers) === sizes.watchers, "all watchers");
+    });
     const { residentBytes } = memoryOf(server.pid);
-    report("count, pages and hash");
-    const count = await costOf(server, () => checkKeyCount(client, sizes.keys));
-    const pages = await costOf(server, () => listKeys(fastClient, sizes.keys - sizes.listedKeys, sizes.keys));
+    await checkKeyCount(client, sizes.keys);
+    report("hash");
     let hashValue = 0;
     const hash = await costBesideReads(server, async () => (hashValue = (await client.hashKV(revision)).hash));
     report("compaction");
@@ -60,21 +62,10 @@ export async function measureManyKeys(
     report("defragmentation");
     const defragment = await costBesideReads(server, () => client.call("Defragment", {}, DEADLINE_MS));
     const defragmentedBytes = Number((await client.call("Status", {}))["dbSize"]);
-    watching.check();
-    return {
-      leases,
-      watchers,
-      count,
-      pages,
-      hash,
-      compaction,
-      defragment,
-      residentBytes,
-      hashValue,
-      defragmentedBytes,
-    };
+    assert.equal(createdBy(readers), sizes.watchers);
+    return { leases, watchers, hash, compaction, defragment, residentBytes, hashValue, defragmentedBytes };
   } finally {
-    watching.close();
+    for (const reader of readers) reader.close();
     fastClient.close();
   }
 }
@@ -96,13 +87,22 @@ async function grantLeases(client: Client, count: number): Promise<void> {
   await Promise.all(Array.from({ length: LEASES_IN_FLIGHT }, (_, first) => grantFrom(first)));
 }
 
-/** Reads the keys `[low, high)` in pages, all at the revision of the first. */
-async function listKeys(client: Client, low: number, high: number): Promise<void> {
-  for (let at = low, revision = 0; at < high; at += PAGE_KEYS) {
-    const { kvs, header } = await client.range(
-      RangeRequest.create({ key: keyOf(at), rangeEnd: keyOf(high), limit: PAGE_KEYS, revision }),
-    );
-    assert.equal(kvs.length, Math.min(PAGE_KEYS, high - at), "a page has the wrong size");
-    revision ||= header!.revision;
-  }
+/** Opens watchers in a burst, as after a restart of many clients. Every second one watches a range. */
+function openWatchers(address: string, count: number): WatchReader[] {
+  const requests = Array.from({ length: count }, (_, i): Message => {
+    const key = keyOf(i * KEYS_PER_RANGE);
+    return i % 2 === 0 ? { key } : { key, range_end: keyOf((i + 1) * KEYS_PER_RANGE) };
+  });
+  return deal(requests, Math.ceil(count / WATCHERS_PER_CONNECTION)).map(
+    (share) => new WatchReader(address, deal(share, STREAMS_PER_CONNECTION)),
+  );
+}
+
+const deal = <Item>(items: readonly Item[], hands: number): Item[][] =>
+  Array.from({ length: hands }, (_, hand) => items.filter((_, i) => i % hands === hand));
+
+/** The number of watchers that have been created. @throws when a watcher or its connection has ended */
+function createdBy(readers: readonly WatchReader[]): number {
+  for (const { error } of readers) if (error !== undefined) throw error;
+  return readers.reduce((sum, { created }) => sum + created, 0);
 }

@@ -1,4 +1,4 @@
-/** Runs the parts of the scale benchmark, one server at a time: Walnut at a tenth of the size, then etcd and Walnut at full size. */
+/** Runs the parts of the scale benchmark, one server at a time. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
@@ -15,8 +15,8 @@ export const PARTS: readonly string[] = ["kill", "keys", "values"];
 
 type Restarted<Figures> = Figures & { readonly restart: Cost };
 
-/** The figures of one store. `tenth` is Walnut at a tenth of the size. */
-export type Compared<Figures> = Readonly<Record<"etcd" | "walnut" | "tenth", Restarted<Figures>>>;
+/** The figures of one store. */
+export type Compared<Figures> = Readonly<Record<"etcd" | "walnut", Restarted<Figures>>>;
 
 /** A part that did not run is undefined. */
 export interface ScaleResults {
@@ -57,17 +57,9 @@ async function compareKill(report: Report): Promise<ScaleResults["kill"]> {
 
 async function compareOn<Figures>(store: Store<Figures>, fraction: number, report: Report): Promise<Compared<Figures>> {
   return TestServers.with(async (testServers) => {
-    const fill = (label: string, sizes: Sizes): Promise<MemberConfig> => {
-      report(`${label}: filling the store`);
-      return fillStore(testServers, store.writes(sizes), sizes);
-    };
-    const measure = async (
-      label: string,
-      sizes: Sizes,
-      binary: ServerBinary,
-      memberConfig: MemberConfig,
-    ): Promise<Restarted<Figures>> => {
-      const reportTask: Report = (task) => report(`${label}, ${binary.name}: ${task}`);
+    const sizes = sizesAt(fraction);
+    const measure = async (binary: ServerBinary, memberConfig: MemberConfig): Promise<Restarted<Figures>> => {
+      const reportTask: Report = (task) => report(`${store.name}, ${binary.name}: ${task}`);
       reportTask("restart");
       const { server, restart } = await measureRestart(testServers, binary, memberConfig);
       const figures = await store.measure(server, sizes, reportTask);
@@ -75,11 +67,9 @@ async function compareOn<Figures>(store: Store<Figures>, fraction: number, repor
       rmSync(memberConfig.dataDir, { recursive: true });
       return { ...figures, restart };
     };
-    const small = [`a tenth of the ${store.name}`, sizesAt(fraction / 10)] as const;
-    const full = [store.name, sizesAt(fraction)] as const;
-    const tenth = await measure(...small, probedWalnut(), await fill(...small));
-    const filled = await fill(...full);
-    const etcd = await measure(...full, reference(), await copyStore(testServers, filled));
-    return { tenth, etcd, walnut: await measure(...full, probedWalnut(), filled) };
+    report(`${store.name}: filling the store`);
+    const filled = await fillStore(testServers, store.writes(sizes), sizes);
+    const etcd = await measure(reference(), await copyStore(testServers, filled));
+    return { etcd, walnut: await measure(probedWalnut(), filled) };
   });
 }

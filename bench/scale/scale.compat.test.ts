@@ -14,29 +14,27 @@ test(
     assert.doesNotMatch(text, /NaN|undefined|∞/);
     assert.deepEqual(
       text.split("\n\n").map((table) => table.split("\n").length - 2),
-      [14, 7, 9],
+      [10, 6],
     );
   },
 );
 
-test("the tables have the figures of both servers, the stalls, and the growth of the cost per item", () => {
+test("the tables have the figures of both servers, and the stalls", () => {
   const full = {
-    restart: { seconds: 5, cpuSeconds: 5 },
-    snapshot: { seconds: 10, cpuSeconds: 13, stallMs: 21, idleStallMs: 1, turnCpuMs: 3 },
+    restart: { seconds: 5 },
+    snapshot: { seconds: 10, stallMs: 21, idleStallMs: 1, turnCpuMs: 3 },
     snapshotBytes: 5e9,
   };
-  const tenth = { ...full, restart: { seconds: 1, cpuSeconds: 0.5 }, snapshot: { seconds: 1, cpuSeconds: 1 } };
   const results: ScaleResults = {
     fraction: 1,
     kill: { etcd: 1, walnut: 0.4 },
     keys: undefined,
-    values: { etcd: full, walnut: full, tenth },
+    values: { etcd: full, walnut: full },
   };
   const rows = scaleTables(results, "etcd").split("\n");
   for (const row of [
     "| restart after SIGKILL with little data, s | 1.00 | 0.400 |",
     "| snapshot of large values | 1.00 | 3.00 | 21.0 |",
-    "| snapshot of large values | 40.0 | 52.0 | 30 % |",
   ])
     assert.ok(rows.includes(row), `${row} is not in\n${rows.join("\n")}`);
 });

@@ -6,10 +6,7 @@ export interface Sizes {
   readonly keys: number;
   /** Keys with a second revision, whose first one the compaction deletes. */
   readonly rewrittenKeys: number;
-  readonly listedKeys: number;
   readonly leases: number;
-  /** Watchers that exist before the measured ones are opened. */
-  readonly earlierWatchers: number;
   readonly watchers: number;
   readonly largeValues: number;
   /** Log entries between snapshots while a store is filled; at full size the default of etcd 3.6. */
@@ -27,10 +24,8 @@ export function sizesAt(fraction: number): Sizes {
   return {
     keys: scaled(3_000_000, BATCH_PUTS),
     rewrittenKeys: scaled(300_000, BATCH_PUTS),
-    listedKeys: scaled(100_000),
     leases: scaled(20_000),
-    earlierWatchers: scaled(1_000),
-    watchers: scaled(9_000),
+    watchers: scaled(10_000),
     largeValues: scaled(250_000),
     snapshotCount: scaled(10_000),
   };

@@ -115,5 +115,6 @@ export const STEPS = [
   withCgroupV1(campaign("memory-limit")),
   withCgroupV1(withPackages(campaign("pods"))),
   { name: "last-release", group: "benchmarks", script: "bench", full: "release" },
+  { name: "operations", group: "benchmarks", script: "bench", full: "operations --check" },
   { name: "canaries", group: "canaries", script: "sim", full: CANARIES, small: CANARIES },
 ];

@@ -278,12 +278,16 @@ export const BENCHMARKS = {
     "the executable beside etcd and the last release: the ordinary load, failover, a control plane and more",
     "95 min",
   ),
+  operations: program(
+    "dist/bench/operations/main.js",
+    "the CPU time of each kind of request beside etcd's, at a usual size and at ten times that",
+  ),
   backup: program("dist/bench/backup.js", "throughput with a backup, and a restore", "over 15 min"),
   release: program(
     "dist/bench/release.js",
     "fails if a load takes 10 % more CPU time than with the last release",
     "9 min",
   ),
-  scale: program("dist/bench/scale.js", "restarts, maintenance and stalls with millions of keys"),
+  scale: program("dist/bench/scale.js", "restarts, memory and stalls with millions of keys"),
   tricks: program("dist/bench/tricks.js", "what each flag of V8 and each rewrite of the bundle gains"),
 };

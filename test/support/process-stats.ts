@@ -20,9 +20,21 @@ export function cpuSeconds(pid: number): number {
 
 /** The same to the nanosecond, but only of the threads that still exist. */
 export function exactCpuSeconds(pid: number): number {
-  const nanoseconds = (thread: string): number =>
-    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
-  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e9;
+  return [...threadCpuSeconds(pid).values()].reduce((sum, seconds) => sum + seconds, 0);
+}
+
+/** The CPU time of each of those threads, by its ID. */
+export function threadCpuSeconds(pid: number): Map<string, number> {
+  const seconds = new Map<string, number>();
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      seconds.set(thread, Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10) / 1e9);
+    } catch (error) {
+      const hasJustEnded = ["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code!);
+      if (!hasJustEnded) throw error;
+    }
+  }
+  return seconds;
 }
 
 /** CPU time of the processes that this one has started and that have ended, in seconds. */

@@ -10,7 +10,7 @@
  * only be used for keys whose value never changes while they exist, and by callers that know that the key exists.
  *
  * A search in a tree of 100,000 keys reads some twelve memory locations that are in no CPU cache, a lookup with a cached position five; these cache misses
- * are most of the cost of a get. Measure with `npm run bench -- --scenarios get-serializable-100`.
+ * are most of the cost of a get. Measure with `npm run bench -- --only one-member`.
  */
 
 /** Maximum number of positions; a power of two. */

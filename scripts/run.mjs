@@ -4,6 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { BENCHMARKS, CAMPAIGNS } from "./campaigns/programs.mjs";
+import { allowNestedInstalls } from "./project/nested-npm.mjs";
 
 const [script, ...given] = process.argv.slice(2);
 
@@ -39,6 +40,7 @@ async function run(words, args) {
     process.env.WALNUT_NODE = testedNode();
     line.unshift(testedNode());
   }
+  allowNestedInstalls();
   const { status, error } = spawnSync(line[0], line.slice(1), { stdio: "inherit" });
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;

@@ -10,6 +10,7 @@ import { exec, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
+import { allowNestedInstalls } from "./project/nested-npm.mjs";
 import { runBatch } from "./test/test-process.mjs";
 import { filesForOtherPatch, installCommands } from "./test/test-programs.mjs";
 import { batchesOf, runQueue } from "./test/test-queue.mjs";
@@ -149,6 +150,7 @@ const compiled = (path) => join(root, "dist", path.replace(/ts$/, "js"));
 const unbuilt = selected.map(({ path }) => compiled(path)).find((file) => !existsSync(file));
 if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' first`);
 
+allowNestedInstalls();
 // Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
 const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
 if (certificates !== undefined) env.WALNUT_NPM_CA_CERTS = certificates;

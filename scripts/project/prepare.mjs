@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { entryPoints } from "../bundle/entry-points.mjs";
 import { linkToolchain } from "./link-toolchain.mjs";
+import { allowNestedInstalls } from "./nested-npm.mjs";
 
 const root = join(import.meta.dirname, "../..");
 
@@ -31,6 +32,7 @@ if (isClone) {
   const isInstalling = ["ci", "install"].includes(process.env.npm_command ?? "");
   const quiet = ["--ignore-scripts", "--no-audit", "--no-fund"];
   if (isInstalling) {
+    allowNestedInstalls();
     npm("ci", "--prefix", "toolchain", ...quiet);
     linkToolchain(root);
     npm("ci", "--prefix", "toolchain/runtime", "--no-bin-links", ...quiet);

@@ -1,12 +1,15 @@
 /** A server on loopback that answers as a test says: for what a real store cannot be made to do. It also plays the services for credentials. */
 import dns from "node:dns";
 import { once } from "node:events";
-import { createServer, type OutgoingHttpHeaders, type ServerResponse } from "node:http";
+import { readFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from "node:http";
+import { createServer as createSecureServer } from "node:https";
 import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { S3Store } from "../../../src/backup/continuous/node/s3/s3-store.js";
+import type { CertificateFiles } from "../../../src/net/tls/testing/authority.js";
 import { s3Environment, useS3Environment } from "../../support/s3-environment.js";
 import { s3ErrorText, s3RequestOf, type S3Request } from "../../support/s3-proxy.js";
 
@@ -55,10 +58,10 @@ export interface Mock {
   readonly connections: () => number;
 }
 
-export async function startMock(t: TestContext, script: Script): Promise<Mock> {
+export async function startMock(t: TestContext, script: Script, tls?: CertificateFiles): Promise<Mock> {
   const requests: MockRequest[] = [];
   let connections = 0;
-  const server = createServer((incoming, response) => {
+  const receive = (incoming: IncomingMessage, response: ServerResponse): void => {
     const serve = (body: Buffer): void => {
       const [, keyId = "", region = ""] =
         /Credential=([^/]*)\/\d+\/([^/]*)/.exec(incoming.headers.authorization ?? "") ?? [];
@@ -67,11 +70,15 @@ export async function startMock(t: TestContext, script: Script): Promise<Mock> {
       if (answer !== undefined) response.writeHead(answer.status ?? 200, answer.headers).end(answer.body);
     };
     void buffer(incoming).then(serve, () => response.destroy());
-  });
+  };
+  const server =
+    tls === undefined
+      ? createServer(receive)
+      : createSecureServer({ cert: readFileSync(tls.certificate.path), key: readFileSync(tls.key.path) }, receive);
   await once(server.on("connection", () => connections++).listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
   return {
-    endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    endpoint: `${tls === undefined ? "http" : "https"}://127.0.0.1:${(server.address() as AddressInfo).port}`,
     requests,
     connections: () => connections,
   };

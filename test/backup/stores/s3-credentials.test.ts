@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after } from "node:test";
 import { mebibytes } from "../../../src/base/units.js";
 import { TestAuthority } from "../../../src/net/tls/testing/authority.js";
-import { create, fails } from "./conformance.js";
+import { create, fails, keysIn } from "./conformance.js";
 import { mockStore, refusal, startMock, WRITTEN, xml, type Script } from "./mock-s3.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-credentials-"));
@@ -156,13 +153,7 @@ test("requests are signed with the store's time if this machine's is wrong", asy
 
 test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE or of the profile", async (t) => {
   const authority = TestAuthority.for(t);
-  const { certificate, key } = authority.issue();
-  const server = createServer({ cert: readFileSync(certificate.path), key: readFileSync(key.path) }, (_, response) => {
-    response.writeHead(200, WRITTEN.headers).end();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close().closeAllConnections());
-  const env = { AWS_ENDPOINT_URL: `https://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  const env = { AWS_ENDPOINT_URL: (await startMock(t, () => WRITTEN, authority.issue())).endpoint };
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0"; // meant for some application
   t.after(() => delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"]);
   await fails(create((await mockStore(t, () => undefined, { env })).store, "1"), "BACKUP_UNREACHABLE", /AWS_CA_BUNDLE/);
@@ -271,5 +262,50 @@ test("the error of a profile that is written like a shell's variables names the 
     const env = { ...NO_KEYS, AWS_SHARED_CREDENTIALS_FILE: file("shell", `[default]\n${lines}\n`) };
     const { store } = await mockStore(t, () => refusal(403, "InvalidAccessKeyId"), { env });
     await assert.rejects(create(store, "1"), cause);
+  }
+});
+
+test("after a redirect to the bucket's region, STS is still asked in the configured one", async (t) => {
+  const credentials = `<AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>${inAnHour()}</Expiration>`;
+  const sts = await startMock(t, () =>
+    xml("AssumeRoleResponse", `<AssumeRoleResult><Credentials>${credentials}</Credentials></AssumeRoleResult>`),
+  );
+  const AWS_CONFIG_FILE = file(
+    "role",
+    "[default]\nrole_arn = arn:aws:iam::123456789012:role/backup\nsource_profile = keys\n[profile keys]\naws_access_key_id = a\naws_secret_access_key = b\n",
+  );
+  const moved = { ...refusal(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } };
+  const { store, requests } = await mockStore(t, ({ region }) => (region === "eu-west-1" ? WRITTEN : moved), {
+    env: { ...NO_KEYS, AWS_CONFIG_FILE, AWS_REGION: "us-west-2", AWS_ENDPOINT_URL_STS: sts.endpoint },
+  });
+  await create(store, "1");
+  assert.equal(requests.at(-1)?.keyId, "role");
+  assert.deepEqual(new Set(sts.requests.map(({ region }) => region)), new Set(["us-west-2"]));
+});
+
+test("an error names the variable that has a line end, and does not show its value", async (t) => {
+  for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]) {
+    for (const end of ["\n", "\r"]) {
+      const env = { [name]: `hunter2${end}` };
+      const { store } = await mockStore(t, () => refusal(403, "SignatureDoesNotMatch"), { env });
+      const { message } = await fails(create(store, "1"), "BACKUP_DENIED", new RegExp(`${name} has .*a line end`));
+      assert.doesNotMatch(message, /hunter2|network/);
+    }
+  }
+});
+
+test("an error names an endpoint that has the bucket in it, or the wrong scheme", async (t) => {
+  const NAMES_BUCKET = /if AWS_ENDPOINT_URL is the URL of the bucket, remove the bucket's name/;
+  const cases = [
+    ["http://HOST/bucket", refusal(404, "NoSuchKey"), "BACKUP_DENIED", NAMES_BUCKET],
+    ["http://HOST/bucket/", refusal(403, "AccessDenied", "Access Denied"), "BACKUP_DENIED", NAMES_BUCKET],
+    ["http://HOST/bucket", {}, "BACKUP_UNREACHABLE", NAMES_BUCKET],
+    ["https://HOST", {}, "BACKUP_UNREACHABLE", /not TLS: check https:\/\/ and the port in AWS_ENDPOINT_URL$/],
+    ["http://HOST", { status: 400, body: "Use TLS." }, "BACKUP_UNREACHABLE", /AWS_ENDPOINT_URL.*may need https:/],
+  ] as const;
+  for (const [form, answer, code, detail] of cases) {
+    const { host } = new URL((await startMock(t, () => answer)).endpoint);
+    const { store } = await mockStore(t, () => undefined, { env: { AWS_ENDPOINT_URL: form.replace("HOST", host) } });
+    await fails(keysIn(store, "a/"), code, detail);
   }
 });

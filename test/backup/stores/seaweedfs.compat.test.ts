@@ -42,6 +42,12 @@ test("wrong credentials and a missing bucket are not an empty backup", { skip },
   for (const operation of operationsOf(noBucket)) await fails(operation(), "BACKUP_DENIED", /s3:\/\/no-such-bucket\/x/);
 });
 
+test("an endpoint that ends with the bucket is named in the error", { skip }, async (t) => {
+  const AWS_ENDPOINT_URL = `${server!.env["AWS_ENDPOINT_URL"]}/${server!.bucket}`;
+  const store = open(t, "x", { ...server!.env, AWS_ENDPOINT_URL });
+  await assert.rejects(keysIn(store, "a/"), /AWS_ENDPOINT_URL is the URL of the bucket/);
+});
+
 test("the check of a store writes nothing to a missing bucket, which a write could create", { skip }, async (t) => {
   const store = open(t, "x", server!.env, "no-such-bucket");
   const create = t.mock.method(store, "create");

@@ -1,79 +1,30 @@
-/**
- * Loads the authorities that this machine trusts from the same places as Go on Linux: the first readable bundle, and
- * all files in the folders. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace them. Node's `NODE_EXTRA_CA_CERTS` is added.
- * Windows and macOS keep theirs in a store, which Node reads from version 22.15 on; Node's own list is added there.
- */
-import { readdirSync, readFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
-import * as tls from "node:tls";
-import { decodeTextFile } from "../../../base/input/text-file.js";
+/** The authorities that this machine trusts, parsed. */
+import { readSystemAuthorities } from "../../../base/platform/node/system-authorities.js";
 import { parseCertificate } from "./certificate.js";
 import type { ParsedCertificate } from "./parsed-certificate.js";
 import { pemBlocksOfText } from "./pem.js";
 import { TrustedCertificates } from "./trusted.js";
 
-const BUNDLES = [
-  "/etc/ssl/certs/ca-certificates.crt", // Debian, Ubuntu, Gentoo
-  "/etc/pki/tls/certs/ca-bundle.crt", // Fedora, RHEL 6
-  "/etc/ssl/ca-bundle.pem", // openSUSE
-  "/etc/pki/tls/cacert.pem", // OpenELEC
-  "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", // CentOS, RHEL 7
-  "/etc/ssl/cert.pem", // Alpine
-];
-const FOLDERS = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
-
-export type Environment = Readonly<Record<string, string | undefined>>;
-
 let ofThisProcess: TrustedCertificates | undefined;
 
 /** Loaded on first use and then kept, as in Go: changes apply after a restart. */
 export function systemAuthorities(): TrustedCertificates {
-  ofThisProcess ??= readSystemAuthorities(process.env);
+  ofThisProcess ??= parseAuthorities(readSystemAuthorities());
   return ofThisProcess;
 }
 
-/** Unreadable files and invalid certificates are skipped. */
-function readSystemAuthorities(environment: Environment): TrustedCertificates {
-  const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: folders = "", NODE_EXTRA_CA_CERTS: extra = "" } = environment;
-  const bundle = (file === "" ? BUNDLES : [file]).map(contentOf).find((content) => content !== undefined);
-  const others = (folders === "" ? FOLDERS : folders.split(delimiter)).flatMap(filesOf);
-  const stored = file === "" && folders === "" ? storedAuthorities() : [];
+/** Invalid certificates are skipped. */
+function parseAuthorities(files: readonly string[]): TrustedCertificates {
   const seen = new Set<string>();
   const certificates: ParsedCertificate[] = [];
-  for (const content of [bundle, contentOf(extra), ...others.map(contentOf), ...stored]) {
-    for (const { label, bytes, hasHeaders } of content === undefined
-      ? []
-      : pemBlocksOfText(decodeTextFile(content).text)) {
-      const text = bytes.toString("latin1");
-      if (label !== "CERTIFICATE" || hasHeaders || seen.has(text)) continue;
-      seen.add(text);
-      const parsed = parsedOrNone(bytes);
-      if (parsed !== undefined) certificates.push(parsed);
-    }
+  for (const { label, bytes, hasHeaders } of files.flatMap(pemBlocksOfText)) {
+    const text = bytes.toString("latin1");
+    if (label !== "CERTIFICATE" || hasHeaders || seen.has(text)) continue;
+    seen.add(text);
+    const parsed = parsedOrNone(bytes);
+    if (parsed !== undefined) certificates.push(parsed);
   }
   return new TrustedCertificates(certificates);
-}
-
-function storedAuthorities(): Buffer[] {
-  if (process.platform !== "win32" && process.platform !== "darwin") return [];
-  const { getCACertificates } = tls as { getCACertificates?: (type: "system") => string[] };
-  return [...(getCACertificates?.("system") ?? []), ...tls.rootCertificates].map((pem) => Buffer.from(pem));
-}
-
-function contentOf(path: string): Buffer | undefined {
-  try {
-    return path === "" ? undefined : readFileSync(path);
-  } catch {
-    return undefined;
-  }
-}
-
-function filesOf(folder: string): string[] {
-  try {
-    return readdirSync(folder).map((name) => join(folder, name));
-  } catch {
-    return [];
-  }
 }
 
 function parsedOrNone(bytes: Uint8Array): ParsedCertificate | undefined {

@@ -10,7 +10,7 @@ import { stoppedError } from "../stores.js";
 import { checkEndpoint, ensureHome, readEnvironment, type Encryption, type S3Environment } from "./environment.js";
 import { failureOf, isPassing, isRejection, S3Error, type Failure, type Purpose } from "./failures.js";
 import { maybeAuthoritiesOf, readProfile, usesPathStyle, type Profile } from "./profile.js";
-import { credentialsAdvice, firstSet, sourceOf, type Sources } from "./sources.js";
+import { credentialsAdvice, describeEndpoint, firstSet, sourceOf, type Sources } from "./sources.js";
 import { PROXY_ENV, Transport, Watchdog } from "./transport.js";
 
 /** Attempts for one request. They are few, because the backup's writer retries by itself. */
@@ -24,17 +24,24 @@ const DEFAULT_REGION = "us-east-1";
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 const NODE_WARNING_OFF = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 
-/** The credential providers get this configuration, too. With `ignoreCache` they read their files again. */
-type Config = S3ClientConfig & { readonly ignoreCache?: true };
+/** The credential providers get this configuration, too. With `ignoreCache` they read their files again. SSO's clients take only `clientConfig`. */
+type Config = S3ClientConfig & {
+  readonly ignoreCache?: true;
+  readonly clientConfig?: { readonly requestHandler: Transport };
+};
 
 export class Connection {
   readonly #url: string;
+  readonly #bucket: string;
   readonly #stallMs: number;
   readonly #environment: S3Environment;
   readonly #transport: Transport;
   /** Each function rejects a call that is waiting. */
   readonly #waiting = new Set<(error: Error) => void>();
   #client: Promise<S3Client> | undefined;
+  /** The region of the settings or the instance. STS is asked there, since a private network may reach no other. */
+  #ownRegion: string | undefined;
+  /** The region of the bucket. It differs after a redirect. */
   #region: string | undefined;
   /** These three are for messages, and are set before the first request. The endpoint is undefined for AWS. */
   #endpoint: Sources["endpoint"];
@@ -46,12 +53,14 @@ export class Connection {
   #isClosed = false;
 
   /** @throws BackupError `BACKUP_SETTING_INVALID` */
-  constructor(url: string, stallMs: number) {
+  constructor(url: string, bucket: string, stallMs: number) {
     this.#url = url;
+    this.#bucket = bucket;
     this.#stallMs = stallMs;
     this.#environment = readEnvironment(process.env);
     ensureHome(process.env);
-    this.#region = this.#environment.region;
+    this.#ownRegion = this.#environment.region;
+    this.#region = this.#ownRegion;
     this.#transport = new Transport(stallMs);
   }
 
@@ -148,10 +157,19 @@ export class Connection {
     const setting =
       firstSet(process.env, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) ?? `endpoint_url in ${profile.title}`;
     checkEndpoint(endpoint, setting);
-    this.#endpoint = endpoint === undefined ? undefined : { origin: new URL(endpoint).origin, setting };
-    this.#region ??= await found.region().catch(() => DEFAULT_REGION);
+    this.#endpoint = endpoint === undefined ? undefined : describeEndpoint(endpoint, setting, this.#bucket);
+    this.#ownRegion ??= await found.region().catch(() => DEFAULT_REGION);
+    this.#region ??= this.#ownRegion;
+    const { credentials } = newClient({
+      region: this.#ownRegion,
+      requestHandler: this.#transport,
+      clientConfig: { requestHandler: this.#transport },
+      logger: SILENT,
+      ignoreCache: true,
+    }).config;
     const client = newClient({
       region: this.#region,
+      credentials,
       // Other stores seldom have a DNS name for each bucket.
       forcePathStyle:
         this.#environment.usesPathStyle ??

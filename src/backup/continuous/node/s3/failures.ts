@@ -27,8 +27,9 @@ interface Thrown {
   readonly $response?: { readonly statusCode?: number; readonly headers?: Readonly<Record<string, unknown>> };
 }
 
+/** The last code is Node's, for a header that it cannot send. Only the credentials get into a header unchecked. */
 const BAD_CREDENTIALS =
-  /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidSecurity)/;
+  /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidSecurity|ERR_INVALID_CHAR)/;
 /** These codes come with the status 400 or 409, but another attempt may succeed. */
 const PASSING =
   /^(?:RequestTimeout|RequestTimeTooSkewed|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted|SlowDown|Throttling|IDPCommunicationError)/;
@@ -36,6 +37,8 @@ const UNSUPPORTED = /^(?:NotImplemented|NotSupported|Unsupported|InvalidArgument
 /** A refusal that says no more than its status, or blames the permissions itself. */
 const OF_PERMISSIONS = /^(?:access ?denied|forbidden|unauthorized)?\.?$|not authorized|permission/i;
 const BAD_CERTIFICATE = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+/** What OpenSSL makes of a response in plain HTTP. */
+const NO_TLS = /wrong version number|packet length too long/;
 
 const ENCRYPTION_SETTINGS = "AWS_S3_SSE and AWS_S3_SSE_KMS_KEY_ID";
 
@@ -50,10 +53,12 @@ export function failureOf(error: unknown, secrets: readonly string[], lacksCrede
   return {
     status,
     code: /^(?:Error|Unknown|UnknownError|\d+)$/.test(code) ? "" : code,
-    // The SDK adds advice for programmers, and repeats the command line and the output of a `credential_process`. Node repeats the URL of a proxy.
+    // The SDK adds advice for programmers, and repeats the command line and the output of a `credential_process`. Node repeats the URL of a proxy,
+    // and advises a flag that would change nothing.
     message: masked(thrown.message)
       .replace(/\s*Deserialization error: .*|^Unknown(?:Error)?$/s, "")
       .replace(/(?<=:\/\/)[^\s/]*@/g, `${MASK}@`)
+      .replace(/; if the root CA is installed locally.*/s, "")
       .replace(/Command failed: .*/s, "the credential_process of the profile failed"),
     region: typeof region === "string" && /^[a-z\d][a-z\d-]{0,62}$/i.test(region) ? region : undefined,
     lacksCredentials,
@@ -126,22 +131,31 @@ function verdictOf(
   const { status, code, message, lacksCredentials } = failure;
   const endpointSetting = endpoint?.setting ?? "AWS_ENDPOINT_URL";
   const orEndpoint = endpoint === undefined ? "; for another store than AWS, set AWS_ENDPOINT_URL" : "";
+  const orBucket =
+    endpoint?.namesBucket === true
+      ? `; if ${endpoint.setting} is the URL of the bucket, remove the bucket's name from it`
+      : "";
+  const checkAuthorities = `that ${authorities ?? "AWS_CA_BUNDLE"} names a file with its authority`;
   if (lacksCredentials) {
+    // SSO's provider keeps only the text of an error.
+    if (BAD_CERTIFICATE.test(code) || /self.signed certificate|unable to (?:verify|get).* certificate/.test(message))
+      return ["BACKUP_UNREACHABLE", `check the certificate of STS or SSO, and ${checkAuthorities}`];
     if (code === "CredentialsProviderError") return ["BACKUP_DENIED", credentialsAdvice];
     const isRefused =
       code === "ENOENT" || code === "EACCES" || (status !== undefined && status < 500 && !PASSING.test(code));
     return [isRefused ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE", credentialsAdvice];
   }
   if (BAD_CERTIFICATE.test(code))
-    return [
-      "BACKUP_UNREACHABLE",
-      `check the store's certificate, and that ${authorities ?? "AWS_CA_BUNDLE"} names a file with its authority`,
-    ];
+    return ["BACKUP_UNREACHABLE", `check the store's certificate, and ${checkAuthorities}${orBucket}`];
+  if (BAD_CREDENTIALS.test(code))
+    return ["BACKUP_DENIED", `renew or correct the credentials from ${credentials}${orEndpoint}`];
   if (proxy !== undefined && (code === "ERR_PROXY_TUNNEL" || status === 407))
     return ["BACKUP_UNREACHABLE", `check the proxy in ${proxy}, or add the store to NO_PROXY`];
   if (status === undefined) {
     const address = endpoint === undefined ? "" : ` in ${endpoint.setting}`;
     const andProxy = proxy === undefined ? "" : `, and the proxy in ${proxy}`;
+    if (endpoint !== undefined && NO_TLS.test(message))
+      return ["BACKUP_UNREACHABLE", `the response is not TLS: check https:// and the port${address}${andProxy}`];
     const hasBucketInHost =
       code === "ENOTFOUND" && endpoint !== undefined && message.endsWith(`.${new URL(endpoint.origin).hostname}`);
     const orStyle = hasBucketInHost ? "; if its buckets have no host names, set AWS_S3_FORCE_PATH_STYLE=true" : "";
@@ -153,9 +167,8 @@ function verdictOf(
   if (status === 429 || code === "SlowDown")
     return ["BACKUP_UNREACHABLE", "the store limits the rate of requests; try again later"];
   if (isPassing(failure) || code === "NoSuchUpload") return ["BACKUP_UNREACHABLE", "try again later"];
-  if (code === "NoSuchBucket") return ["BACKUP_DENIED", `create the bucket, or correct its name${orEndpoint}`];
-  if (BAD_CREDENTIALS.test(code))
-    return ["BACKUP_DENIED", `renew or correct the credentials from ${credentials}${orEndpoint}`];
+  if (code === "NoSuchBucket")
+    return ["BACKUP_DENIED", `create the bucket, or correct its name${orEndpoint}${orBucket}`];
   if (/\bkms[.: ]|server.side.encryption/i.test(`${code} ${message}`))
     return [
       "BACKUP_DENIED",
@@ -169,13 +182,18 @@ function verdictOf(
     const orHeader = permission === "s3:PutObject" ? "; the bucket may also demand AWS_S3_SSE" : "";
     return [
       "BACKUP_DENIED",
-      `check that the credentials from ${credentials} have the permission ${permission}${orHeader}`,
+      `check that the credentials from ${credentials} have the permission ${permission}${orHeader}${orBucket}`,
     ];
   }
   if ((status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed")
     return ["BACKUP_DENIED", `check AWS_REGION and ${endpointSetting}`];
+  // Servers answer so, without a document of S3, if their port expects TLS.
+  const orTls =
+    status === 400 && code === "" && endpoint?.origin.startsWith("http:") === true
+      ? "; the store may need https://"
+      : "";
   return [
     status === 404 ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE",
-    `check that the endpoint in ${endpointSetting} is that of an S3 API, and the settings of the bucket`,
+    `check that the endpoint in ${endpointSetting} is that of an S3 API, and the settings of the bucket${orBucket}${orTls}`,
   ];
 }

@@ -48,7 +48,7 @@ export class S3Store implements ObjectStore {
     this.url = location.url;
     this.#bucket = location.bucket;
     this.#prefix = location.prefix;
-    this.#connection = new Connection(location.url, stallMs);
+    this.#connection = new Connection(location.url, location.bucket, stallMs);
     this.#uploads = new Uploads(this.#connection, location.url, location.bucket, location.prefix);
   }
 

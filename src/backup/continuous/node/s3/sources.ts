@@ -5,8 +5,8 @@ import type { Profile } from "./profile.js";
 /** Where the settings of a connection come from, as phrases. None contains a secret. */
 export interface Sources {
   /** Undefined for AWS. */
-  readonly endpoint: { readonly origin: string; readonly setting: string } | undefined;
-  /** Undefined for the authorities that are built into Node. */
+  readonly endpoint: Endpoint | undefined;
+  /** Undefined for the authorities of the system and of Node. */
   readonly authorities: string | undefined;
   /** The variable, if requests may go through a proxy. */
   readonly proxy: string | undefined;
@@ -14,6 +14,14 @@ export interface Sources {
   readonly credentials: string;
   /** What to do if no source gives credentials. */
   readonly credentialsAdvice: string;
+}
+
+/** The address of a store. Its path is left out, since it may contain a secret. */
+export interface Endpoint {
+  readonly origin: string;
+  readonly setting: string;
+  /** It looks like the URL of the bucket, which the consoles of stores show. That is no proof: a store may have the name of its bucket. */
+  readonly namesBucket: boolean;
 }
 
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
@@ -33,6 +41,12 @@ export function firstSet(env: NodeJS.ProcessEnv, names: readonly string[]): stri
   return names.find((name) => (env[name] ?? "") !== "");
 }
 
+/** @param url a valid URL */
+export function describeEndpoint(url: string, setting: string, bucket: string): Endpoint {
+  const { origin, hostname, pathname } = new URL(url);
+  return { origin, setting, namesBucket: hostname.startsWith(`${bucket}.`) || pathname.split("/").includes(bucket) };
+}
+
 /** @param credentials as the SDK returns them: it notes their providers in `$source` */
 export function sourceOf(credentials: object, env: NodeJS.ProcessEnv, profile: Profile): string {
   const providers = Object.keys((credentials as { readonly $source?: object }).$source ?? {}).join();
@@ -41,8 +55,12 @@ export function sourceOf(credentials: object, env: NodeJS.ProcessEnv, profile: P
     return isQuoted ? `${profile.title} (whose quotes count as a part of its keys)` : profile.title;
   }
   if (providers.includes("_WEB_ID")) return WEB_IDENTITY.join(" and ");
-  if (providers.includes("_ENV_VARS"))
-    return env["AWS_SESSION_TOKEN"] ? "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN" : KEYS.join(" and ");
+  if (providers.includes("_ENV_VARS")) {
+    const names = env["AWS_SESSION_TOKEN"] ? "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN" : KEYS.join(" and ");
+    // This is only a hint: a store that was given its key from the same file may expect the line end.
+    const odd = [...KEYS, "AWS_SESSION_TOKEN"].find((name) => /[^!-~]/.test(env[name] ?? ""));
+    return odd === undefined ? names : `${names} (${odd} has a space, a line end or a character outside ASCII)`;
+  }
   return firstSet(env, CONTAINER) === undefined ? "the instance's role" : "the container's role";
 }
 

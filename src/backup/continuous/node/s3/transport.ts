@@ -6,9 +6,11 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import { Readable, type Duplex } from "node:stream";
+import type { SecureContext } from "node:tls";
 import { lookUpForSocket } from "../../../../base/platform/node/names.js";
 import { clearTimeout, setImmediate, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { kibibytes, mebibytes, seconds } from "../../../../base/units.js";
+import { defaultTrust } from "./default-trust.js";
 
 /** The SDK's `HttpRequest`. */
 interface Request {
@@ -64,8 +66,9 @@ class SecureAgent extends https.Agent {
 type Aborts = Set<(error: Error) => void>;
 
 export class Transport {
-  /** Replaces Node's certificate authorities for later requests. */
+  /** Replaces the default certificate authorities for later requests. */
   ca: string | undefined;
+  #defaultTrust: SecureContext | undefined;
   readonly #stallMs: number;
   readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
   readonly #pending: Aborts = new Set();
@@ -134,6 +137,10 @@ export class Transport {
     }).finally(() => rivals.forEach((abort) => abort(new Error("overtaken"))));
   }
 
+  #trust(): { readonly ca: string } | { readonly secureContext: SecureContext } {
+    return this.ca === undefined ? { secureContext: (this.#defaultTrust ??= defaultTrust()) } : { ca: this.ca };
+  }
+
   #exchange(request: Request, body: Uint8Array, sendingMs: number, rivals?: Aborts): Promise<http.IncomingMessage> {
     const isSecure = request.protocol === "https:";
     const earlier = this.#agents.https.newest;
@@ -144,7 +151,7 @@ export class Transport {
       method: request.method,
       path: request.path + queryOf(request),
       headers: request.headers,
-      ca: this.ca,
+      ...(isSecure ? this.#trust() : {}),
     });
     const opened = this.#agents.https.newest === earlier ? undefined : this.#agents.https.newest;
     outgoing.once("error", () => opened?.destroy());

@@ -58,6 +58,8 @@ export interface SimDiskOptions {
   readonly keepsJournal?: boolean;
   /** Whether space can be allocated for files; true when omitted. */
   readonly allocates?: boolean;
+  /** Whether a folder can be renamed while a file below it is open, which Windows' folders refuse; true when omitted. */
+  readonly renamesOpenFolders?: boolean;
 }
 
 export class SimDisk implements Disk {
@@ -148,6 +150,8 @@ export class SimDisk implements Disk {
     const source = this.#place("rename", from);
     const target = this.#place("rename", to, from);
     if (this.#live.folders.has(inode) && to.startsWith(`${from}/`)) throw diskErrorOf("EINVAL", "rename", from);
+    if (this.#options.renamesOpenFolders === false && this.#hasOpenFileBelow(inode))
+      throw diskErrorOf("EACCES", "rename", from);
     const replaced = this.#find(to);
     if (replaced === inode) return;
     if (replaced !== undefined) {
@@ -500,6 +504,12 @@ export class SimDisk implements Disk {
     return inode === undefined || (operation.kind === "rename" && inode === operation.inode)
       ? 0
       : (this.#live.files.get(inode)?.size ?? 0);
+  }
+
+  #hasOpenFileBelow(folder: Inode): boolean {
+    return [...(this.#live.folders.get(folder)?.values() ?? [])].some(
+      (inode) => this.#backend.handlesOf(inode).length > 0 || this.#hasOpenFileBelow(inode),
+    );
   }
 
   #find(path: string): Inode | undefined {

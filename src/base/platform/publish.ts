@@ -55,4 +55,21 @@ export async function claimFile(disk: Disk, path: string, kind: LockKind): Promi
   return undefined;
 }
 
+/**
+ * Renames a folder in which the caller has locked files. Windows' folders in WSL or a container, and SMB shares, refuse that while any process has
+ * a file in the folder open. Only there are the files closed first, and that refusal then keeps the folder of a rival in its place.
+ */
+export async function renameLockedFolder<Result>(
+  rename: () => Promise<Result>,
+  closeFiles: () => Promise<void>,
+): Promise<Result> {
+  try {
+    return await rename();
+  } catch (error) {
+    if (!hasCode(error, "DISK_DENIED")) throw error;
+    await closeFiles();
+    return rename();
+  }
+}
+
 const hasCode = (error: unknown, code: string): boolean => error instanceof DiskError && error.code === code;

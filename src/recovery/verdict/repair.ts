@@ -12,6 +12,7 @@ import { invariant } from "../../base/errors.js";
 import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
 import { confStateOfDatabase } from "../replay/configuration.js";
 import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../base/platform/index.js";
+import { renameLockedFolder } from "../../base/platform/publish.js";
 import type { ConfState, Entry, HardState, Snapshot } from "../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../base/proto/wal.js";
 import { snapshotName } from "../../storage/snap/format.js";
@@ -106,12 +107,16 @@ export async function repairDirectory(
     }
     await markMissingEntries(disk, layout, recovery);
     done.push(...(await replaceDatabase(disk, facts, recovery, move)));
-    if (await exists(disk, layout.walDir)) done.push(await move(disk, layout.walDir));
+    if (await exists(disk, layout.walDir)) {
+      const segments = locked.filter(({ path }) => path !== layout.dbPath);
+      const moveLog = (): Promise<string> => move(disk, layout.walDir);
+      done.push(await renameLockedFolder(moveLog, () => closeFiles(segments)));
+    }
     await completeRepair(disk, layout);
     done.push(describeLog(recovery));
     return done;
   } finally {
-    for (const file of locked) await file.close();
+    await closeFiles(locked);
   }
 }
 
@@ -233,9 +238,13 @@ async function lockFiles(disk: Disk, { dbPath, walDir, dataDir }: Layout): Promi
     for (const { name } of await listSegments(disk, walDir)) await lock(joinPath(walDir, name), "segment");
     return locked;
   } catch (error) {
-    for (const file of locked) await file.close();
+    await closeFiles(locked);
     throw error;
   }
+}
+
+async function closeFiles(files: readonly DiskFile[]): Promise<void> {
+  for (const file of files) await file.close();
 }
 
 async function exists(disk: Disk, path: string): Promise<boolean> {

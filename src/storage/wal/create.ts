@@ -1,15 +1,17 @@
 /** Creates a log (etcd's `wal.Create`). It appears at once and whole: it is written in `FOLDER.tmp`, which is then renamed. */
-import { checkBytes } from "../../base/binary/bytes.js";
+import { checkBytes, equalBytes } from "../../base/binary/bytes.js";
 import { describeError } from "../../base/errors.js";
 import { SEGMENT_BYTES } from "../../base/limits.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
 import { DiskError } from "../../base/platform/disk-error.js";
 import { joinPath, parentPath } from "../../base/platform/paths.js";
-import { claimFile } from "../../base/platform/publish.js";
-import { checkLogPlace } from "./arguments.js";
+import { claimFile, renameLockedFolder } from "../../base/platform/publish.js";
+import { BEGINNING, checkLogPlace } from "./arguments.js";
 import { RecordEncoder } from "./encoder.js";
 import { WalError } from "./errors.js";
 import { walExists, withoutLastSlash } from "./folder.js";
+import { openWal } from "./open.js";
+import type { WalContents } from "./read.js";
 import { segmentName } from "./segment-names.js";
 import { removeStalePipelineFiles, writeZeros } from "./segment-pipeline.js";
 import { WalWriter, type WalDependencies, type WalOptions } from "./writer.js";
@@ -40,6 +42,11 @@ export async function createWal(
   encoder.snapshot({ index: 0, term: 0, confState: undefined });
   let file: DiskFile | undefined;
   let isNamed = false;
+  const giveUpLock = async (): Promise<void> => {
+    const locked = file;
+    file = undefined;
+    await locked?.close();
+  };
   try {
     if (!(await disk.makeFolder(temporary))) await requireOnlyLeftovers(disk, temporary);
     file = await claimFile(disk, joinPath(temporary, name), "segment");
@@ -53,7 +60,7 @@ export async function createWal(
     await file.write([encoder.view()], 0);
     await file.sync(); //                                         the head is durable before its name,
     await disk.syncFolder(temporary); //                          and its name before the name of the folder
-    await disk.rename(temporary, folder);
+    await renameLockedFolder(() => disk.rename(temporary, folder), giveUpLock);
     isNamed = true;
     await disk.syncFolder(parentPath(folder)); //                 from here on the log exists
   } catch (error) {
@@ -71,6 +78,11 @@ export async function createWal(
       { cause: error },
     );
   }
+  if (file === undefined) {
+    encoder.release();
+    const beforeChange = (found: WalContents): void => requireAsCreated(folder, found, metadata);
+    return (await openWal(dependencies, folder, BEGINNING, { ...options, beforeChange })).writer;
+  }
   const start = {
     segments: [{ name, sequence: 0, index: 0, file }],
     metadata,
@@ -82,6 +94,13 @@ export async function createWal(
   };
   encoder.release();
   return new WalWriter(dependencies, folder, start, options);
+}
+
+/** While the segment was not locked, a rival may have replaced it or written to it. */
+function requireAsCreated(folder: string, found: WalContents, metadata: Uint8Array): void {
+  if (equalBytes(found.metadata, metadata) && found.entries.length === 0 && found.hardState.term === 0) return;
+  const finding = `another process has written to ${folder} while it was created`;
+  throw new WalError("WAL_EXISTS", { finding, advice: "open that log, or move the folder away" });
 }
 
 async function requireOnlyLeftovers(disk: Disk, temporary: string): Promise<void> {

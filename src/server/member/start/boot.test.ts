@@ -219,6 +219,12 @@ test("a restarted member reads the members from the log and ignores the flags of
   await stopMember(member);
 });
 
+test("a first start succeeds where a folder with an open file cannot be renamed", async () => {
+  const disk = new SimDisk({ renamesOpenFolders: false });
+  await stopMember(await startMember(machineOf(disk)));
+  assert.deepEqual(disk.openHandles(), []);
+});
+
 test("after a power loss before the first log entry, a start with the same flags succeeds, and with other flags is rejected", async () => {
   const made = new SimDisk();
   await stopMember(await startMember(machineOf(made)));

@@ -350,6 +350,24 @@ test("a repair that was interrupted before its last step is completed by the nex
   await stopMember(running);
 });
 
+test("where a folder with an open file cannot be renamed, a log is replaced too, unless somebody else has it open", async () => {
+  const { disk: original, content } = await usedDirectory();
+  const disk = original.copy({ renamesOpenFolders: false });
+  const [first] = await segmentsOf(disk);
+  zeroSector(disk, first!, 2);
+  const repair = async (): Promise<string[]> => {
+    const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes });
+    return repairDirectory(machineOf(disk).platform, facts, judge(facts).recovery!, { segmentBytes });
+  };
+  const other = await disk.open(first!, "read");
+  await assert.rejects(repair(), { code: "DISK_DENIED" });
+  await other.close();
+  assert.ok((await repair()).includes(`Moved ${WAL} to ${WAL}.broken.`));
+  const running = await startMember(machineOf(disk));
+  assert.deepEqual(await contentOf(running.member), content);
+  await stopMember(running);
+});
+
 test("an old snapshot file that the user may not read is named, and is no reason to refuse", async () => {
   const { disk } = await usedDirectory();
   const folder = `${DATA_DIR}/member/snap`;

@@ -1,0 +1,66 @@
+/** The creation of a log where a folder with an open file cannot be renamed, so that the segment is unlocked for a moment. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CRASH_MODES, SimDisk } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { createWal, walExists, type WalWriter } from "./index.js";
+import { entries, entry, FOLDER, state, texts, WalFixture } from "./testing/fixture.js";
+
+const WINDOWS_FOLDER = { renamesOpenFolders: false };
+const OPTIONS = { segmentBytes: 4096, prepareNextSegment: false };
+
+test("in a folder of Windows, a new log is locked, and a power loss at any step leaves no log or a whole one", async () => {
+  const fixture = new WalFixture(new SimDisk(WINDOWS_FOLDER));
+  const { disk } = fixture;
+  const wal = await fixture.create();
+  const created = disk.journal.length;
+  await assert.rejects(fixture.open(), { code: "WAL_LOCKED" });
+  await wal.save(state(1, 0), [entry(1)]);
+  const saved = disk.journal.length;
+  await wal.close();
+  fixture.assertClean();
+
+  const random = new SeededRandom(1);
+  for (let position = 0; position <= disk.journal.length; position++) {
+    for (const mode of CRASH_MODES) {
+      const after = new WalFixture(disk.platterAt(position, mode, random));
+      if (position < created && !(await walExists(after.disk, FOLDER))) await (await after.create()).close();
+      const { writer, contents } = await after.open();
+      if (position >= saved) assert.deepEqual(texts(contents), ["1/1 entry 1"]);
+      await writer.close();
+    }
+  }
+});
+
+const RIVALS: Record<string, (fixture: WalFixture) => Promise<WalWriter>> = {
+  "creates the log": (fixture) => createWal(fixture, FOLDER, Uint8Array.of(1), OPTIONS),
+  "opens the log": async (fixture) => (await fixture.open(undefined, OPTIONS)).writer,
+};
+
+for (const [action, rival] of Object.entries(RIVALS)) {
+  for (const staysOpen of [true, false]) {
+    test(`a rival that ${action} at any step${staysOpen ? "" : " and ends"} shares it with nobody, and loses no entry`, async () => {
+      let wins = 0;
+      for (let nth = 1, steps = nth; steps >= nth; nth++) {
+        steps = 0;
+        let won: WalWriter | undefined;
+        const interfere = async (): Promise<void> => {
+          won = await rival(fixture).catch(() => undefined); // it loses while the segment is locked
+          await won?.save(state(1, 0), entries(1, 3));
+          if (!staysOpen) await won?.close();
+        };
+        const pace = (): Promise<void> | undefined => (++steps === nth ? interfere() : undefined);
+        const fixture: WalFixture = new WalFixture(new SimDisk({ ...WINDOWS_FOLDER, pace }));
+        const own = await fixture.create(OPTIONS).catch(() => undefined);
+        assert.notEqual(own === undefined, won === undefined, `step ${nth}: exactly one has the log`);
+        await (own ?? won)!.close();
+        if (won !== undefined) {
+          wins++;
+          assert.equal((await fixture.read()).entries.length, 2, `step ${nth}`);
+        }
+        fixture.assertClean();
+      }
+      assert.ok(wins > 0);
+    });
+  }
+}

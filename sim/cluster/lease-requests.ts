@@ -63,7 +63,7 @@ async function timeOf(member: Member, lease: string, keys: boolean, context: Cal
     kind: "time",
     grantedSeconds: answer.grantedTTL,
     leftSeconds: answer.TTL,
-    keys: keys ? answer.keys.map((key) => latin1FromBytes(key)) : undefined,
+    keys: keys ? answer.keys.map((key) => latin1FromBytes(key)).sort() : undefined, // the API promises no order
   };
 }
 

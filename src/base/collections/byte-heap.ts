@@ -256,7 +256,7 @@ export class ByteHeap {
 }
 
 /** Copies `size` bytes without a view, unless they are many. */
-export function copyBytes(source: Uint8Array, from: number, size: number, target: Uint8Array, to: number): void {
+function copyBytes(source: Uint8Array, from: number, size: number, target: Uint8Array, to: number): void {
   if (size < COPY_BY_CALL_BYTES_MIN) for (let i = 0; i < size; i++) target[to + i] = source[from + i]!;
   else target.set(source.subarray(from, from + size), to);
 }

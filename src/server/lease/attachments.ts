@@ -8,6 +8,8 @@
  */
 import { ByteHeap, type KeySet } from "../../base/collections/byte-heap.js";
 import { invariant } from "../../base/errors.js";
+import { TAG_LEASE_KEYS } from "../../base/proto/fast/lease-keys.js";
+import { bytesFieldSize, writeVarint } from "../../base/proto/fast/varint.js";
 import { NONE, NumberRows } from "./number-rows.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/collections/row-table.js";
 import { KeyList } from "./key-list.js";
@@ -88,6 +90,24 @@ export class Attachments {
     for (let row = first, i = 0; row !== NONE; row = this.#rows.word(row, NEXT), i++)
       bounds[i + 1] = this.#keys.copyTo(this.#rows.word(row, KEY), bytes, bounds[i]!);
     return new KeyList(bytes, bounds);
+  }
+
+  /** A lease's keys as the fields `keys` of a `LeaseTimeToLiveResponse`, in the order of their attachment. etcd's order is random. */
+  encodeKeysOf(lease: number): Uint8Array {
+    let last = NONE;
+    let size = 0;
+    for (let row = this.#firsts.firstOf(lease); row !== NONE; row = this.#rows.word(row, NEXT)) {
+      last = row;
+      size += bytesFieldSize(this.#keys.lengthAt(this.#rows.word(row, KEY)));
+    }
+    const fields = new Uint8Array(size);
+    for (let row = last, at = 0; row !== NONE; row = this.#rows.word(row, PREVIOUS)) {
+      const address = this.#rows.word(row, KEY);
+      fields[at] = TAG_LEASE_KEYS;
+      at = writeVarint(fields, at + 1, this.#keys.lengthAt(address));
+      at = this.#keys.copyTo(address, fields, at);
+    }
+    return fields;
   }
 
   /** A key of a lease that a set lacks. Each put and each renewal asks, so a lease with many keys is searched only once. */

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseTimeToLiveResponse } from "../../base/proto/generated/etcdserverpb/lease.js";
-import { runToCompletion } from "../../base/steps.js";
 import fc from "fast-check";
 import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
@@ -94,9 +93,7 @@ test("a key is attached to one lease; revoking a lease deletes its keys in order
   assert.equal(p.leases.attach(3n, bytes("a")), false);
   assert.equal(p.leases.attach(2n, bytes("c")), true, "the key moves to the other lease");
   assert.deepEqual(
-    LeaseTimeToLiveResponse.decode(runToCompletion(p.leases.encodeKeysInSteps(2n))).keys.map((key) =>
-      latin1FromBytes(key),
-    ),
+    LeaseTimeToLiveResponse.decode(p.leases.encodeKeys(2n)).keys.map((key) => latin1FromBytes(key)),
     ["c"],
   );
   p.leases.attach(1n, bytes("d"));
@@ -283,17 +280,16 @@ test("after random operations each lease expires at the time in a reference list
   );
 });
 
-test("the keys of a large lease are listed in order, as they were at the first step", () => {
+test("the keys of a large lease are listed in the order of their attachment, and deleted in ascending order", () => {
   const p = new LeasesFixture();
   p.leases.grant(1n, 60);
   const keys = Array.from({ length: 10_000 }, (_, i) => `${"\xff".repeat(i % 200)}${(i * 7919) % 10_000}`);
   for (const key of keys) p.leases.attach(1n, bytes(key));
-  const steps = p.leases.encodeKeysInSteps(1n);
-  steps.next();
-  for (const key of keys) p.leases.detach(bytes(key));
-  const listed = LeaseTimeToLiveResponse.decode(runToCompletion(steps)).keys;
+  for (const key of [keys.shift()!, keys.pop()!, ...keys.splice(5_000, 3)]) p.leases.detach(bytes(key));
+  const listed = LeaseTimeToLiveResponse.decode(p.leases.encodeKeys(1n)).keys;
   assert.deepEqual(
     listed.map((key) => latin1FromBytes(key)),
-    keys.toSorted(),
+    keys,
   );
+  assert.deepEqual(p.revoke(1n), keys.toSorted());
 });

@@ -107,10 +107,10 @@ export class Leases implements LeaseAttacher {
     return row === NONE ? undefined : this.#attachments.maybeKeyOutside(row, set);
   }
 
-  /** The keys that are attached to a lease when the first step runs, as `KeyList.encode` returns them; none for a missing lease. */
-  *encodeKeysInSteps(id: bigint): Steps<Uint8Array> {
+  /** The keys that are attached to a lease, as `Attachments.encodeKeysOf` returns them; none for a missing lease. */
+  encodeKeys(id: bigint): Uint8Array {
     const row = this.#rows.find(id);
-    return row === NONE ? EMPTY_BYTES : yield* this.#attachments.keysOf(row).encode();
+    return row === NONE ? EMPTY_BYTES : this.#attachments.encodeKeysOf(row);
   }
 
   /**

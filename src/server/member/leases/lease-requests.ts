@@ -4,7 +4,6 @@ import { memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { Clock, Timer } from "../../../base/platform/clock.js";
 import { withEncodedKeys } from "../../../base/proto/fast/lease-keys.js";
-import { runInSlices } from "../../../base/platform/slices.js";
 import type {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -156,7 +155,7 @@ export class LeaseRequests {
   }
 
   async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
-    const { current, clock } = this.#d;
+    const { current } = this.#d;
     const subject = keys ? "keys" : ID;
     if (!this.#canAnswerFromMemory(subject)) await this.#catchUp(subject);
     await current.readsAllowed;
@@ -165,7 +164,7 @@ export class LeaseRequests {
     if (time === undefined) return noLease(ID);
     const TTL = time.leftMs === Infinity ? SECONDS_UNLIMITED : Math.trunc(time.leftMs / 1000);
     const response = { header: undefined, ID, TTL, grantedTTL: time.ttlSeconds, keys: [] };
-    return keys ? withEncodedKeys(response, await runInSlices(leases.encodeKeysInSteps(ID), clock)) : response;
+    return keys ? withEncodedKeys(response, leases.encodeKeys(ID)) : response;
   }
 
   #canAnswerFromMemory(subject: bigint | "keys"): boolean {

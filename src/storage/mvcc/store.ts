@@ -21,7 +21,7 @@ import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
 import { type Clock, DiskError, type Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
-import { decodeKeyValue, encodeKeyValue, KEY_VALUE_CODEC } from "../../base/proto/fast/key-value.js";
+import { decodeKeyValue, KEY_VALUE_CODEC } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
@@ -725,7 +725,7 @@ export class Store implements ReadView {
   }
 
   #delete(row: number, key: Uint8Array, main: number, sub: number): void {
-    this.#backend.put(BUCKETS.key, tombstoneBytes(main, sub), encodeKeyValue(tombstoneOf(key, 0)));
+    this.#backend.putEncoded(BUCKETS.key, tombstoneBytes(main, sub), tombstoneOf(key, 0), KEY_VALUE_CODEC);
     this.#index.tombstone(row, main, sub, key);
     this.#sizes?.set(row, key, 0);
     if (this.#leases.hasAttachedKeys) this.#leases.detach(key);

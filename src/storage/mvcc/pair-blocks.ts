@@ -144,6 +144,16 @@ export class PairBlocks {
     return 0;
   }
 
+  /** The value at a result of `valuePlaceOf`, as a view that must not be kept. */
+  valueAt(place: number): Uint8Array {
+    if (place === 0) return EMPTY_BYTES;
+    const number = Math.floor(place / PLACE_UNIT);
+    const block = this.#blocks[number]!;
+    const at = place - number * PLACE_UNIT;
+    const size = varintAt(block, at);
+    return block.subarray(at + varintSize(size), at + varintSize(size) + size);
+  }
+
   /** The order of two values, by the results of `valuePlaceOf`. */
   compareValues(one: number, other: number): number {
     if (one === 0 || other === 0) return one === other ? 0 : one - other;

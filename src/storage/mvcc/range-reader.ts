@@ -39,6 +39,7 @@ import { REVISION_BYTES, revisionBytes, writeRevision } from "./revision.js";
 import type { Room } from "../../base/platform/byte-budget.js";
 import { DeferredPairs } from "./deferred-pairs.js";
 import type { HistoryLoan } from "./history-loans.js";
+import { headsOf } from "./value-heads.js";
 
 /** Keys of the index that one step scans, and keys that are read between two checks of the clock. */
 const KEYS_PER_STEP = 512;
@@ -321,7 +322,9 @@ class RangeReader {
       values[at] = blocks.valuePlaceOf(places[at]!);
       if (at % KEYS_PER_STEP === 0) yield;
     }
-    const isLess = (a: number, b: number): boolean => blocks.compareValues(values[a]!, values[b]!) < 0;
+    const heads = yield* headsOf(values.length, (at) => blocks.valueAt(values[at]!));
+    const isLess = (a: number, b: number): boolean =>
+      heads[a] === heads[b] ? blocks.compareValues(values[a]!, values[b]!) < 0 : heads[a]! < heads[b]!;
     let compared = 0;
     // Values may be long and have long common prefixes.
     const isStepOver = (): boolean => {

@@ -38,6 +38,9 @@ const twoAnd = (...others: MemberFacts[]) => ({ members: [up(1), up(2), ...other
 const onlySelfListed = (...others: MemberFacts[]) => ({ list: listOf(1), members: [up(1, listOf(1)), ...others] });
 const backEmpty = (third: MemberFacts, process = newcomer(3)) => ({ ...twoAnd(third), newcomers: [process] });
 const addedByHand = (fourth: MemberFacts) => ({ ...twoAnd(up(3), fourth), listedUrls: [] });
+const unstarted = (ms: number): MemberFacts =>
+  down(4, { name: "", isLearner: true, clientUrls: [], silentMs: ms, knownMs: ms });
+const inTheWay = (fourth: MemberFacts) => ({ ...twoAnd(fourth), listedUrls: [], newcomers: [newcomer(3)] });
 const growing = (fourth: MemberFacts) => ({
   list: FIVE,
   members: [...all(FIVE, 1, 2, 3), fourth],
@@ -65,7 +68,17 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     "wait list-incomplete!",
   ],
   ["a learner that was added by hand runs", addedByHand(learner(4, THREE)), "wait list-incomplete!"],
-  ["a member that was added by hand never starts", addedByHand(down(4, { clientUrls: [] })), "remove 4"],
+  ["a voter that was added by hand never starts", addedByHand(down(4, { clientUrls: [] })), "wait list-incomplete!"],
+  ["a learner that was added by hand has not started yet", addedByHand(unstarted(15_000)), "wait list-incomplete!"],
+  ["the same, after an hour", addedByHand(unstarted(3_600_000)), "wait list-incomplete!"],
+  ["a learner that was just added by hand is in the way", inTheWay(unstarted(15_000)), "wait list-incomplete!"],
+  ["the same, after an hour", inTheWay(unstarted(3_600_000)), "remove 4"],
+  [
+    "an old learner that restarts is in the way",
+    inTheWay({ ...unstarted(3_600_000), silentMs: 15_000 }),
+    "wait list-incomplete!",
+  ],
+  ["a learner that a former leader has added is taken off the list", twoAnd(up(3), unstarted(0)), "remove 4"],
   ["the list has a mistyped address for a member that serves", mistyped, "wait wrong-address!"],
   ["the same, and that member has the right list", { ...mistyped, ...twoAnd(up(3, swapped)) }, "wait wrong-address!"],
   ["a member follows, but listens elsewhere", unreached(60_000), "wait wrong-address!"],
@@ -132,9 +145,7 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   ],
 ];
 
-for (const [title, facts, outcome] of CASES) {
-  test(`${title}: ${outcome}`, () => {
-    const usual: ClusterFacts = {
+    const USUAL: ClusterFacts = {
       timing: timingOf({ electionMs: 1_000 }),
       list: THREE,
       clusterId: CLUSTER,
@@ -150,6 +161,14 @@ for (const [title, facts, outcome] of CASES) {
       learnersGivenUp: 0,
       sinceTransferMs: Infinity,
     };
-    assert.equal(outcomeOf(decideChange({ ...usual, ...facts })), outcome);
+
+for (const [title, facts, outcome] of CASES) {
+  test(`${title}: ${outcome}`, () => {
+    assert.equal(outcomeOf(decideChange({ ...USUAL, ...facts })), outcome);
   });
 }
+
+test("the waits beside a tool that adds members name the setting that leaves the members to it", () => {
+  for (const facts of [addedByHand(unstarted(0)), backEmpty(down(3), newcomer(3, FIVE))])
+    assert.match(decideChange({ ...USUAL, ...facts })!.reason, /kubeadm.* --autopilot=space,repair$/);
+});

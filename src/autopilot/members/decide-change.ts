@@ -11,7 +11,7 @@ import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
 import { hasAnswered, namesOf, sharesUrl, type Answer, type MemberAddress } from "../survey.js";
 import { isListed, isSameMember, type WantedList } from "../wanted-list.js";
-import { listsWait, managesMembers, noAnswerWait, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
+import { listsWait, managesMembers, noAnswerWait, OTHER_TOOL_ADVICE, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
 export interface MemberFacts extends Member {
@@ -107,6 +107,10 @@ function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
 const membersAt = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
   members.filter((member) => isSameMember(member, address));
 
+/** Whether a newcomer could be added, if no learner were in its way. */
+const isNewcomerWaiting = (facts: ClusterFacts): boolean =>
+  admissible(facts).some((newcomer) => membersAt(facts, newcomer).length === 0);
+
 /** Whether the member runs with the part `members`. */
 const isPilot = ({ answer }: MemberFacts): boolean => answer?.cluster !== undefined && managesMembers(answer);
 
@@ -149,10 +153,9 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   const learners = members.filter((member) => member.isLearner && isListed(list, member));
   const ready = learners.find(({ clientUrls, keptUpMs }) => clientUrls.length > 0 && keptUpMs >= timing.stableMs);
   if (ready !== undefined) return { kind: "promote", id: ready.id, reason: `${describe(ready)} keeps up with the log` };
-  const isInTheWay = admissible(facts).some((newcomer) => membersAt(facts, newcomer).length === 0);
   const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // without the doubling, two slow learners would displace each other for ever
   const stuck = learners.find(({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs);
-  if (isInTheWay && stuck !== undefined) {
+  if (isNewcomerWaiting(facts) && stuck !== undefined) {
     return {
       kind: "give-up",
       id: stuck.id,
@@ -180,12 +183,19 @@ function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
   return votersOf(facts).filter((member) => isListed(facts.list, member) && !hasSameList(facts, member));
 }
 
-/** A member is unwanted only if the list once had it. Otherwise the list may be a default, or date from the first start. */
+/**
+ * Whether a learner keeps a listed member from joining, and has been silent for longer than any start takes. Whoever has added it may still
+ * be about to start it, so it stays as long as it does no harm.
+ */
+function isAbandoned(facts: ClusterFacts, member: MemberFacts): boolean {
+  const isLongSilent = !isAlive(facts, member) && member.silentMs >= facts.timing.catchUpMs;
+  return member.isLearner && isLongSilent && isNewcomerWaiting(facts);
+}
+
+/** A member is unwanted if the list once had it. Otherwise the list may be a default, or date from the first start. */
 function isUnwanted(facts: ClusterFacts, member: MemberFacts): boolean {
   if (isListed(facts.list, member) || !isListOfMajority(facts)) return false;
-  const hasNoVote = member.isLearner || member.clientUrls.length === 0;
-  const isAbandoned = hasNoVote && !isAlive(facts, member) && member.knownMs >= facts.timing.givenUpMs;
-  return isAbandoned || member.peerUrls.some((url) => facts.listedUrls.includes(url));
+  return isAbandoned(facts, member) || member.peerUrls.some((url) => facts.listedUrls.includes(url));
 }
 
 /** Returns a wait if members stay although they are not on the list. */
@@ -196,8 +206,8 @@ function unlistedWait(facts: ClusterFacts): Wait | undefined {
   return askFor(
     "list-incomplete",
     `not on this member's list: ${unlisted.map(describe).join(", ")}. If they should stay, give all members the list ` +
-      `${pairs.sort().join(",")}. If they should go, use \`member remove\`: autopilot removes only a member that was taken off the ` +
-      "list, when a majority of the voters has the new list",
+      `${pairs.sort().join(",")}. If they should go, use \`member remove\`; for a member that was taken off the list, it is ` +
+      `enough to give the voters the new list. ${OTHER_TOOL_ADVICE}`,
   );
 }
 

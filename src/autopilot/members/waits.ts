@@ -12,6 +12,10 @@ export interface Self extends MemberAddress {
   readonly process: bigint;
 }
 
+/** Such a tool gives each member the list of its own first start, so the lists never become equal. */
+export const OTHER_TOOL_ADVICE =
+  "If another tool adds the members, as kubeadm does, run all members with --autopilot=space,repair";
+
 /** Whether the answer comes from a member with the part `members`. */
 export function managesMembers({ report }: Answer): boolean {
   return report?.parts.includes("members") === true;
@@ -57,7 +61,7 @@ export function listsWait(list: WantedList, answers: readonly Answer[]): Wait | 
   return askFor(
     "lists-differ",
     `the lists of members differ: this member has ${list.text}, and ${namesOf([other])} has ${other.report!.list}. ` +
-      "No member is added or removed until they are the same",
+      `No member is added or removed until they are the same. ${OTHER_TOOL_ADVICE}`,
   );
 }
 

@@ -15,6 +15,7 @@ import { diskErrorOf, type DiskError } from "../disk-error.js";
 import { allocateDescriptor } from "./allocate.js";
 import { omitAccessTimes, readCached } from "./cached-reads.js";
 import { AppendBlocks, maybeOpenDirect } from "./direct-appends.js";
+import { diskSpaceOf } from "./disk-space.js";
 import { endOfData } from "./holes.js";
 import { errorNameOf } from "./libc.js";
 import { lockDescriptor, unlockDescriptor } from "./locks.js";
@@ -105,12 +106,10 @@ export class NodeDisk implements Disk {
   }
 
   async space(path: string): Promise<DiskSpace> {
-    // Some file systems report nothing or no totals, because they have no limit.
     const found = await call<fs.StatsFs | undefined>("statfs", path, (done) =>
       fs.statfs(path, (error, stats) => (error?.code === "ENOSYS" ? done(null) : done(error, stats))),
     );
-    const { bavail = 0, bsize = 0, blocks = 0, files = 0, ffree = 0 } = found ?? {};
-    return { freeBytes: blocks === 0 ? Infinity : bavail * bsize, canCreateFiles: files === 0 || ffree > 0 };
+    return diskSpaceOf(found ?? {});
   }
 
   async ownership(path: string): Promise<Ownership> {

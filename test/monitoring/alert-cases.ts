@@ -1,5 +1,6 @@
 /** For each alert, a fault as Prometheus sees it, and as `walnut doctor` sees it. A test fails if an alert has no case. */
 import type { MemberEvent } from "../../src/base/incidents/events.js";
+import type { PartSpace } from "../../src/base/reports/host-page.js";
 import type { BackupPage, CheckName, ClusterFacts } from "../../src/tools/doctor/cluster/facts.js";
 import {
   histogram,
@@ -29,6 +30,8 @@ const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 const START = 'walnut_certificate_start_timestamp_seconds{port="peer",use="authority"}';
 const EXPIRY = 'walnut_certificate_expiry_timestamp_seconds{port="peer",use="authority"}';
 const PILOT = 'walnut_autopilot_needs_person{part="space"}';
+const FREE_FOR_LOG = 'walnut_disk_free_bytes{part="log"}';
+const FREE_FOR_DB = 'walnut_disk_free_bytes{part="db"}';
 const SIZE = "etcd_mvcc_db_total_size_in_bytes";
 const IN_USE = "etcd_mvcc_db_total_size_in_use_in_bytes";
 
@@ -43,6 +46,9 @@ const syncs = (all: number, slow: number): Series => ({
 /** A member for which no alert fires, although it is close to most limits. */
 export const HEALTHY: Series = {
   up: 1,
+  walnut_unreachable_members: "0x66 1x3",
+  [FREE_FOR_LOG]: 65e6,
+  [FREE_FOR_DB]: 2.1e9,
   process_start_time_seconds: "0x60 1 2x8",
   etcd_server_has_leader: 1,
   [PILOT]: 0,
@@ -78,6 +84,7 @@ export const QUIET: Readonly<Record<string, Series>> = {
   "without a quota": { etcd_server_quota_backend_bytes: 0, [PILOT]: "_" },
   "with free pages that autopilot will remove": { [SIZE]: 1.9e9, [IN_USE]: 1e8 },
   "small, and mostly free pages": { [SIZE]: 9e7, [IN_USE]: 1e6, [PILOT]: "_" },
+  "with a database that fits into the rest of its disk": { [FREE_FOR_DB]: 0.63e9 },
   "idle, with a few slow syncs": syncs(0.5, 0.5),
   "with a certificate for a week, of which two days are left": { [START]: -5 * DAY, [EXPIRY]: 2 * DAY },
 };
@@ -96,6 +103,14 @@ function withEvents(eventAt: (at: number, term: number) => MemberEvent): Cluster
   const now = Date.parse(sampleFacts([]).time);
   const events = [4, 3, 2, 1].map((minutes) => eventAt(now - minutes * 60_000, 10 - minutes));
   return one({ events: { clusterId: "c1", memberId: "a1", electionMs: 1000, now, names: {}, events } });
+}
+
+function withFreeSpace(space: Omit<PartSpace, "canCreateFiles">): ClusterFacts {
+  return one({
+    dbBytes: 1.5e9,
+    dbBytesInUse: 1e9,
+    host: { peerUrls: [], space: [{ ...space, canCreateFiles: true }] },
+  });
 }
 
 function withAuthority(notAfter: string): ClusterFacts {
@@ -131,7 +146,12 @@ const failing = (code: string): ClusterFacts => withBackup({ problems: [{ task: 
 
 export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
   WalnutMemberDown: {
-    series: { 'up{instance="m2"}': 0 },
+    series: { 'up{instance="m2"}': 0, walnut_unreachable_members: 1 },
+    facts: sampleFacts([{}, "down", {}]),
+    finding: ["members", "member-down"],
+  },
+  WalnutMemberMissing: {
+    series: { walnut_unreachable_members: 1 },
     facts: sampleFacts([{}, "down", {}]),
     finding: ["members", "member-down"],
   },
@@ -207,6 +227,16 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     series: { process_open_fds: 820 },
     facts: one({ load: { ...LOAD, files: { open: 820, max: 1024 } } }),
     finding: ["load", "many-open-files"],
+  },
+  WalnutDiskBelowQuota: {
+    series: { [FREE_FOR_DB]: 0.62e9 },
+    facts: withFreeSpace({ part: "db", freeBytes: 0.62e9, neededBytes: 16e6 }),
+    finding: ["size", "disk-below-quota"],
+  },
+  WalnutDiskNearlyFull: {
+    series: { [FREE_FOR_LOG]: 63e6 },
+    facts: withFreeSpace({ part: "log", freeBytes: 63e6, neededBytes: 64e6 }),
+    finding: ["size", "disk-nearly-full"],
   },
   WalnutQuotaNearlyFull: {
     series: { [SIZE]: 1.61e9, [IN_USE]: 1.61e9 },

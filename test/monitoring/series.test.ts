@@ -66,10 +66,13 @@ test("a new member has every series, also for a peer that has never answered", a
 
   const client = new Client({ endpoints, ...PATIENT });
   t.after(() => client.close());
-  await client.memberAdd({ peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true });
+  const { member } = await client.memberAdd({ peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true });
   const withPeer = await metricsOf(address);
   assert.deepEqual(
     MIXIN_SERIES.filter((selector) => !hasSeries(withPeer, selector)),
     [],
   );
+  assert.equal(withPeer.series.get("walnut_unreachable_members"), 1);
+  await client.memberRemove(member!.ID);
+  assert.equal((await metricsOf(address)).series.get("walnut_unreachable_members"), 0);
 });

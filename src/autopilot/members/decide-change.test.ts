@@ -145,22 +145,22 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   ],
 ];
 
-    const USUAL: ClusterFacts = {
-      timing: timingOf({ electionMs: 1_000 }),
-      list: THREE,
-      clusterId: CLUSTER,
-      selfId: 1n,
-      leaderPriority: 1,
-      leader: 1n,
-      listedUrls: FIVE.addresses.flatMap(({ peerUrls }) => peerUrls),
-      moved: new Map(),
-      members: all(THREE, 1, 2, 3),
-      newcomers: [],
-      answers: [],
-      transfers: 0,
-      learnersGivenUp: 0,
-      sinceTransferMs: Infinity,
-    };
+const USUAL: ClusterFacts = {
+  timing: timingOf({ electionMs: 1_000 }),
+  list: THREE,
+  clusterId: CLUSTER,
+  selfId: 1n,
+  leaderPriority: 1,
+  leader: 1n,
+  listedUrls: FIVE.addresses.flatMap(({ peerUrls }) => peerUrls),
+  moved: new Map(),
+  members: all(THREE, 1, 2, 3),
+  newcomers: [],
+  answers: [],
+  transfers: 0,
+  learnersGivenUp: 0,
+  sinceTransferMs: Infinity,
+};
 
 for (const [title, facts, outcome] of CASES) {
   test(`${title}: ${outcome}`, () => {

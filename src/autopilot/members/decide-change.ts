@@ -11,7 +11,15 @@ import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
 import { hasAnswered, namesOf, sharesUrl, type Answer, type MemberAddress } from "../survey.js";
 import { isListed, isSameMember, type WantedList } from "../wanted-list.js";
-import { listsWait, managesMembers, noAnswerWait, OTHER_TOOL_ADVICE, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
+import {
+  listsWait,
+  managesMembers,
+  noAnswerWait,
+  OTHER_TOOL_ADVICE,
+  quorumWait,
+  tlsWait,
+  twoClustersWait,
+} from "./waits.js";
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
 export interface MemberFacts extends Member {

@@ -28,7 +28,8 @@ const CASES: [title: string, facts: Partial<CompactionFacts>, outcome: string][]
 for (const [title, change, outcome] of CASES) {
   test(`near the quota, ${title}: ${outcome}`, () => {
     const decision = decideCompaction({
-      quotaBytes: 100e6,
+      limitBytes: 100e6,
+      isLimitOfDisk: false,
       history: historyOf(70, 65),
       compactRevision: 100,
       hasAlarm: false,

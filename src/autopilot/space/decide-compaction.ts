@@ -1,17 +1,19 @@
-/** Decides how much history to give up near the quota. */
+/** Decides how much history to give up near the limit of `db`. */
 import { humanBytes } from "../../base/display/human-bytes.js";
 import type { MeasuredHistory } from "../../server/member/index.js";
 import { CLEAR_SHARE, TARGET_SHARE } from "./levels.js";
 
 /** However little room there is, a compaction takes only this share of the history, so that the newest stays. */
 const HISTORY_SHARE_MAX = 0.75;
-/** No history is given up for a gain of less than this share of the quota. */
+/** No history is given up for a gain of less than this share of the limit. */
 const GAIN_SHARE_MIN = 0.01;
-/** A compaction frees up to this share of the quota more than it has to. */
+/** A compaction frees up to this share of the limit more than it has to. */
 const STEP_SHARE = 0.002;
 
 export interface CompactionFacts {
-  readonly quotaBytes: number;
+  /** The quota, or the room on the disk if that is less. */
+  readonly limitBytes: number;
+  readonly isLimitOfDisk: boolean;
   readonly history: MeasuredHistory;
   /** The current compact revision: another compaction may have run since the history was measured. */
   readonly compactRevision: number;
@@ -31,9 +33,9 @@ export type CompactionDecision =
   | { readonly kind: "keep" };
 
 /** How much of the history must be measured for `decideCompaction`. */
-export function queryFor(quotaBytes: number, usedBytes: number): { enoughBytes: number; stepBytes: number } {
-  const enoughBytes = Math.max(usedBytes - TARGET_SHARE * quotaBytes, GAIN_SHARE_MIN * quotaBytes) / HISTORY_SHARE_MAX;
-  return { enoughBytes, stepBytes: STEP_SHARE * quotaBytes };
+export function queryFor(limitBytes: number, usedBytes: number): { enoughBytes: number; stepBytes: number } {
+  const enoughBytes = Math.max(usedBytes - TARGET_SHARE * limitBytes, GAIN_SHARE_MIN * limitBytes) / HISTORY_SHARE_MAX;
+  return { enoughBytes, stepBytes: STEP_SHARE * limitBytes };
 }
 
 /** What a compaction at this revision frees, at least. */
@@ -42,13 +44,13 @@ export function savedAt({ savings }: MeasuredHistory, revision: number): number 
 }
 
 export function decideCompaction(facts: CompactionFacts): CompactionDecision {
-  const { quotaBytes, history, compactRevision, watchedRevision } = facts;
+  const { limitBytes, history, compactRevision, watchedRevision } = facts;
   const { usedBytes, totalBytes, savings } = history;
   const freeable = savedAt(history, Infinity);
-  const goal = Math.min(usedBytes - TARGET_SHARE * quotaBytes, HISTORY_SHARE_MAX * freeable);
-  if (freeable < GAIN_SHARE_MIN * quotaBytes || goal <= 0) return { kind: "keep" };
+  const goal = Math.min(usedBytes - TARGET_SHARE * limitBytes, HISTORY_SHARE_MAX * freeable);
+  if (freeable < GAIN_SHARE_MIN * limitBytes || goal <= 0) return { kind: "keep" };
   // The alarm would stay, and the history may be needed to undo what has filled `db`.
-  if (facts.hasAlarm && (totalBytes ?? 0) - freeable > CLEAR_SHARE * quotaBytes) return { kind: "keep" };
+  if (facts.hasAlarm && (totalBytes ?? 0) - freeable > CLEAR_SHARE * limitBytes) return { kind: "keep" };
   if (savedAt(history, compactRevision) >= goal / 2) return { kind: "done" };
   const wanted = savings.find(({ bytes }) => bytes >= goal)!.revision;
   // Stop one revision earlier, because an event may include the previous value.
@@ -57,8 +59,10 @@ export function decideCompaction(facts: CompactionFacts): CompactionDecision {
   if (!isHarmless && !facts.hasWaited) return { kind: "await-watchers" };
   const revision = isHarmless ? harmless : wanted;
   const oldest = Math.max(1, compactRevision);
+  const size = humanBytes(limitBytes);
+  const limit = facts.isLimitOfDisk ? `the ${size} for which the disk has room` : `a quota of ${size}`;
   const reason =
-    `the data takes ${humanBytes(usedBytes)} of a quota of ${humanBytes(quotaBytes)}: ` +
+    `the data takes ${humanBytes(usedBytes)} of ${limit}: ` +
     `the history before revision ${revision} is compacted (${revision - oldest} of ${history.revision - oldest + 1} revisions), ` +
     `which frees about ${humanBytes(savedAt(history, revision))}` +
     (isHarmless ? "" : `. A watcher that is still at revision ${watchedRevision} will be canceled`);

@@ -4,8 +4,10 @@
  *     50 %     70 %       75 %             80 %          85 %
  *     target   compact    a follower, too  no pauses     delay writes
  *
- * Above 60 % of live data, the levels other than the target are scaled into the remaining room.
+ * Above 60 % of live data, the levels other than the target are scaled into the remaining room. On a disk that has less room than the quota,
+ * they are shares of that room.
  */
+import { dbGrowthBytes, spareBytes, type DbOnDisk } from "../../base/disk-room.js";
 
 /** Share of the quota down to which a compaction frees space. */
 export const TARGET_SHARE = 0.5;
@@ -56,6 +58,16 @@ export function overrunLimitOf(
  */
 export function excusedBytesOf(packableBytes: number, quotaBytes: number, capacityBytes: number): number {
   return capacityBytes < (OVERRUN_FACTOR + COPY_FACTOR) * quotaBytes ? 0 : Math.min(packableBytes, quotaBytes / 2);
+}
+
+/**
+ * The size within which compactions keep the data for the sake of the disk; Infinity if they cannot save it. A compaction frees nothing on
+ * the disk, but only keeps the file from growing. So the limit is never below the file, and a small `db` keeps its history.
+ */
+export function diskLimitOf({ fileBytes, freeBytes, segmentBytes }: Omit<DbOnDisk, "quotaBytes">): number {
+  // Either the figure is wrong, or the next segment of the log stops the member whatever is compacted.
+  if (freeBytes < dbGrowthBytes(segmentBytes)) return Infinity;
+  return Math.max(fileBytes + spareBytes(freeBytes, segmentBytes), fileBytes, segmentBytes);
 }
 
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */

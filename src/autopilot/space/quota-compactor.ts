@@ -1,6 +1,6 @@
 /**
- * Keeps the data in `db` below the quota, so that new writes reuse free pages and the file does not grow. Writers can fill a quota between two
- * rounds, so the size is checked after each commit:
+ * Keeps the data in `db` below the quota and within the disk, so that new writes reuse free pages and the file does not grow. Writers can fill a
+ * quota between two rounds, so the size is checked after each commit:
  *
  *     finish running compactions → measure the history → decide → wait for watchers → propose a compaction → again
  *
@@ -29,8 +29,9 @@ export class QuotaCompactor implements QuotaGuard {
   readonly #gate: WriteGate;
   /** The longest time for which a write is delayed, or a compaction waits for a watcher. */
   readonly #delayMsMax: number;
-  /** The smallest quota in the cluster, since all members hold the same data. */
-  #quotaBytes: number;
+  /** The smallest quota in the cluster, since all members hold the same data; or what this member's disk holds, if that is less. */
+  #limitBytes: number;
+  #isLimitOfDisk = false;
   #floorBytes = 0;
   #levels: Levels;
   #isWorking = false;
@@ -43,6 +44,8 @@ export class QuotaCompactor implements QuotaGuard {
   slackBytes = 0;
   /** Size of the file and what the disk has left for it, as last measured; Infinity if that is unknown. */
   capacityBytes = Infinity;
+  /** `diskLimitOf` the last measurement. */
+  diskLimitBytes = Infinity;
 
   constructor(run: Run, member: Member, peers: SpacePeers, packableBytes: () => number) {
     const { space } = member;
@@ -52,8 +55,8 @@ export class QuotaCompactor implements QuotaGuard {
     this.#peers = peers;
     this.#packableBytes = packableBytes;
     this.#delayMsMax = 2 * run.context.options.electionMs;
-    this.#quotaBytes = space.quotaBytes;
-    this.#levels = levelsOf(this.#quotaBytes, 0);
+    this.#limitBytes = space.quotaBytes;
+    this.#levels = levelsOf(this.#limitBytes, 0);
     this.#gate = new WriteGate(
       {
         clock: run.context.platform.clock,
@@ -108,7 +111,10 @@ export class QuotaCompactor implements QuotaGuard {
 
   /** Begins to make room, if that is needed. */
   check(): void {
-    this.#quotaBytes = Math.min(this.#space.quotaBytes, this.#peers.quotaBytesMin);
+    const quotaBytes = Math.min(this.#space.quotaBytes, this.#peers.quotaBytesMin);
+    const diskBytes = Math.max(this.diskLimitBytes, this.#space.fileBytes); // the file may have grown since
+    this.#limitBytes = Math.min(quotaBytes, diskBytes);
+    this.#isLimitOfDisk = diskBytes < quotaBytes;
     this.#setFloor(this.#floorBytes);
     // Writes reuse free pages, so a large file that waits for its defragmentation does not grow.
     if (this.#space.heldBytes < Math.max(this.#space.quotaBytes, this.#overrunLimit())) this.#overdueSince = undefined;
@@ -129,7 +135,7 @@ export class QuotaCompactor implements QuotaGuard {
 
   #setFloor(bytes: number): void {
     this.#floorBytes = Math.min(bytes, this.#space.usedBytes);
-    this.#levels = levelsOf(this.#quotaBytes, this.#floorBytes);
+    this.#levels = levelsOf(this.#limitBytes, this.#floorBytes);
   }
 
   #filledBytes(): number {
@@ -138,13 +144,13 @@ export class QuotaCompactor implements QuotaGuard {
 
   #roomBytes(): number {
     const { hasAlarm, isCorrupt, fileBytes } = this.#space;
-    const areRejected = hasAlarm || isCorrupt || (this.#levels.isFull && fileBytes >= this.#quotaBytes);
+    const areRejected = hasAlarm || isCorrupt || (this.#levels.isFull && fileBytes >= this.#limitBytes);
     return areRejected ? Infinity : this.#levels.delayBytes - this.#filledBytes();
   }
 
   #state(): string {
     const { revision, compactRevision, hasAlarm, usedBytes } = this.#space;
-    const percent = Math.round((100 * usedBytes) / this.#quotaBytes); // leases grow without a revision
+    const percent = Math.round((100 * usedBytes) / this.#limitBytes); // leases grow without a revision
     return `${revision} ${compactRevision} ${hasAlarm} ${percent}`;
   }
 
@@ -152,7 +158,7 @@ export class QuotaCompactor implements QuotaGuard {
     const { compactBytes, followerCompactBytes } = this.#levels;
     const level = this.#peers.isSelfFirst ? compactBytes : followerCompactBytes;
     const { hasAlarm, usedBytes } = this.#space;
-    const isHigh = usedBytes >= level || (hasAlarm && usedBytes > CLEAR_SHARE * this.#quotaBytes);
+    const isHigh = usedBytes >= level || (hasAlarm && usedBytes > CLEAR_SHARE * this.#limitBytes);
     return isHigh && this.#state() !== this.#kept?.state;
   }
 
@@ -189,7 +195,7 @@ export class QuotaCompactor implements QuotaGuard {
     const { platform, journal } = this.#run.context;
     const began = platform.clock.now();
     const state = this.#state();
-    const history = await this.#space.measureHistory(queryFor(this.#quotaBytes, this.#filledBytes()));
+    const history = await this.#space.measureHistory(queryFor(this.#limitBytes, this.#filledBytes()));
     const tookMs = platform.clock.now() - began;
     const { usedBytes, totalBytes } = history;
     this.slackBytes = Math.max(0, usedBytes - (totalBytes ?? usedBytes));
@@ -212,7 +218,8 @@ export class QuotaCompactor implements QuotaGuard {
     const decide = (watchedRevision: number, hasWaited: boolean): CompactionDecision => {
       const { compactRevision, hasAlarm } = space;
       return decideCompaction({
-        quotaBytes: this.#quotaBytes,
+        limitBytes: this.#limitBytes,
+        isLimitOfDisk: this.#isLimitOfDisk,
         history,
         compactRevision,
         hasAlarm,

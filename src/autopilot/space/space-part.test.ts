@@ -62,6 +62,10 @@ class Pilot {
     return this.journal.content().waits.map(({ name }) => name);
   }
 
+  reportFree(freeBytes: () => number): void {
+    this.machine.platform.disk.space = () => Promise.resolve({ freeBytes: freeBytes(), canCreateFiles: true });
+  }
+
   async put(key: string, value = "v"): Promise<number> {
     return (await timePassesUntil(this.machine, this.member.writes.put(putRequest(key, value)))).header!.revision;
   }
@@ -188,7 +192,7 @@ test("a defragmentation that waits for a slow client is automatic, and is not be
 test("the alarm stays after few keys are deleted, and while the disk has no room for a copy", async (t) => {
   const pilot = await Pilot.start(t, QUOTA);
   let freeBytes = 0;
-  pilot.machine.platform.disk.space = () => Promise.resolve({ freeBytes, canCreateFiles: true });
+  pilot.reportFree(() => freeBytes);
   await pilot.fill("k/");
   await pilot.delete("k/1");
   await pilot.pass(5_000);
@@ -208,12 +212,61 @@ for (const [freeBytes, isAllowed] of [
 ] as const) {
   test(`with ${freeBytes} bytes free on the disk, a write beyond the quota is ${isAllowed ? "accepted" : "refused"}`, async (t) => {
     const pilot = await Pilot.start(t, QUOTA);
-    pilot.machine.platform.disk.space = () => Promise.resolve({ freeBytes, canCreateFiles: true });
+    pilot.reportFree(() => freeBytes);
     await pilot.pass(5_000);
     const put = pilot.put("a", "v".repeat(QUOTA.quotaBytes));
     await (isAllowed ? put : assert.rejects(put, { code: "SERVER_NO_SPACE" }));
   });
 }
+
+for (const [title, quotaBytes] of [
+  ["a quota above its disk", 1e9],
+  ["no quota", -1],
+] as const) {
+  test(`a member with ${title} compacts before its history fills the disk`, async (t) => {
+    const pilot = await Pilot.start(t, { quotaBytes });
+    const { space } = pilot.member;
+    pilot.reportFree(() => 700_000 - space.fileBytes);
+    await pilot.pass(15_000);
+    for (let n = 0; n < 200; n++) await pilot.put("a", VALUE);
+    assert.ok(space.fileBytes < 500_000, `the file has ${space.fileBytes} bytes`);
+    assert.ok(space.revision - space.compactRevision > 20, "too little history is left");
+    assert.match(pilot.journal.content().actions[0]!.reason, /of the 500 kB for which the disk has room/);
+  });
+}
+
+for (const [title, freeBytes, puts, actions] of [
+  ["nearly full costs history once", 150_000, 100, ["make-room"]],
+  ["nearly full costs no history of a small db", 150_000, 4, []],
+  ["full costs no history, since that cannot help", 0, 100, []],
+] as const) {
+  test(`a disk that others have made ${title}`, async (t) => {
+    const pilot = await Pilot.start(t, { quotaBytes: 1e9 });
+    for (let n = 0; n < puts; n++) await pilot.put("a", VALUE);
+    pilot.reportFree(() => freeBytes);
+    await pilot.pass(MINUTE_MS);
+    assert.deepEqual(pilot.actions, actions);
+    assert.ok(pilot.member.space.compactRevision < 0.6 * puts);
+  });
+}
+
+test("live keys may outgrow what the disk has reported, without an alarm or an action", async (t) => {
+  const pilot = await Pilot.start(t, { quotaBytes: 1e9 });
+  pilot.reportFree(() => 150_000);
+  await pilot.pass(15_000);
+  for (let n = 0; n < 100; n++) await pilot.put(`k/${n}`, VALUE);
+  assert.deepEqual([pilot.actions, pilot.waits, pilot.member.space.hasAlarm], [[], [], false]);
+});
+
+test("a disk that never reports its space does not keep autopilot from making room", async (t) => {
+  const pilot = await Pilot.start(t, QUOTA);
+  const space = t.mock.fn(() => new Promise<never>(() => undefined));
+  pilot.machine.platform.disk.space = space;
+  await pilot.pass(30_000);
+  for (let n = 0; n < 120; n++) await pilot.put("a", VALUE);
+  assert.ok(pilot.actions.includes("make-room"));
+  assert.equal(space.mock.callCount(), 1);
+});
 
 test("frequent compactions do not push other actions out of the journal", () => {
   const journal = new Journal(machineOf(new SimDisk()));

@@ -1,4 +1,5 @@
 /** Gathers the facts for `decideSpace` at each round, and carries out its decision. `QuotaCompactor` does what cannot wait for a round. */
+import { spareBytes } from "../../base/disk-room.js";
 import { CodedError } from "../../base/errors.js";
 import type { Member } from "../../server/member/index.js";
 import type { RunningPart } from "../part.js";
@@ -9,12 +10,10 @@ import type { Answer } from "../survey.js";
 import { savedAt } from "./decide-compaction.js";
 import { decideSpace, packableBytes, type SpaceDecision, type SpaceFacts } from "./decide-space.js";
 import { LargestPrefixes } from "./largest-prefixes.js";
+import { diskLimitOf } from "./levels.js";
 import { QuotaCompactor } from "./quota-compactor.js";
 import { RevisionAges } from "./revision-ages.js";
 import { SpacePeers, type SpacePeer } from "./space-peers.js";
-
-/** The log needs the disk for this number of further segments while a copy is made. */
-const SEGMENTS_RESERVED = 2;
 
 export class SpacePart implements RunningPart {
   readonly #run: Run;
@@ -60,7 +59,7 @@ export class SpacePart implements RunningPart {
     let facts = this.#gather(peers, Infinity);
     let decision = decideSpace(facts);
     if (decision?.kind === "claim" || decision?.kind === "defragment") {
-      facts = this.#gather(peers, await this.#diskBytes());
+      facts = this.#gather(peers, spareBytes(await this.#freeBytes(), this.#run.context.options.segmentBytes));
       decision = decideSpace(facts);
     }
     this.#claimsTurn = decision?.kind === "claim";
@@ -117,23 +116,27 @@ export class SpacePart implements RunningPart {
     return { fruitless: this.#fruitless.count(now), misjudged: this.#misjudged.count(now) };
   }
 
-  async #diskBytes(): Promise<number> {
+  /** Infinity if the disk does not report it. */
+  async #freeBytes(): Promise<number> {
     const { platform, options } = this.#run.context;
     const left = await platform.disk.space?.(options.dataDir);
     if (left === undefined) return Infinity;
-    return left.canCreateFiles ? left.freeBytes - SEGMENTS_RESERVED * options.segmentBytes : 0;
+    return left.canCreateFiles ? left.freeBytes : 0;
   }
 
   /** Measures nothing during a defragmentation, whose copy takes the room that was reserved for it. */
   async #measureCapacity(): Promise<void> {
     const { space } = this.#member;
+    const { segmentBytes } = this.#run.context.options;
     const { fileBytes, isDefragmenting } = space;
     if (isDefragmenting) return;
     this.#isMeasuringDisk = true;
     try {
-      this.#compactor.capacityBytes = fileBytes + (await this.#diskBytes());
+      const freeBytes = await this.#freeBytes();
+      this.#compactor.capacityBytes = fileBytes + spareBytes(freeBytes, segmentBytes);
+      this.#compactor.diskLimitBytes = diskLimitOf({ fileBytes, freeBytes, segmentBytes });
     } catch (error) {
-      if (!(error instanceof CodedError)) throw error; // the last value stays
+      if (!(error instanceof CodedError)) throw error; // the last values stay
     }
     this.#isMeasuringDisk = false;
   }

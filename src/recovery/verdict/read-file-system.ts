@@ -1,4 +1,5 @@
 /** Reads what the file system says about a data directory: free space, owners, and the names that are in use. */
+import { dbGrowthBytes } from "../../base/disk-room.js";
 import { SEGMENT_BYTES } from "../../base/limits.js";
 import { joinPath, parentPath, DiskError, type Disk, type DiskSpace } from "../../base/platform/index.js";
 import { PART_NAMES, type Layout } from "../../storage/data-directory/index.js";
@@ -29,8 +30,6 @@ export interface FileSystemFacts {
   readonly usedPaths: readonly string[];
 }
 
-/** `db` grows by a quarter of a segment at a time. */
-const DB_GROWTH_SHARE = 4;
 /** Users from this ID on are people, except `nobody`. */
 const FIRST_PERSON_UID = 1000;
 const NOBODY_UID = 65_534;
@@ -44,7 +43,7 @@ export async function readFileSystem(
   const space: FolderSpace[] = [];
   for (const [path, neededBytes] of [
     [walDir, segmentBytes],
-    [snapDir, segmentBytes / DB_GROWTH_SHARE],
+    [snapDir, dbGrowthBytes(segmentBytes)],
   ] as const) {
     const folder = (await disk.stat(path)) === undefined ? dataDir : path;
     const found = await disk.space?.(folder);

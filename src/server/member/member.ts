@@ -424,7 +424,7 @@ export class Member implements MemberServices, FailureHandler {
 
   /** For the metrics, at each scrape. */
   #stateNow(): MemberState {
-    const { current, watches, proposals } = this.#parts;
+    const { current, watches, proposals, links } = this.#parts;
     // A start may wait for a long time before it applies its log. Until then, the tables have the state of the last snapshot.
     const stored = this.#timers.length === 0 ? this.log.committed.index : undefined;
     const logged = stored === undefined ? [] : this.steering.logged(stored).members;
@@ -438,6 +438,7 @@ export class Member implements MemberServices, FailureHandler {
       walBytes: this.#context.booted.wal.writtenBytes,
       membership: this.#context.booted.membership,
       serverVersion: this.ownVersion.report().server,
+      isConnectedTo: (id) => links.activeSince(id) !== undefined,
     };
   }
 

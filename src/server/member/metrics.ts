@@ -110,6 +110,7 @@ export const METRICS = {
     help: "1 for each member of the cluster, 0 for each removed one.",
     labels: ["Local", "Remote"],
   },
+  walnut_unreachable_members: { kind: "gauge", help: "Members of the cluster to which this one has no connection." },
   etcd_server_slow_apply_total: { kind: "counter", help: "Requests that took over 100 ms to apply." },
   etcd_server_slow_read_indexes_total: { kind: "counter", help: "Read index answers that arrived too late." },
   etcd_server_read_indexes_failed_total: { kind: "counter", help: "Read index requests that failed." },

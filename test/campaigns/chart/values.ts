@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { PROJECT } from "../../support/binaries.js";
-import { mustFind, render, type PodSpec } from "./helm.js";
+import { CHART, helm, mustFind, render, type PodSpec } from "./helm.js";
 
 const SELECTOR = { "app.kubernetes.io/name": "walnut", "app.kubernetes.io/instance": "walnut" };
 
@@ -147,4 +147,24 @@ test("the alerts and the dashboard name pods, link below docsUrl, and have no ba
   assert.ok(rules.includes('"https://example.com/manual/recover/quorum-is-lost.md"'), rules);
   assert.ok(rules.includes("$labels.pod") && dashboard!.includes("{{pod}}"));
   assert.doesNotMatch(rules + dashboard!, /walnut_backup|labels\.instance|\{instance\}|\$job|"docs\//);
+});
+
+test("the notes warn of a volume that is too small for the quota", async () => {
+  const eightGibibytes = String(8 * 2 ** 30);
+  const cases: [object, boolean][] = [
+    [{}, false],
+    [{ storage: { size: "1Gi" } }, true],
+    [{ storage: { size: "1Gi" }, extraArgs: ["--quota-backend-bytes=300000000"] }, false],
+    [{ storage: { size: "1Gi" }, extraArgs: ["--quota-backend-bytes=-1"] }, false],
+    [{ extraArgs: [`--quota-backend-bytes=${eightGibibytes}`] }, true],
+    [{ extraEnv: [{ name: "ETCD_QUOTA_BACKEND_BYTES", value: eightGibibytes }] }, true],
+  ];
+  for (const [values, isWarned] of cases) {
+    const { code, stdout, stderr } = await helm(["install", "walnut", CHART, "--dry-run=client"], {
+      ...values,
+      insecure: true,
+    });
+    assert.equal(code, 0, stderr);
+    assert.equal(stdout.includes("WARNING: storage.size"), isWarned, JSON.stringify(values));
+  }
 });

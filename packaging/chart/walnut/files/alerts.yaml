@@ -9,6 +9,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond."
           runbook_url: docs/operate/monitoring.md#a-member-is-down
+      # Prometheus has no target for a pod without an address, so only the other members can tell that it is missing.
+      - alert: WalnutMemberMissing
+        expr: min by (job) (walnut_unreachable_members{job="walnut"}) > 0 unless on (job) up{job="walnut"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The members cannot reach one of them, such as a pod that is Pending. `walnut doctor` names it."
+          runbook_url: docs/operate/monitoring.md#a-member-is-down
       - alert: WalnutNoMembers
         expr: absent(up{job="walnut"} == 1)
         for: 5m
@@ -98,6 +106,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses more than 80 % of its limit of open files."
           runbook_url: docs/operate/monitoring.md#many-files-are-open
+      # 64e6 is a segment of the log, and two of them are reserved beside the database.
+      - alert: WalnutDiskBelowQuota
+        expr: >-
+          walnut_disk_free_bytes{job="walnut", part="db"} - 2 * 64e6 + ignoring (part) etcd_mvcc_db_total_size_in_bytes{job="walnut"}
+          < ignoring (part) (etcd_server_quota_backend_bytes{job="walnut"} > 0)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} would be full before its database reaches the quota."
+          runbook_url: docs/operate/monitoring.md#the-disk-is-too-small
+      - alert: WalnutDiskNearlyFull
+        expr: walnut_disk_free_bytes{job="walnut", part="log"} < 64e6 or on (job, instance) walnut_disk_free_bytes{job="walnut", part="db"} < 16e6
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has no room for its {{ $labels.part }} to grow. The member is about to stop."
+          runbook_url: docs/operate/monitoring.md#the-disk-is-too-small
       - alert: WalnutQuotaNearlyFull
         expr: >-
           etcd_mvcc_db_total_size_in_use_in_bytes{job="walnut"}

@@ -148,3 +148,20 @@ true
 {{ $name }}-{{ . }}={{ include "walnut.scheme" (list $ "peer") }}://{{ $name }}-{{ . }}.{{ include "walnut.domain" $ }}:2380
 {{ end -}}
 {{- end -}}
+
+{{/*
+A warning if the volume cannot hold the quota and eight segments of the log. It is no error, because a claim may have been enlarged, and some
+volumes ignore their size. A quota that the values do not show as a number is left to the member, which checks its real disk.
+*/}}
+{{- define "walnut.smallVolumeWarning" -}}
+{{- $settings := include "walnut.settingsOf" (include "walnut.pod" . | fromYaml) | fromJson -}}
+{{- $quota := dig "quota-backend-bytes" "0" $settings -}}
+{{- if regexMatch "^[0-9]+$" $quota -}}
+{{- $quotaBytes := atoi $quota | default 2147483648 -}}
+{{- if lt (include "walnut.bytes" (toString .Values.storage.size) | atoi) (add $quotaBytes 512000000) }}
+
+WARNING: storage.size is {{ .Values.storage.size }}, which is too small for the log and a quota of {{ div $quotaBytes 1048576 }} MiB. A member stops when its volume is full.
+Give each volume three times the quota, or lower the quota with --quota-backend-bytes in extraArgs.
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -17,6 +17,7 @@ export interface MemberState {
   readonly walBytes: number;
   readonly membership: Pick<Membership, "localId" | "clusterVersion" | "state">;
   readonly serverVersion: string;
+  readonly isConnectedTo: (id: bigint) => boolean;
 }
 
 /** @returns a function that updates the metrics; when a version changes, the old version's series is set to 0 */
@@ -54,7 +55,7 @@ function alarmMetrics(metrics: Metrics): (tables: Tables) => void {
   };
 }
 
-function showPeers(metrics: Metrics, { membership }: MemberState): void {
+function showPeers(metrics: Metrics, { membership, isConnectedTo }: MemberState): void {
   const { members, removed } = membership.state();
   const show = (id: bigint, value: number): void =>
     metrics.set("etcd_network_known_peers", value, {
@@ -63,6 +64,9 @@ function showPeers(metrics: Metrics, { membership }: MemberState): void {
     });
   for (const { id } of members) show(id, 1);
   for (const id of removed) show(id, 0);
+  // `etcd_network_active_peers` has no series for a member that was never reached, and stays 0 for a removed one.
+  const unreachable = members.filter(({ id }) => id !== membership.localId && !isConnectedTo(id));
+  metrics.set("walnut_unreachable_members", unreachable.length);
 }
 
 function showState(metrics: Metrics, state: MemberState): void {

@@ -80,6 +80,21 @@ test("a disk without room for the log or for db is reported", () => {
   }
 });
 
+test("a disk that is full before db reaches its quota is reported", () => {
+  const cases: [freeBytes: number, change: Exclude<MemberChange, string>, expected: string[]][] = [
+    [1e9, {}, ["warning disk-below-quota a1"]],
+    [2e9, {}, ["warning disk-below-quota a1"]],
+    [2.2e9, {}, []],
+    [1e9, { dbBytes: 1.2e9, dbBytesInUse: 1.2e9 }, []],
+    [1e9, { quota: { bytes: 0 } }, []],
+    [0, {}, ["critical disk-full a1"]],
+  ];
+  for (const [freeBytes, change, expected] of cases) {
+    const space = [{ part: "db", freeBytes, neededBytes: 16e6, canCreateFiles: true }];
+    assert.deepEqual(found(judge([{ ...change, host: { peerUrls: [], space } }])), expected);
+  }
+});
+
 test("the leadership is not moved to a member whose backup fails, or whose disk has not been seen to work", () => {
   const moves = ({ findings }: JudgedCluster): string[] =>
     findings.flatMap(({ steps }) =>

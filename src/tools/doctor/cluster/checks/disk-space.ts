@@ -1,8 +1,10 @@
 /** Whether the file systems of the members have room for the log and for `db`. A member whose write fails for lack of space stops. */
 import type { PartSpace } from "../../../../base/reports/host-page.js";
+import { isDiskBelowQuota, SMALL_DISK_ADVICE } from "../../../../base/disk-room.js";
+import { SEGMENT_BYTES } from "../../../../base/limits.js";
 import { humanBytes } from "../../../../base/display/human-bytes.js";
 import { type Answering, type ClusterView, nameOf, namesOf } from "../cluster-view.js";
-import { hostOf } from "../facts.js";
+import { hostOf, isKnown, type MemberState } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
 
 /** With less, even a snapshot file or a small growth of `db` may fail. */
@@ -11,11 +13,16 @@ const FREE_BYTES_MIN = 1_000_000;
 export function checkDiskSpace(cluster: ClusterView): Required<Omit<Outcome, "seen">> {
   const untold = cluster.answering.filter((member) => member.state.host === null || hostOf(member)?.space.length === 0);
   return {
-    findings: cluster.answering.flatMap((member) => maybeShortage(cluster, member) ?? []),
+    findings: cluster.answering.flatMap(
+      (member) => maybeShortage(cluster, member) ?? maybeBelowQuota(cluster, member) ?? [],
+    ),
     gaps: cluster.gaps(({ host }) => host ?? {}),
     limits: untold.length === 0 ? [] : [`${namesOf(untold)}: the free disk space is not reported`],
   };
 }
+
+/** Infinity if the member has no quota, or has not told it. */
+export const quotaOf = ({ quota }: MemberState): number => (isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity);
 
 const isFull = ({ freeBytes, canCreateFiles }: PartSpace): boolean => freeBytes < FREE_BYTES_MIN || !canCreateFiles;
 const isShort = (space: PartSpace): boolean => isFull(space) || space.freeBytes < space.neededBytes;
@@ -38,5 +45,21 @@ function maybeShortage(cluster: ClusterView, member: Answering): Problem | undef
     members: [member.id],
     summary: `The disk with ${part} of ${name} ${lack}. ${name} stops when a write finds no room.`,
     steps: [cluster.checkAgain(advice)],
+  };
+}
+
+function maybeBelowQuota(cluster: ClusterView, member: Answering): Problem | undefined {
+  const { freeBytes = Infinity } = hostOf(member)?.space.find(({ part }) => part === "db") ?? {};
+  const [quotaBytes, fileBytes] = [quotaOf(member.state), member.state.dbBytes];
+  if (!isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes: SEGMENT_BYTES })) return undefined;
+  const name = nameOf(member);
+  return {
+    code: "disk-below-quota",
+    severity: "warning",
+    members: [member.id],
+    summary:
+      `The disk of ${name} has ${humanBytes(freeBytes)} free, too little for the log and for db to grow from ${humanBytes(fileBytes)} ` +
+      `to its quota of ${humanBytes(quotaBytes)}. ${name} stops when a write finds no room.`,
+    steps: [cluster.checkAgain(`${SMALL_DISK_ADVICE}. Then check again`)],
   };
 }

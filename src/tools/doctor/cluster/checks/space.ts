@@ -5,7 +5,7 @@ import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type MemberState } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
 import { DEFRAGMENT_OFFLINE } from "../machine-lines.js";
-import { checkDiskSpace } from "./disk-space.js";
+import { checkDiskSpace, quotaOf } from "./disk-space.js";
 
 /** The limits of the alerts (docs/operate/monitoring.md). */
 const QUOTA_SHARE_MAX = 0.8;
@@ -16,7 +16,6 @@ const FREE_BYTES_MIN = 100_000_000;
 const ONLY_HISTORY = "Autopilot removes only the history from db, so";
 const MAKES_ROOM = "Autopilot defragments when writes need the room, and then clears any alarm. Check again";
 
-const quotaOf = ({ quota }: MemberState): number => (isKnown(quota) && quota.bytes > 0 ? quota.bytes : Infinity);
 const shareOf = (state: MemberState): number => state.dbBytes / quotaOf(state);
 const freeBytesOf = ({ dbBytes, dbBytesInUse }: MemberState): number => Math.max(0, dbBytes - dbBytesInUse);
 const isNearQuota = ({ state }: Answering): boolean => shareOf(state) >= QUOTA_SHARE_MAX;

@@ -1,0 +1,33 @@
+/** How much of a disk the files of a member need. Autopilot, the start and `doctor` all judge a disk by these figures. */
+
+/** The log needs the disk for this number of further segments. It may lie on another disk, but that cannot be told from a path. */
+const SEGMENTS_RESERVED = 2;
+
+/** What `db` takes when it grows the next time. */
+export function dbGrowthBytes(segmentBytes: number): number {
+  return Math.ceil(segmentBytes / 4);
+}
+
+/** The free bytes that are left for `db` and its copies; negative if the log needs more than is free. */
+export function spareBytes(freeBytes: number, segmentBytes: number): number {
+  return freeBytes - SEGMENTS_RESERVED * segmentBytes;
+}
+
+/** A `db` and its disk. */
+export interface DbOnDisk {
+  /** Infinity without a quota. */
+  readonly quotaBytes: number;
+  readonly fileBytes: number;
+  /** Infinity if the disk does not report it. */
+  readonly freeBytes: number;
+  readonly segmentBytes: number;
+}
+
+/** Whether the disk would be full before `db` reaches its quota. The member then stops, where the quota would only have rejected writes. */
+export function isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes }: DbOnDisk): boolean {
+  return quotaBytes !== Infinity && fileBytes + spareBytes(freeBytes, segmentBytes) < quotaBytes;
+}
+
+/** The way out of `isDiskBelowQuota`. */
+export const SMALL_DISK_ADVICE =
+  "Give the member three times its quota: enlarge the disk, remove other data from it, or lower --quota-backend-bytes if the data needs less";

@@ -1,5 +1,6 @@
 /** The fields of an entry in `command-table.ts`, and what the code of a command is called with. */
 import type { nodePlatform } from "../../base/platform/node/index.js";
+import type { FileMemory } from "../../base/platform/file-memory.js";
 import type { openFileMemory } from "../../base/platform/node/file-memory.js";
 import type { Client } from "../../client/index.js";
 import { GLOBAL_FLAGS, type GlobalFlag } from "../connection/global-flag-table.js";
@@ -95,7 +96,10 @@ export interface Group extends Described {
 export type Entry = Command | Group | Described;
 
 /** The real disk, clock and network. */
-export type NodePlatform = ReturnType<typeof nodePlatform> & { readonly openFileMemory: typeof openFileMemory };
+export type NodePlatform = ReturnType<typeof nodePlatform> & {
+  readonly openFileMemory: typeof openFileMemory;
+  readonly openLargeMemory: () => FileMemory;
+};
 
 /** What one of Walnut's own commands is called with. */
 export interface OwnContext {

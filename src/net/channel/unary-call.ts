@@ -29,6 +29,8 @@ export interface UnaryRequest<Answer> {
   readonly message: Uint8Array;
   /** Decodes the answer. */
   readonly decode: (bytes: Buffer) => Answer;
+  /** Returns the memory for an answer above 4 MiB. */
+  readonly allocate?: ((bytes: number) => ArrayBuffer) | undefined;
   /** In monotonic milliseconds; Infinity for none. */
   readonly deadline: number;
 }
@@ -108,7 +110,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
         FIRST_BUFFER_BYTES,
       );
       this.#deframer.push(bytes, start, end);
-      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve();
+      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve(this.#request.allocate);
     }
     this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
     if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));

@@ -143,15 +143,16 @@ export class Deframer {
   }
 
   /** Allocates all of the current message, when there is memory for it. */
-  reserve(): void {
-    if (this.hasPrefix) this.#grow(this.#size);
+  reserve(allocate?: (bytes: number) => ArrayBuffer): void {
+    if (this.hasPrefix) this.#grow(this.#size, allocate);
   }
 
-  #grow(needed: number): void {
+  #grow(needed: number, allocate?: (bytes: number) => ArrayBuffer): void {
     if (needed <= this.#message.length) return;
     const size = Math.max(2 ** (32 - Math.clz32(needed - 1)), this.#firstBufferBytes);
-    const isLast = size >= this.#size;
-    const grown = !isLast && isRecycled(size) ? outgrown.take(size) : new Uint8Array(isLast ? this.#size : size);
+    let grown: Uint8Array;
+    if (size < this.#size) grown = isRecycled(size) ? outgrown.take(size) : new Uint8Array(size);
+    else grown = allocate === undefined ? new Uint8Array(this.#size) : new Uint8Array(allocate(this.#size));
     grown.set(this.#message.subarray(0, this.#messageBytes));
     if (isRecycled(this.#message.length)) outgrown.give(this.#message);
     this.#message = grown;

@@ -1,12 +1,13 @@
 /** The status and the hash of a snapshot, or of any `db` that no server has open, with the values of `etcdutl`. The file is only read. */
 import { EMPTY_BYTES } from "../../base/binary/bytes.js";
 import { latin1FromBytes } from "../../base/binary/text.js";
-import { boltStats } from "../../storage/bolt/index.js";
+import { boltStats, type ReadTransaction } from "../../storage/bolt/index.js";
 import { tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
 import { readStorageVersion } from "../../storage/membership/index.js";
 import type { PairVisitor } from "../../storage/mvcc/bolt-interface.js";
 import { PairChecksum } from "../../storage/mvcc/pair-checksum.js";
 import { BUCKETS, ClosedStore, type HistoryHash, mainOf } from "../../storage/mvcc/index.js";
+import type { FileMemory } from "../../base/platform/file-memory.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import { RestoreError } from "./errors.js";
@@ -15,6 +16,8 @@ interface Dependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Log;
+  /** For the index of the keys; by default it is in the memory of the process. */
+  readonly openLargeMemory?: () => FileMemory;
 }
 
 export interface SnapshotStatus {
@@ -65,7 +68,7 @@ export async function snapshotStatus(
       };
       read.bucket(name)?.forEachLent(EMPTY_BYTES, visit, checksum.flush);
     }
-    const totalKeys = counted === "rows" ? rows : (await ClosedStore.read(d.clock, read, path)).keyCount;
+    const totalKeys = counted === "rows" ? rows : await withStore(d, read, path, (store) => store.keyCount);
     const version = readStorageVersion(tableOf(read)) ?? "";
     return { hash: checksum.value, revision, totalKeys, totalBytes: read.sizeBytes, version };
   });
@@ -79,7 +82,21 @@ export async function snapshotStatus(
  */
 export async function snapshotHashKv(d: Dependencies, path: string, revision: number): Promise<HistoryHash> {
   await mustExist(d.disk, path);
-  return withDatabaseFile(d, path, async (read) => (await ClosedStore.read(d.clock, read, path)).hashKv(revision));
+  return withDatabaseFile(d, path, (read) => withStore(d, read, path, (store) => store.hashKv(revision)));
+}
+
+async function withStore<Value>(
+  d: Dependencies,
+  read: ReadTransaction,
+  path: string,
+  work: (store: ClosedStore) => Value | Promise<Value>,
+): Promise<Value> {
+  const memory = d.openLargeMemory?.();
+  try {
+    return await work(await ClosedStore.read(d.clock, read, path, memory?.allocate));
+  } finally {
+    memory?.close();
+  }
 }
 
 /** @throws RestoreError `RESTORE_SNAPSHOT_MISSING` */

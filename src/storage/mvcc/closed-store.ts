@@ -1,5 +1,6 @@
 /** What a store would answer, computed from a `db` or a snapshot that is open for reading only. A `Store` writes when it opens a file. */
 import { bytesFromLatin1 } from "../../base/binary/text.js";
+import type { Allocate } from "../../base/collections/allocate.js";
 import type { Clock } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
@@ -23,11 +24,12 @@ export interface HistoryHash {
 export class ClosedStore {
   readonly #clock: Clock;
   readonly #read: BoltRead;
-  readonly #index = new KeyIndex();
+  readonly #index: KeyIndex;
   #revision = 1;
   #compactRevision = -1;
 
-  private constructor(clock: Clock, read: BoltRead) {
+  private constructor(clock: Clock, read: BoltRead, allocate: Allocate | undefined) {
+    this.#index = new KeyIndex(allocate);
     this.#clock = clock;
     this.#read = read;
   }
@@ -36,10 +38,11 @@ export class ClosedStore {
    * Builds the index of the keys. The transaction must stay open while the store is used.
    *
    * @param path of the file, for errors
+   * @param allocate where the index gets its memory from
    * @throws MvccError `MVCC_CORRUPT`
    */
-  static async read(clock: Clock, read: BoltRead, path: string): Promise<ClosedStore> {
-    const store = new ClosedStore(clock, read);
+  static async read(clock: Clock, read: BoltRead, path: string, allocate?: Allocate): Promise<ClosedStore> {
+    const store = new ClosedStore(clock, read, allocate);
     await store.#restore(path);
     return store;
   }

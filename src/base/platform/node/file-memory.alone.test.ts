@@ -36,6 +36,15 @@ test("memory of a file is not memory of the process", { skip: process.platform !
   }
 });
 
+test("a block that is larger than one mapping is in the file, too", { skip: process.platform !== "linux" }, () => {
+  const memory = openFileMemory(join(tmpdir(), `walnut-file-memory-${process.pid}`), 0);
+  const before = ownMemory();
+  const blocks = [100, mebibytes(70), 100].map((bytes, nth) => new Uint8Array(memory.allocate(bytes)).fill(nth + 1));
+  assert.ok(ownMemory() - before < mebibytes(32), "70 MiB were written");
+  for (const [nth, block] of blocks.entries()) assert.deepEqual([block[0], block.at(-1)], [nth + 1, nth + 1]);
+  memory.close();
+});
+
 test("without a place for the file, the memory is that of the process", () => {
   const memory = openFileMemory(join(tmpdir(), "walnut-no-such-folder", "index"), 0);
   const block = new Uint8Array(memory.allocate(100));

@@ -8,7 +8,7 @@ import type { FileMemory } from "../file-memory.js";
 import { posixFallocate } from "./allocate.js";
 import { cLibrary, type NativeFunction } from "./libc.js";
 
-/** Bytes that are mapped at once. */
+/** Bytes that are mapped at once; a larger block gets a multiple. */
 const CHUNK_BYTES = mebibytes(64);
 /** Small tables stay in the memory of the process. */
 const ORDINARY_BYTES = mebibytes(16);
@@ -45,9 +45,11 @@ export function openFileMemory(path: string, ordinaryBytes = ORDINARY_BYTES): Fi
 class MappedChunks {
   readonly #path: string;
   #descriptor: number | undefined;
-  readonly #addresses: number[] = [];
-  /** Bytes used of the last chunk. */
-  #used = CHUNK_BYTES;
+  readonly #chunks: { readonly address: number; readonly bytes: number }[] = [];
+  #fileBytes = 0;
+  /** The unused part of the last chunk is `[next, end)`. */
+  #next = 0;
+  #end = 0;
   #isPossible = true;
 
   constructor(path: string) {
@@ -55,32 +57,34 @@ class MappedChunks {
   }
 
   take(bytes: number): ArrayBuffer | undefined {
-    if (bytes > CHUNK_BYTES || !this.#isPossible) return undefined;
-    if (this.#used + bytes > CHUNK_BYTES) {
-      const address = this.#map();
+    if (!this.#isPossible) return undefined;
+    if (this.#next + bytes > this.#end) {
+      const chunkBytes = Math.ceil(bytes / CHUNK_BYTES) * CHUNK_BYTES;
+      const address = this.#map(chunkBytes);
       if (address === undefined) {
         this.#isPossible = false;
         return undefined;
       }
-      this.#addresses.push(address);
-      this.#used = 0;
+      this.#chunks.push({ address, bytes: chunkBytes });
+      this.#fileBytes += chunkBytes;
+      this.#next = address;
+      this.#end = address + chunkBytes;
     }
-    const start = this.#addresses.at(-1)! + this.#used;
-    this.#used += Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
+    const start = this.#next;
+    this.#next += Math.ceil(bytes / ALIGNMENT) * ALIGNMENT;
     return cLibrary().koffi.view(start, bytes);
   }
 
   /** The addresses stay valid, and read as zeros. */
   close(): void {
     this.#isPossible = false;
-    this.#used = CHUNK_BYTES;
-    for (const address of this.#addresses) mapping().advise(address, CHUNK_BYTES, MADV_REMOVE);
+    for (const { address, bytes } of this.#chunks) mapping().advise(address, bytes, MADV_REMOVE);
     if (this.#descriptor !== undefined) closeSync(this.#descriptor);
     this.#descriptor = undefined;
   }
 
   /** Returns the address of a new chunk; undefined if there cannot be one. */
-  #map(): number | undefined {
+  #map(bytes: number): number | undefined {
     const allocate = posixFallocate();
     if (allocate === "none") return undefined;
     if (this.#descriptor === undefined) {
@@ -91,10 +95,10 @@ class MappedChunks {
         return undefined;
       }
     }
-    const offset = this.#addresses.length * CHUNK_BYTES;
+    const offset = this.#fileBytes;
     // A write to a page without space on the disk would end the process.
-    if (allocate(this.#descriptor, offset, CHUNK_BYTES) !== 0) return undefined;
-    const address = mapping().map(0, CHUNK_BYTES, READ_AND_WRITE, MAP_SHARED, this.#descriptor, offset);
+    if (allocate(this.#descriptor, offset, bytes) !== 0) return undefined;
+    const address = mapping().map(0, bytes, READ_AND_WRITE, MAP_SHARED, this.#descriptor, offset);
     return address === -1 ? undefined : address;
   }
 }

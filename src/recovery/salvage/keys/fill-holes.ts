@@ -1,4 +1,5 @@
 /** Reads all rows into a ledger, and puts into each hole what the log and the damaged pages have for it. */
+import type { Allocate } from "../../../base/collections/allocate.js";
 import { hasKey } from "../../../base/key-ranges.js";
 import { equalBytes } from "../../../base/binary/bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
@@ -34,8 +35,8 @@ export class HoleFiller {
   readonly #rows: KnownRows;
   readonly #around: Circumstances;
 
-  constructor(state: State, rows: KnownRows, around: Circumstances) {
-    this.ledger = new Ledger(state);
+  constructor(state: State, rows: KnownRows, around: Circumstances, allocate: Allocate | undefined) {
+    this.ledger = new Ledger(state, allocate);
     this.#state = state;
     this.#rows = rows;
     this.#around = around;

@@ -5,6 +5,7 @@
  */
 import { crc32c } from "../../../base/binary/crc32c.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/binary/text.js";
+import type { Allocate } from "../../../base/collections/allocate.js";
 import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
@@ -26,7 +27,7 @@ export interface Doubt extends Revision {
 
 /** A key is identified by its row in `index`, here called its slot. */
 export class Ledger {
-  readonly index = new KeyIndex();
+  readonly index: KeyIndex;
   readonly doubts = new Map<number, Doubt>();
   /** The leases of the keys that have one. */
   readonly leases = new Map<number, bigint>();
@@ -51,7 +52,8 @@ export class Ledger {
   /** The last revision of an unfinished compaction that has no row, and is not known as lost. */
   #lastSkipped = 0;
 
-  constructor(marks: Marks) {
+  constructor(marks: Marks, allocate?: Allocate) {
+    this.index = new KeyIndex(allocate);
     this.#marks = marks;
   }
 

@@ -113,7 +113,7 @@ function insert<Value>(node: Node<Value> | undefined, added: Node<Value>): Node<
     node.right = insert(node.right, added);
     if (node.right.priority > node.priority) return rotateLeft(node, node.right);
   }
-  setEndMax(node);
+  node.endMax = laterEnd(node.endMax, added.end);
   return node;
 }
 
@@ -123,7 +123,7 @@ function remove<Value>(node: Node<Value> | undefined, key: string, end: string):
   if (order === 0) return merge(node.left, node.right);
   if (order < 0) node.left = remove(node.left, key, end);
   else node.right = remove(node.right, key, end);
-  setEndMax(node);
+  if (node.endMax === end) setEndMax(node); // otherwise another span has the greatest end
   return node;
 }
 

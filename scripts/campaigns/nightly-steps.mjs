@@ -28,7 +28,9 @@ const inClusters = (step) => ({ ...step, group: "clusters" });
 /** The scenarios of the backup that depend on the store. The step `backup` runs on SeaweedFS. */
 function backupOn(store, ...ownScenarios) {
   const flags = `--seed SEED --store ${store}`;
-  const scenarios = ["transfers", "total-loss", "two-clusters", "upgrade", ...ownScenarios].join(" ");
+  const scenarios = ["transfers", "total-loss", "two-clusters", "upgrade", "upgrade-stopped", ...ownScenarios].join(
+    " ",
+  );
   const step = campaign("backup", `${flags} ${scenarios}`, `${flags} transfers --rounds 2 --rate 50`);
   return { ...step, name: `backup-${store}`, group: "stores" };
 }

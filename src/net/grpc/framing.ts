@@ -9,21 +9,13 @@
  */
 import { readUint32BE, writeUint32BE } from "../../base/binary/bytes.js";
 import { utf8FromText } from "../../base/binary/text.js";
-import { RecycledBuffers } from "../../base/collections/recycled-buffers.js";
 import { RESPONSE_BYTES_MAX } from "../../base/limits.js";
-import { kibibytes, mebibytes } from "../../base/units.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 
 export const PREFIX_BYTES = 5;
 
 /** Initial buffer for a partial message. */
 const FIRST_BUFFER_BYTES = 4_096;
-
-/** Buffers that a large message has outgrown. Only its last one is passed on, so nobody has a view of the others. */
-const outgrown = new RecycledBuffers();
-
-/** Smaller buffers are cheap to allocate, and larger ones are too rare to be used again. */
-const isRecycled = (bytes: number): boolean => bytes >= kibibytes(16) && bytes <= mebibytes(1);
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -64,7 +56,7 @@ export class Deframer {
   /**
    * `onMessage` must not call `push`. `format` is the first byte of the prefix: 1 for a compressed message.
    *
-   * @param firstBufferBytes memory that a partial message may take before its bytes have arrived; a power of two
+   * @param firstBufferBytes memory that a partial message may take before its bytes have arrived
    */
   constructor(
     messageBytesMax: number,
@@ -149,12 +141,9 @@ export class Deframer {
 
   #grow(needed: number, allocate?: (bytes: number) => ArrayBuffer): void {
     if (needed <= this.#message.length) return;
-    const size = Math.max(2 ** (32 - Math.clz32(needed - 1)), this.#firstBufferBytes);
-    let grown: Uint8Array;
-    if (size < this.#size) grown = isRecycled(size) ? outgrown.take(size) : new Uint8Array(size);
-    else grown = allocate === undefined ? new Uint8Array(this.#size) : new Uint8Array(allocate(this.#size));
+    const size = Math.min(this.#size, Math.max(2 ** Math.ceil(Math.log2(needed)), this.#firstBufferBytes));
+    const grown = allocate === undefined ? new Uint8Array(size) : new Uint8Array(allocate(size));
     grown.set(this.#message.subarray(0, this.#messageBytes));
-    if (isRecycled(this.#message.length)) outgrown.give(this.#message);
     this.#message = grown;
   }
 

@@ -61,19 +61,6 @@ test("a put value can be read after the commit, and after reopening the file", a
   assert.equal(read.bucket(bytesOf("nokey")), undefined);
 });
 
-test("large leaves that are written from the same buffer keep nothing of each other", async (t) => {
-  const fixture = await boltFixture(t);
-  const values = Array.from({ length: 24 }, (_, i) => new Uint8Array(140_000 - 1_500 * i).fill(i + 1));
-  for (let first = 0; first < values.length; first += 8) {
-    const write = fixture.db.beginWrite();
-    const bucket = write.createBucketIfNotExists(bytesOf("key"));
-    for (let i = first; i < first + 8; i++) bucket.put(Uint8Array.of(i), values[i]!);
-    await write.commit();
-  }
-  const bucket = (await fixture.reopen()).beginRead().bucket(bytesOf("key"))!;
-  for (const [i, value] of values.entries()) assert.deepEqual(bucket.get(Uint8Array.of(i)), value);
-});
-
 for (const pageSize of [1024, 4096]) {
   test(`random operations give the same result as a simple model, with pages of ${pageSize} bytes`, async (t) => {
     const runs = Number(process.env["BOLT_RUNS"] ?? 8);

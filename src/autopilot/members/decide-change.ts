@@ -192,12 +192,14 @@ function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
 }
 
 /**
- * Whether a learner keeps a listed member from joining, and has been silent for longer than any start takes. Whoever has added it may still
- * be about to start it, so it stays as long as it does no harm.
+ * Whether a silent member that somebody else has added must go. They may still be about to start it, so a learner stays until it keeps a listed
+ * member from joining. A voter that never started raises the quorum, and after the next failure nobody could remove it. It stays as long as a start may take.
  */
 function isAbandoned(facts: ClusterFacts, member: MemberFacts): boolean {
-  const isLongSilent = !isAlive(facts, member) && member.silentMs >= facts.timing.catchUpMs;
-  return member.isLearner && isLongSilent && isNewcomerWaiting(facts);
+  if (isAlive(facts, member)) return false;
+  const { givenUpMs, catchUpMs } = facts.timing;
+  if (member.isLearner) return isNewcomerWaiting(facts) && member.silentMs >= givenUpMs;
+  return member.clientUrls.length === 0 && member.knownMs >= catchUpMs;
 }
 
 /** A member is unwanted if the list once had it. Otherwise the list may be a default, or date from the first start. */

@@ -59,6 +59,8 @@ export interface RepairReport {
 export interface SpaceReport {
   /** Undefined without a quota. */
   readonly quotaBytes?: number | undefined;
+  /** `diskLimitOf` its disk; undefined if that is no limit, or unknown. */
+  readonly diskLimitBytes?: number | undefined;
   /** Whether `--auto-compaction-retention` is set. */
   readonly hasRetention: boolean;
   /** Whether the member will defragment as soon as no other member objects, and whether it is defragmenting. */
@@ -201,6 +203,7 @@ const running = object<Running>({
   space: optional(
     object<SpaceReport>({
       quotaBytes: optional(count),
+      diskLimitBytes: optional(count),
       hasRetention: flag,
       claimsTurn: flag,
       isDefragmenting: flag,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { excusedBytesOf, overrunLimitOf } from "./levels.js";
+import { excusedBytesOf, majorityLimitOf, overrunLimitOf } from "./levels.js";
 
 /** With a quota of 1,000. */
 const CASES: [title: string, floor: number, capacity: number, limit: number][] = [
@@ -23,3 +23,14 @@ test("for a minute only the disk limits the file, unless live data fills the quo
 test("half-empty pages are excused only on a disk with room for a defragmentation", () => {
   assert.deepEqual([excusedBytesOf(300, 1_000, 3_250), excusedBytesOf(300, 1_000, 2_100)], [300, 0]);
 });
+
+for (const [title, limits, limit] of [
+  ["a single member", [100], 100],
+  ["one small disk of three", [900, 100, 800], 800],
+  ["one small disk beside two unknown ones", [Infinity, 100, Infinity], Infinity],
+  ["two small disks of three", [100, Infinity, 120], 120],
+  ["one small disk of two", [900, 100], 100],
+  ["two small disks of five", [100, 900, 100, 1_000, 800], 800],
+] as const) {
+  test(`${title}: a majority has room for ${limit}`, () => assert.equal(majorityLimitOf(limits), limit));
+}

@@ -8,6 +8,7 @@
  * they are shares of that room.
  */
 import { dbGrowthBytes, spareBytes, type DbOnDisk } from "../../base/disk-room.js";
+import { majorityOf } from "../../base/majority.js";
 
 /** Share of the quota down to which a compaction frees space. */
 export const TARGET_SHARE = 0.5;
@@ -68,6 +69,16 @@ export function diskLimitOf({ fileBytes, freeBytes, segmentBytes }: Omit<DbOnDis
   // Either the figure is wrong, or the next segment of the log stops the member whatever is compacted.
   if (freeBytes < dbGrowthBytes(segmentBytes)) return Infinity;
   return Math.max(fileBytes + spareBytes(freeBytes, segmentBytes), fileBytes, segmentBytes);
+}
+
+/**
+ * The largest size for which a majority of the voters has room. A compaction takes the history of the whole cluster, and cancels watchers on
+ * all members. That is too high a price for disks without which the cluster goes on.
+ *
+ * @param limits `diskLimitOf` each voter; Infinity if it is unknown
+ */
+export function majorityLimitOf(limits: readonly number[]): number {
+  return limits.toSorted((a, b) => b - a)[majorityOf(limits.length) - 1] ?? Infinity;
 }
 
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */

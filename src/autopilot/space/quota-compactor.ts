@@ -29,7 +29,7 @@ export class QuotaCompactor implements QuotaGuard {
   readonly #gate: WriteGate;
   /** The longest time for which a write is delayed, or a compaction waits for a watcher. */
   readonly #delayMsMax: number;
-  /** The smallest quota in the cluster, since all members hold the same data; or what this member's disk holds, if that is less. */
+  /** The smallest quota in the cluster, since all members hold the same data; or what the disks hold, if that is less. */
   #limitBytes: number;
   #isLimitOfDisk = false;
   #floorBytes = 0;
@@ -44,7 +44,7 @@ export class QuotaCompactor implements QuotaGuard {
   slackBytes = 0;
   /** Size of the file and what the disk has left for it, as last measured; Infinity if that is unknown. */
   capacityBytes = Infinity;
-  /** `diskLimitOf` the last measurement. */
+  /** `SpacePeers.diskLimitBytes` at the last measurement. */
   diskLimitBytes = Infinity;
 
   constructor(run: Run, member: Member, peers: SpacePeers, packableBytes: () => number) {

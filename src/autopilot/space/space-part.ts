@@ -31,6 +31,8 @@ export class SpacePart implements RunningPart {
   #packedAt: number | undefined;
   #hasNamedPrefixes = false;
   #isMeasuringDisk = false;
+  /** `diskLimitOf` the last measurement of this member's disk. */
+  #diskLimitBytes = Infinity;
 
   constructor(run: Run, member: Member) {
     this.#run = run;
@@ -45,6 +47,7 @@ export class SpacePart implements RunningPart {
     const { quotaBytes, watchedRevision } = this.#member.space;
     return {
       quotaBytes: Number.isSafeInteger(quotaBytes) ? quotaBytes : undefined,
+      diskLimitBytes: Number.isSafeInteger(this.#diskLimitBytes) ? this.#diskLimitBytes : undefined,
       hasRetention: this.#run.context.options.autoCompaction !== undefined,
       claimsTurn: this.#claimsTurn,
       isDefragmenting: this.#isDefragmenting,
@@ -134,7 +137,8 @@ export class SpacePart implements RunningPart {
     try {
       const freeBytes = await this.#freeBytes();
       this.#compactor.capacityBytes = fileBytes + spareBytes(freeBytes, segmentBytes);
-      this.#compactor.diskLimitBytes = diskLimitOf({ fileBytes, freeBytes, segmentBytes });
+      this.#diskLimitBytes = diskLimitOf({ fileBytes, freeBytes, segmentBytes });
+      this.#compactor.diskLimitBytes = this.#peers.diskLimitBytes(this.#diskLimitBytes);
     } catch (error) {
       if (!(error instanceof CodedError)) throw error; // the last values stay
     }

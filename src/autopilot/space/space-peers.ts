@@ -3,6 +3,7 @@ import type { Member } from "../../server/member/index.js";
 import type { SpaceReport } from "../report.js";
 import type { Run } from "../run.js";
 import { runningOf, type Answer, type MemberAddress } from "../survey.js";
+import { majorityLimitOf } from "./levels.js";
 
 /** Another member of the cluster. */
 export interface SpacePeer extends MemberAddress {
@@ -37,6 +38,15 @@ export class SpacePeers {
     const { leadership, memberId } = this.#member;
     const able = this.#peers.filter(({ space, hasLeader }) => space !== undefined && hasLeader);
     return leadership.isLeader || !able.some(({ id }) => id === leadership.leader || id < memberId);
+  }
+
+  /** The limit that the disks set for this member's compactions: its own, unless a majority has more room. */
+  diskLimitBytes(ownBytes: number): number {
+    const { steering, memberId } = this.#member;
+    const limitOf = (id: bigint): number =>
+      id === memberId ? ownBytes : (this.#peers.find((peer) => peer.id === id)?.space?.diskLimitBytes ?? Infinity);
+    const voters = steering.members().filter(({ isLearner }) => !isLearner);
+    return Math.max(ownBytes, majorityLimitOf(voters.map(({ id }) => limitOf(id))));
   }
 
   onRound(answers: readonly Answer[]): readonly SpacePeer[] {

@@ -221,7 +221,7 @@ export const put: Run<PutOptions> = async ({ io, client, printer }, args, option
 /** `get`. The whole response is received first, so that a failed call prints nothing, and a slow reader of the output does not hold up the server. */
 export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
   const request = getRequest(args, options, io.argumentBytes);
-  const memory = openLargeMemory();
+  const memory = openLargeMemory("response");
   try {
     const response =
       options.stream === true ? streamedRange(client, request) : client.rangeBytes(request, {}, memory.allocate);

@@ -91,18 +91,9 @@ export class Client {
     return this.#calls.toAny(KVDefinition, KVDefinition.methods.range, request, options);
   }
 
-  /**
-   * Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory.
-   *
-   * @param allocate returns the memory for a response above 4 MiB
-   */
-  rangeBytes(
-    request: RangeRequest,
-    options?: CallOptions,
-    allocate?: (bytes: number) => ArrayBuffer,
-  ): Promise<Uint8Array> {
-    const method = { ...KVDefinition.methods.range, responseType: BYTES, allocate };
-    return this.#calls.toAny(KVDefinition, method, request, options);
+  /** Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory. */
+  rangeBytes(request: RangeRequest, options?: CallOptions): Promise<Uint8Array> {
+    return this.#calls.toAny(KVDefinition, { ...KVDefinition.methods.range, responseType: BYTES }, request, options);
   }
 
   /** The parts of a range as they arrive; the last one has the header and the count. Needs a server of 3.7. */

@@ -13,7 +13,6 @@ import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.
 import { quoteText, goInteger, clampInteger, parseInteger64 } from "../command-line/go-text.js";
 import type { CommandContext, Run } from "../command-line/command.js";
 import { readAll } from "../command-line/command-io.js";
-import { openLargeMemory } from "../large-memory.js";
 import { putIfRevision } from "./conditional-put.js";
 
 /** Converts an argument to bytes. The command line and the lines of a transaction are encoded differently. */
@@ -218,24 +217,10 @@ export const put: Run<PutOptions> = async ({ io, client, printer }, args, option
   printer.put(await (ifRevision === undefined ? client.put(request) : putIfRevision(client, request, ifRevision)));
 };
 
-/** `get`. The whole response is received first, so that a failed call prints nothing, and a slow reader of the output does not hold up the server. */
+/** `get` */
 export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
   const request = getRequest(args, options, io.argumentBytes);
-  const memory = openLargeMemory("response");
-  try {
-    const response =
-      options.stream === true ? streamedRange(client, request) : client.rangeBytes(request, {}, memory.allocate);
-    await printRange(printer, await response, options);
-  } finally {
-    memory.close();
-  }
-};
-
-async function printRange(
-  printer: CommandContext["printer"],
-  response: Uint8Array,
-  options: GetOptions,
-): Promise<void> {
+  const response = await (options.stream === true ? streamedRange(client, request) : client.rangeBytes(request));
   if (options.countOnly === true && printer.format !== "fields") {
     throw new CommandFailure(ExitCode.badArguments, "--count-only is only for `--write-out=fields`");
   }
@@ -243,7 +228,7 @@ async function printRange(
     throw new CommandFailure(ExitCode.badArguments, "print-value-only is only for `--write-out=simple`");
   }
   await printer.getEncoded(response, options.printValueOnly === true);
-}
+};
 
 /** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */
 async function streamedRange(client: Client, request: RangeRequest): Promise<Uint8Array> {

@@ -203,9 +203,5 @@ export interface Local {
 
 /** The real environment, for a process that should take little memory whatever the size of a directory. */
 export function offlinePlatform(): NodePlatform {
-  return {
-    ...nodePlatform({ log: { level: "warn" } }),
-    openFileMemory,
-    openLargeMemory: () => openLargeMemory("index"),
-  };
+  return { ...nodePlatform({ log: { level: "warn" } }), openFileMemory, openLargeMemory };
 }

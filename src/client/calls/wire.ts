@@ -13,8 +13,6 @@ export interface Method<Request, Response> {
   readonly name: string;
   readonly requestType: Codec<Request>;
   readonly responseType: Pick<Codec<Response>, "decode">;
-  /** Returns the memory for a large response of a unary call. */
-  readonly allocate?: ((bytes: number) => ArrayBuffer) | undefined;
 }
 
 export interface Service {

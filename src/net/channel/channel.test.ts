@@ -316,7 +316,7 @@ test("the error page of a proxy is reported with its HTTP status", async (t) => 
   await assert.rejects(ask(channel, "/t.T/Put"), failsWith(GrpcStatus.unknown, "Received HTTP status code 413"));
 });
 
-test("a large answer is not copied again each time that its size doubles, and its caller may supply the memory", async (t) => {
+test("a large answer is not copied again each time that its size doubles", async (t) => {
   const answer = Buffer.alloc(mebibytes(20), "answer");
   const server = createHttp2Server().on("stream", (stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
@@ -331,11 +331,4 @@ test("a large answer is not copied again each time that its size doubles, and it
   assert.ok(answer.equals(await ask(channel, "/test/Large")));
   const largest = Math.max(...copies.mock.calls.map(({ arguments: [source] }) => source.length));
   assert.ok(largest >= mebibytes(4) && largest < mebibytes(8), `${largest} bytes were copied at once`);
-
-  const allocate = t.mock.fn((bytes: number) => new ArrayBuffer(bytes));
-  const request = { path: "/test/Large", message: NONE, metadata: [], deadline: monotonicNow() + HANG_MS };
-  const received = await channel.call({ ...request, decode: (bytes) => bytes, allocate }).answer;
-  assert.ok(answer.equals(received));
-  assert.equal(allocate.mock.callCount(), 1);
-  assert.equal(received.buffer, allocate.mock.calls[0]!.result);
 });

@@ -29,8 +29,6 @@ export interface UnaryRequest<Answer> {
   readonly message: Uint8Array;
   /** Decodes the answer. */
   readonly decode: (bytes: Buffer) => Answer;
-  /** Returns the memory for an answer above 4 MiB. */
-  readonly allocate?: ((bytes: number) => ArrayBuffer) | undefined;
   /** In monotonic milliseconds; Infinity for none. */
   readonly deadline: number;
 }
@@ -110,7 +108,7 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
         FIRST_BUFFER_BYTES,
       );
       this.#deframer.push(bytes, start, end);
-      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve(this.#request.allocate);
+      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve();
     }
     this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
     if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));

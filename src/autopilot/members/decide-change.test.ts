@@ -70,10 +70,10 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   ["a learner that was added by hand runs", addedByHand(learner(4, THREE)), "wait list-incomplete!"],
   [
     "a voter that was added by hand has not started yet",
-    addedByHand({ ...unstarted(15_000), isLearner: false }),
+    addedByHand({ ...unstarted(5_000), isLearner: false }),
     "wait list-incomplete!",
   ],
-  ["the same, after an hour", addedByHand({ ...unstarted(3_600_000), isLearner: false }), "remove 4"],
+  ["the same, after 15 s", addedByHand({ ...unstarted(15_000), isLearner: false }), "remove 4"],
   ["a learner that was added by hand has not started yet", addedByHand(unstarted(15_000)), "wait list-incomplete!"],
   ["the same, after an hour", addedByHand(unstarted(3_600_000)), "wait list-incomplete!"],
   ["a learner that was just added by hand is in the way", inTheWay(unstarted(5_000)), "wait list-incomplete!"],

@@ -193,13 +193,13 @@ function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
 
 /**
  * Whether a silent member that somebody else has added must go. They may still be about to start it, so a learner stays until it keeps a listed
- * member from joining. A voter that never started raises the quorum, and after the next failure nobody could remove it. It stays as long as a start may take.
+ * member from joining. A voter that never started raises the quorum, and after the next failure nobody could remove it. So it goes soon.
  */
 function isAbandoned(facts: ClusterFacts, member: MemberFacts): boolean {
   if (isAlive(facts, member)) return false;
-  const { givenUpMs, catchUpMs } = facts.timing;
+  const { givenUpMs } = facts.timing;
   if (member.isLearner) return isNewcomerWaiting(facts) && member.silentMs >= givenUpMs;
-  return member.clientUrls.length === 0 && member.knownMs >= catchUpMs;
+  return member.clientUrls.length === 0 && member.knownMs >= givenUpMs;
 }
 
 /** A member is unwanted if the list once had it. Otherwise the list may be a default, or date from the first start. */

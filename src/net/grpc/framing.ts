@@ -135,14 +135,15 @@ export class Deframer {
   }
 
   /** Allocates all of the current message, when there is memory for it. */
-  reserve(allocate?: (bytes: number) => ArrayBuffer): void {
-    if (this.hasPrefix) this.#grow(this.#size, allocate);
+  reserve(): void {
+    if (this.hasPrefix) this.#grow(this.#size);
   }
 
-  #grow(needed: number, allocate?: (bytes: number) => ArrayBuffer): void {
+  #grow(needed: number): void {
     if (needed <= this.#message.length) return;
-    const size = Math.min(this.#size, Math.max(2 ** Math.ceil(Math.log2(needed)), this.#firstBufferBytes));
-    const grown = allocate === undefined ? new Uint8Array(size) : new Uint8Array(allocate(size));
+    const grown = new Uint8Array(
+      Math.min(this.#size, Math.max(2 ** Math.ceil(Math.log2(needed)), this.#firstBufferBytes)),
+    );
     grown.set(this.#message.subarray(0, this.#messageBytes));
     this.#message = grown;
   }

@@ -126,7 +126,7 @@ const BUILT_IN = new RegExp(String.raw`\brequire\(("(?:node:[\w/]+|${builtinModu
  */
 function withoutRequire(code) {
   return code.replace(BUILT_IN, (_, name) => {
-    const module = `(globalThis.process.getBuiltinModule?.(${name}) ?? require(${name}))`;
+    const module = `(globalThis.process.getBuiltinModule(${name}))`;
     return /^"(?:node:)?timers/.test(name) ? `({ ...${module} })` : module;
   });
 }
@@ -256,8 +256,8 @@ const TRACES = {
   "lazy modules of Node": /node_\w+\$loaded \?\?= \(globalThis/,
   "lazy copies of exports": /\$loaded \?\?= \S*__toESM\(/,
   "modules that nothing uses": /\/\* not loaded \*\//,
-  "modules of Node without require": /process\.getBuiltinModule\?\.\("node:/,
-  "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
+  "modules of Node without require": /process\.getBuiltinModule\("node:/,
+  "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\("node:timers/,
   "own path": /createRequire\)\(typeof __filename/,
   "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
   "constant imports": /invariant: \w+\$invariant/,

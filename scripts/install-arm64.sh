@@ -30,8 +30,8 @@ unpack @node-rs/bcrypt-linux-arm64-gnu package.json
 
 use_own_apt "$target/apt" bookworm arm64
 cd "$target/apt"
-# gcc-12-base has the copyright file of the last two.
-apt-get -qq download gcc-12-base libc6 libgcc-s1 libstdc++6 || fail "cannot download the libraries"
+# gcc-12-base has the copyright file of the libraries of GCC.
+apt-get -qq download gcc-12-base libatomic1 libc6 libgcc-s1 libstdc++6 || fail "cannot download the libraries"
 for package in *.deb; do
   dpkg-deb -x "$package" ../root
   { dpkg-deb --field "$package" Package Architecture Multi-Arch Source Version Maintainer Description &&

@@ -151,7 +151,7 @@ const unbuilt = selected.map(({ path }) => compiled(path)).find((file) => !exist
 if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' first`);
 
 allowNestedInstalls();
-// Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
+// Only npm needs the extra certificates, and reading them would slow the commands of the tests.
 const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
 if (certificates !== undefined) env.WALNUT_NPM_CA_CERTS = certificates;
 // Otherwise bash takes the sockets that Node gives it for a remote login, and runs the user's ~/.bashrc.

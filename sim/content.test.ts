@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Content, joinedCopy } from "./content.js";
 
 /** A simple model: one array. */
@@ -37,8 +37,8 @@ const change = fc.oneof(
   fc.record({ kind: fc.constant("clone" as const), which: fc.nat(4) }),
 );
 
-test("copies share pages, but not their changes", () => {
-  fc.assert(
+test("copies share pages, but not their changes", async () => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
       const pairs: [Content, Plain][] = [[new Content(), new Plain()]];
       for (const it of changes) {

@@ -1,7 +1,7 @@
 /** Guarantees of the simulated disk after a power failure, tested with random runs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { DiskFile } from "../src/base/platform/index.js";
 import { SeededRandom } from "../src/base/testing/seeded-random.js";
 import { CRASH_MODES, exploreCrashes, Marks, SimDisk, type Fate } from "./index.js";
@@ -68,7 +68,7 @@ function fingerprint(disk: SimDisk): string {
 
 test("after syncing a file and then its folder, the file survives every later crash", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { maxLength: 25 }),
       fc.array(step, { maxLength: 8 }),
       fc.nat(),
@@ -93,7 +93,7 @@ test("after syncing a file and then its folder, the file survives every later cr
 
 test("the state with all operations kept is what a program reads", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
       const disk = new SimDisk();
       await applyAll(disk, steps);
       const all = disk.pendingAt(disk.journal.length).map((): Fate => "kept");
@@ -107,7 +107,7 @@ test("the state with all operations kept is what a program reads", async () => {
 
 test("every state of an ordered crash is also a possible state of an unordered crash", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 6 }), fc.nat(), async (steps, seed) => {
+    fc.property(fc.array(step, { maxLength: 6 }), fc.nat(), async (steps, seed) => {
       const disk = new SimDisk();
       await applyAll(disk, steps);
       const end = disk.journal.length;
@@ -140,7 +140,7 @@ test("every state of an ordered crash is also a possible state of an unordered c
 
 test("a repeated run has the same journal and the same states", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 20 }), fc.nat(), async (steps, seed) => {
+    fc.property(fc.array(step, { maxLength: 20 }), fc.nat(), async (steps, seed) => {
       const runs = await Promise.all(
         [1, 2].map(async () => {
           const disk = new SimDisk();

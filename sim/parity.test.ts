@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DiskError, type Disk, type DiskFile, type LockKind, type OpenMode } from "../src/base/platform/index.js";
 import { MemoryDisk } from "../src/base/platform/memory/index.js";
 import { NodeDisk } from "../src/base/platform/node/index.js";
@@ -122,7 +122,7 @@ test("the same calls have the same results on the simulated disk, in memory and 
   t.after(() => rmSync(real, { recursive: true }));
   let run = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(call, { minLength: 5, maxLength: 40 }), async (calls) => {
+    fc.property(fc.array(call, { minLength: 5, maxLength: 40 }), async (calls) => {
       const root = `${real}/${++run}`;
       const disk = new NodeDisk();
       await disk.makeFolder(root);

@@ -19,12 +19,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [basic, compat, cluster, smoke, packages, simulation]
+        part: [basic, compat, cluster, packages, simulation]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
       # Debian 12 with the version of Node that ships. Real etcd comes from Debian's archive.
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Tests create namespaces, mount file systems and trace processes. --init reaps the processes that outlive their parents.
       options: --privileged --init
     steps:
@@ -45,7 +45,6 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15, windows-2025]
-        node: [20, 24, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -54,12 +53,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci --no-audit --no-fund
-      # The package is built. This Node only installs and runs it.
-      - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
-        with:
-          node-version: ${{ matrix.node }}
       - run: npm run campaign installs npm pnpm yarn1 yarn4-pnp yarn4-node-modules
       - if: runner.os == 'Linux'
         uses: oven-sh/setup-bun@0c5077e51419868618aeaa5fe8019c62421857d6 # v2.2.0

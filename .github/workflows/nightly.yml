@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 360
     # ci.yml explains the container and the first steps.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0

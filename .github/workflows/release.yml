@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     container:
       # The image takes its libraries from this system.
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests create namespaces and mount file systems.
       options: --privileged --init
     env:

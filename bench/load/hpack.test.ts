@@ -86,7 +86,7 @@ test("header blocks from nghttp2 are decoded, with every byte that a value may c
 /** Returns the header fields of `count` responses from node's HTTP/2 server on one connection, as decoded by `HeaderReader`. */
 async function blocksOfNode(sent: readonly HeaderField[], count: number): Promise<HeaderField[][]> {
   const server = http2.createServer();
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: http2.ServerHttp2Stream) => {
     stream.respond(Object.fromEntries(sent.map(({ name, value }) => [name, value])), { endStream: true });
   });
   server.listen(0, "127.0.0.1");

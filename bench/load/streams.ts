@@ -91,7 +91,7 @@ export class StreamConnection {
     this.#socket =
       scheme === "http" ? connect(to) : connectTls({ ...to, ALPNProtocols: ["h2"], rejectUnauthorized: false });
     this.#socket.setNoDelay();
-    this.#socket.on("data", (chunk) => this.#read(chunk));
+    this.#socket.on("data", (chunk: Buffer) => this.#read(chunk));
     this.#socket.on("error", (error) => this.close(error));
     this.#socket.on("close", () => this.close(new Error(`${address} closed the connection`)));
     this.#out.text(PREFACE);

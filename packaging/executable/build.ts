@@ -7,14 +7,12 @@ import { NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.js";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
 import { installMonitoring } from "../monitoring.js";
-import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, RUNTIME, type Target } from "../release.js";
+import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, type Target } from "../release.js";
 import { sbom, SBOM_FILE } from "../sbom.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
 import { NATIVE_INDEX, nativePackages, THREAD_PRELUDE } from "./assets.js";
 
-/** The text in Node's binary that tells it to look for an application. */
-const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** Without it V8's compiled code differs from run to run. It does not count as another flag when the code is loaded. */
 const FIXED_SEED = "--random-seed=1";
 
@@ -50,12 +48,11 @@ export async function buildExecutable({ scratch }: Build, target: Target): Promi
       assets.root,
       ...code.sort(),
     ]);
-  const application = await makeApplication(assets, flags);
 
   // Before the application is added: strip would damage the result.
-  tool(target.strip, ["--remove-section=.comment", "-o", executable, nodeOf(target)]);
-  const postject = join(RUNTIME, "postject/dist/cli.js");
-  tool(NODE, [postject, executable, "NODE_SEA_BLOB", application, "--sentinel-fuse", FUSE]);
+  const stripped = join(scratch, `node-${target.arch}`);
+  tool(target.strip, ["--remove-section=.comment", "-o", stripped, nodeOf(target)]);
+  await addApplication(stripped, executable, assets, flags);
   chmodSync(executable, PROGRAM_MODE);
 }
 
@@ -90,22 +87,22 @@ function nativeLibraries({
   });
 }
 
-/** Returns the path of the launcher and the assets in Node's format. Their paths are relative, because Node stores them. */
-async function makeApplication(assets: Tree, execArgv: readonly string[]): Promise<string> {
+/** Writes `node` with the launcher and the assets to `output`. Their paths are relative, because Node stores them. */
+async function addApplication(node: string, output: string, assets: Tree, execArgv: readonly string[]): Promise<void> {
   assets.write(THREAD_PRELUDE, await scriptOf("thread-prelude.js"));
   const names = assets.files();
   assets.write("launcher.cjs", await scriptOf("launcher.js"));
   const settings = {
     main: "launcher.cjs",
-    output: "application.blob",
+    executable: node,
+    output,
     disableExperimentalSEAWarning: true,
     execArgv: [...execArgv, ...SEALING_FLAGS],
     execArgvExtension: "none", // NODE_OPTIONS is meant for applications
     assets: Object.fromEntries(names.map((name) => [name, name])),
   };
   assets.write("settings.json", JSON.stringify(settings));
-  tool(NODE, ["--experimental-sea-config", "settings.json"], { cwd: assets.root });
-  return join(assets.root, settings.output);
+  tool(NODE, ["--build-sea", "settings.json"], { cwd: assets.root });
 }
 
 /** A module of this folder with all that it imports. */

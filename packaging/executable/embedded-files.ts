@@ -8,7 +8,7 @@ import { loadLibrary } from "./native-library.js";
 /** The folder of the bundle in stack traces. It does not exist. */
 export const FOLDER = "/walnut";
 
-export const asset = (name: string): Buffer => Buffer.from(getRawAsset(name) as ArrayBuffer);
+export const asset = (name: string): Buffer => Buffer.from(getRawAsset(name));
 
 const libraries = new Map<string, unknown>();
 

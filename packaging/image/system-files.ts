@@ -8,6 +8,7 @@ import { PROGRAM_MODE, type Tree } from "../tree.js";
 
 /** What Node and the native packages are linked with, by Debian package. Since version 2.34, libc itself resolves host names. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
+  libatomic1: ["libatomic.so.1"],
   libc6: ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "librt.so.1"],
   "libgcc-s1": ["libgcc_s.so.1"],
   "libstdc++6": ["libstdc++.so.6"],

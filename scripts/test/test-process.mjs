@@ -1,5 +1,5 @@
 // Runs one process of tests, and reads its report.
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -28,8 +28,6 @@ const LARGE_HEAP = [
 /** These tests run many members in their own process, and do not measure its memory. */
 const RUNS_MEMBERS = /^(?:sim\/cluster\/|test\/campaigns\/(?:mishaps|repair)\.)/;
 
-/** Whether the tested Node has those flags; Node 20 does not. */
-let hasLargeHeap;
 let counted = endedProcessorSeconds();
 
 /** Processor time in seconds of all child processes that have ended, with the servers that they started; 0 where the system does not tell. */
@@ -52,10 +50,7 @@ export async function runBatch({ name, files }, { node, env, print }) {
   const began = performance.now();
   const program = files.length === 1 ? files : [SEVERAL, ...files];
   const flags = ["--enable-source-maps", `--import=${CACHE}`, `--import=${SEED}`, "--test-reporter=spec"];
-  if (files.length > 1 || RUNS_MEMBERS.test(name)) {
-    hasLargeHeap ??= spawnSync(node, [...LARGE_HEAP, "--eval", "0"], { env }).status === 0;
-    if (hasLargeHeap) flags.push(...LARGE_HEAP);
-  }
+  if (files.length > 1 || RUNS_MEMBERS.test(name)) flags.push(...LARGE_HEAP);
   const child = spawn(node, [...flags, ...program], { env });
   const totals = {};
   const failures = [];

@@ -1,5 +1,5 @@
 /** Loads one compiled module with a changed text: the loader hook for runs with a canary. See `canaries.ts`. */
-import type { LoadHook } from "node:module";
+import type { LoadHookSync } from "node:module";
 
 /** A text in a module and its replacement. */
 export interface Patch {
@@ -9,21 +9,17 @@ export interface Patch {
   readonly replace: string;
 }
 
-let patches: readonly Patch[] = [];
-
-export function initialize(given: readonly Patch[]): void {
-  patches = given;
+export function loadWith(patches: readonly Patch[]): LoadHookSync {
+  return (url, context, nextLoad) => {
+    const loaded = nextLoad(url, context);
+    const wanted = patches.filter((patch) => patch.url === url);
+    if (wanted.length === 0) return loaded;
+    const { source } = loaded;
+    let text = typeof source === "string" ? source : new TextDecoder().decode(source);
+    for (const { find, replace } of wanted) text = patched(text, find, replace, url);
+    return { ...loaded, source: text };
+  };
 }
-
-export const load: LoadHook = async (url, context, nextLoad) => {
-  const loaded = await nextLoad(url, context);
-  const wanted = patches.filter((patch) => patch.url === url);
-  if (wanted.length === 0) return loaded;
-  const { source } = loaded;
-  let text = typeof source === "string" ? source : new TextDecoder().decode(source);
-  for (const { find, replace } of wanted) text = patched(text, find, replace, url);
-  return { ...loaded, source: text };
-};
 
 /** Matches the words and signs of `code` with any white space between them, since the compiler chooses indentation and line breaks. */
 function patternOf(code: string): RegExp {

@@ -1,8 +1,9 @@
 /**
- * For `node --import`: applies the patches in WALNUT_CANARY, as JSON, to the modules that are loaded later. It imports no other module of the
- * project, which would stay unchanged.
+ * For `node --import`: applies the patches in WALNUT_CANARY, as JSON, to the modules that are loaded later. It imports only its hook, because
+ * other modules of the project would stay unchanged.
  */
-import { register } from "node:module";
+import { registerHooks } from "node:module";
+import { loadWith, type Patch } from "./canary-hooks.js";
 
 const patches = process.env["WALNUT_CANARY"];
-if (patches !== undefined) register("./canary-hooks.js", import.meta.url, { data: JSON.parse(patches) as unknown });
+if (patches !== undefined) registerHooks({ load: loadWith(JSON.parse(patches) as Patch[]) });

@@ -237,9 +237,8 @@ function run(settings: Settings): Promise<Campaign> {
 
 function startWorker(canary: Canary | undefined): ChildProcess {
   const loader = new URL("./canary-loader.js", import.meta.url).href;
-  const heapFlags = Number.parseInt(process.versions.node, 10) >= 24 ? LARGE_HEAP : [];
   return fork(new URL("./worker.js", import.meta.url), {
-    execArgv: ["--enable-source-maps", ...heapFlags, ...(canary === undefined ? [] : ["--import", loader])],
+    execArgv: ["--enable-source-maps", ...LARGE_HEAP, ...(canary === undefined ? [] : ["--import", loader])],
     env: { ...process.env, ...(canary === undefined ? {} : { WALNUT_CANARY: JSON.stringify(patchesOf(canary)) }) },
   });
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesFromRaw, hasRawBytes, rawByte, textFromRaw } from "./raw-text.js";
 
-test("any bytes are converted to text and back; bytes that are not UTF-8 are detected", () => {
-  fc.assert(
+test("any bytes are converted to text and back; bytes that are not UTF-8 are detected", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const text = textFromRaw(bytes);
       assert.deepEqual([...bytesFromRaw(text)], [...bytes]);

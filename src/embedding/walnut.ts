@@ -70,7 +70,9 @@ export class Walnut extends EventEmitter<WalnutEvents> {
     let walnut: Walnut | undefined = undefined;
     const host: Host = {
       signal,
-      onMemberId: (memberId) => void (walnut && Object.assign(walnut, { memberId })),
+      onMemberId: (memberId) => {
+        if (walnut !== undefined) Object.assign(walnut, { memberId });
+      },
       onLeader: (leader) => leaders.set(leader),
       warn,
     };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_BYTES } from "../base/binary/bytes.js";
 import { ConfChangeTransition, ConfChangeType, EMPTY_CONF_STATE, type ConfChangeSingle } from "../base/proto/raft.js";
 import {
@@ -64,8 +64,8 @@ function carryOut(from: Membership, action: Action): ChangeOutcome {
   return enterJoint(from, action.autoLeave, action.given, newcomer);
 }
 
-test("any sequence of changes keeps the invariants, and a refused change has no effect", () => {
-  fc.assert(
+test("any sequence of changes keeps the invariants, and a refused change has no effect", async () => {
+  await fc.assert(
     fc.property(actions, (given) => {
       let membership = mustChange(changeSimply(emptyMembership(), stepsOf("v1"), newcomer));
       for (const action of given) {
@@ -81,8 +81,8 @@ test("any sequence of changes keeps the invariants, and a refused change has no 
   );
 });
 
-test("a membership is restored from its stored state", () => {
-  fc.assert(
+test("a membership is restored from its stored state", async () => {
+  await fc.assert(
     fc.property(actions, (given) => {
       let membership = mustChange(changeSimply(emptyMembership(), stepsOf("v1"), newcomer));
       for (const action of given) {
@@ -100,8 +100,8 @@ test("a membership is restored from its stored state", () => {
   );
 });
 
-test("entering and leaving a joint configuration has the same result as the single steps", () => {
-  fc.assert(
+test("entering and leaving a joint configuration has the same result as the single steps", async () => {
+  await fc.assert(
     fc.property(steps, (given) => {
       const start = mustChange(
         enterJoint(

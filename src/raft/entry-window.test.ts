@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
 import { entrySize, type Entry } from "../base/proto/raft.js";
 import { encodedBytes, EntryWindow, payloadBytes } from "./entry-window.js";
 import { entriesOf, entry, termsOf } from "./testing/messages.js";
 
-test("a window behaves like an array with the index of its first entry", () => {
+test("a window behaves like an array with the index of its first entry", async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant("push" as const), count: fc.integer({ min: 0, max: 200 }) }),
     fc.record({ kind: fc.constant("truncate" as const), at: fc.double({ min: 0, max: 1, noNaN: true }) }),
     fc.record({ kind: fc.constant("forget" as const), at: fc.double({ min: 0, max: 1, noNaN: true }) }),
     fc.record({ kind: fc.constant("restart" as const), first: fc.integer({ min: 1, max: 1_000 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const window = new EntryWindow(1);
       let twin: Entry[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
 import { entrySize } from "../base/proto/raft.js";
 import { RaftLog } from "./log.js";
@@ -186,7 +186,7 @@ test("entries that replace durable ones must be written", () => {
   assert.deepEqual(termsOf(unstable.nextEntries()), [3, 3]);
 });
 
-test("a log behaves like an array, regardless of which entries are stable", () => {
+test("a log behaves like an array, regardless of which entries are stable", async () => {
   const step = fc.oneof(
     fc.record({
       kind: fc.constant("append" as const),
@@ -197,7 +197,7 @@ test("a log behaves like an array, regardless of which entries are stable", () =
     fc.record({ kind: fc.constant("stable" as const) }),
     fc.record({ kind: fc.constant("commit" as const), back: fc.nat({ max: 4 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const storage = new MemoryStorage();
       const log = new RaftLog(storage, SILENT_LOGGER);

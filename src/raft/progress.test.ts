@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
 import { Inflights } from "./inflights.js";
 import { Progress } from "./progress.js";
@@ -9,13 +9,13 @@ function progressAt(match: number, next: number, messagesMax = 10): Progress {
   return new Progress(match, next, new Inflights(messagesMax, 0), false);
 }
 
-test("inflights behave like a queue with two limits", () => {
+test("inflights behave like a queue with two limits", async () => {
   const step = fc.oneof(
     fc.record({ bytes: fc.nat({ max: 30 }) }),
     fc.record({ free: fc.double({ min: 0, max: 1, noNaN: true }) }),
     fc.constant("clear" as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 9 }),
       fc.nat({ max: 100 }),
@@ -129,13 +129,13 @@ test("the commit index is sent once, and again if the message may have been lost
   assert.equal(progress.sentCommit, 5);
 });
 
-test("`match` stays below `next` for any sequence of events", () => {
+test("`match` stays below `next` for any sequence of events", async () => {
   const step = fc.tuple(
     fc.constantFrom("update", "decrease", "probe", "replicate", "snapshot", "sent"),
     fc.nat({ max: 30 }),
     fc.nat({ max: 30 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const progress = progressAt(0, 1, 100);
       for (const [what, a, b] of steps) {

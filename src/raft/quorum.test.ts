@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   allVoters,
   jointCommittedIndex,
@@ -36,8 +36,8 @@ function resultByTrying(voters: readonly bigint[], given: ReadonlyMap<bigint, bo
   return wins(open) ? "pending" : "lost";
 }
 
-test("the committed index of a majority matches its definition", () => {
-  fc.assert(
+test("the committed index of a majority matches its definition", async () => {
+  await fc.assert(
     fc.property(voterSets, indexes, (voters, acked) => {
       const index = majorityCommittedIndex(voters, (id) => acked[String(id)]);
       assert.equal(index, committedByCounting(voters, acked));
@@ -45,8 +45,8 @@ test("the committed index of a majority matches its definition", () => {
   );
 });
 
-test("a joint configuration commits what both voter sets have, in either order", () => {
-  fc.assert(
+test("a joint configuration commits what both voter sets have, in either order", async () => {
+  await fc.assert(
     fc.property(voterSets, voterSets, indexes, (incoming, outgoing, acked) => {
       const index = jointCommittedIndex({ incoming, outgoing }, (id) => acked[String(id)]);
       const halves = [committedByCounting(incoming, acked), committedByCounting(outgoing, acked)];
@@ -59,16 +59,16 @@ test("a joint configuration commits what both voter sets have, in either order",
   );
 });
 
-test("the result of a vote matches its definition", () => {
-  fc.assert(
+test("the result of a vote matches its definition", async () => {
+  await fc.assert(
     fc.property(voterSets, votes, (voters, given) => {
       assert.equal(majorityVoteResult(voters, given), resultByTrying(voters, given));
     }),
   );
 });
 
-test("a joint vote is won if both voter sets are won, and lost if either is lost", () => {
-  fc.assert(
+test("a joint vote is won if both voter sets are won, and lost if either is lost", async () => {
+  await fc.assert(
     fc.property(voterSets, voterSets, votes, (incoming, outgoing, given) => {
       const halves = [resultByTrying(incoming, given), resultByTrying(outgoing, given)];
       const expected = halves.includes("lost") ? "lost" : halves.includes("pending") ? "pending" : "won";
@@ -77,8 +77,8 @@ test("a joint vote is won if both voter sets are won, and lost if either is lost
   );
 });
 
-test("two quorums of one configuration always have a voter in common", () => {
-  fc.assert(
+test("two quorums of one configuration always have a voter in common", async () => {
+  await fc.assert(
     fc.property(voterSets, votes, (voters, given) => {
       fc.pre(voters.length > 0);
       const opposite = new Map(voters.map((id) => [id, given.get(id) !== true] as const));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
 import type { RaftErrorCode } from "./errors.js";
 import { MemoryStorage } from "./storage.js";
@@ -94,12 +94,12 @@ test("a snapshot is created at an entry of the log, with a new or the previous c
   assert.throws(() => storage.createSnapshot(7), InvariantError);
 });
 
-test("appends and compactions in any order keep the log consistent", () => {
+test("appends and compactions in any order keep the log consistent", async () => {
   const step = fc.oneof(
     fc.record({ back: fc.nat({ max: 5 }), count: fc.integer({ min: 1, max: 8 }) }),
     fc.record({ keep: fc.nat({ max: 20 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const storage = new MemoryStorage();
       const twin = new Map<number, number>();

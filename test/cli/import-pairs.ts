@@ -1,5 +1,5 @@
 /** Random keys and values for the round trip of `export` and `import`: bytes, any text, JSON, and what YAML gives a meaning. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const MEANINGFUL = ["---", "...", "<<", "? ", ": ", "- ", " #", "|", "!", "&a", "*a", "%", "{", "[", "'", '"', "\\"];
 const WORDS = ["no", "null", "~", "1.10", "00501", "1e3", "__proto__", "key", "value", "/secrets/", "a".repeat(1_100)];

@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { HANG_MS } from "../../src/base/testing/until.js";
 import { Client, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest } from "../../src/client/index.js";
@@ -264,7 +264,7 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
     });
 
     void it("gives any keys and values back that export has written", async () => {
-      const property = fc.asyncProperty(anyPairs, async (pairs) => {
+      const property = fc.property(anyPairs, async (pairs) => {
         const contents = Object.fromEntries(pairs.map(({ key, value }) => [text(key), text(value)]));
         await usual.reset(contents);
         for (const [format, path] of [
@@ -294,7 +294,7 @@ export function describeImport(name: string, binary: () => ServerBinary, skip: s
         }),
         killedAfter: fc.option(fc.nat(50), { freq: 3 }),
       });
-      const property = fc.asyncProperty(race, async ({ writes, killedAfter }) => {
+      const property = fc.property(race, async ({ writes, killedAfter }) => {
         await usual.reset(start);
         const revision = await usual.revision();
         const [node, ...words] = [...walnut().command, "import", ...args, "--json", `--endpoints=${usual.url}`];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { escapeLines } from "../../src/base/display/control-characters.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { KeyMapWriter } from "../../src/cli/export/key-map.js";
@@ -38,7 +38,7 @@ for (const [syntax, arbitrary] of [
   ["json", distinct(anyTextPair)],
 ] as const) {
   test(`the ${syntax} map of any keys is read as the same bytes`, async () => {
-    const property = fc.asyncProperty(arbitrary, async (pairs: Pair[]) => {
+    const property = fc.property(arbitrary, async (pairs: Pair[]) => {
       assert.deepEqual((await read(mapOf(syntax, pairs, true), "standard input")).map(hex), pairs.map(hex));
     });
     await fc.assert(property, { numRuns: process.env["WALNUT_CASES"] === "all" ? 500 : 20 });

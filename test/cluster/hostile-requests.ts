@@ -47,7 +47,7 @@ export async function shoot(port: number, shot: Shot, expectsWaiting = false): P
       socket.write(shot.bytes);
       if (shot.thenEnd === true) socket.end();
     });
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       received = Buffer.concat([received, bytes]);
       const reply = parseReply(received, false, shot.streams === true);
       if (reply !== undefined) settle(reply);

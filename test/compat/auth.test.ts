@@ -1,6 +1,6 @@
 /** Authentication: permissions and tokens as in etcd, and data directories with users that both servers open in turn. */
 import assert from "node:assert/strict";
-import { generateKeyPairSync, type KeyPairKeyObjectResult } from "node:crypto";
+import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
@@ -245,8 +245,10 @@ test("Walnut accepts etcd's signed tokens, and etcd accepts Walnut's", { skip: s
 
 const OLD_REVISION = "3 etcdserver: revision of auth store is old";
 
+type KeyPair = Record<"publicKey" | "privateKey", KeyObject>;
+
 /** Writes the keys to files and returns the options that name them; without a key pair, a shared secret. */
-function keysFor(folder: string, pair: KeyPairKeyObjectResult | undefined): string {
+function keysFor(folder: string, pair: KeyPair | undefined): string {
   const [publicPath, privatePath] = [join(folder, "token.pub"), join(folder, "token.key")];
   if (pair === undefined) {
     writeFileSync(privatePath, "a shared secret");
@@ -262,7 +264,7 @@ test(
   { skip: skipReason() },
   async (t) => {
     const testServers = TestServers.for(t);
-    const cases: [method: string, pair: KeyPairKeyObjectResult, why: RegExp][] = [
+    const cases: [method: string, pair: KeyPair, why: RegExp][] = [
       ["ES512", generateKeyPairSync("ec", { namedCurve: "P-256" }), /is on the curve P-256, but ES512 needs P-521/],
       ["PS512", generateKeyPairSync("rsa", { modulusLength: 1024 }), /has 1024 bits, but PS512 needs at least 1034/],
     ];

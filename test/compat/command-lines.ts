@@ -61,18 +61,16 @@ export async function runInProcess(line: CommandLine): Promise<CommandOutput> {
 export function normalized({ code, stdout, stderr }: CommandOutput): string {
   const errors = stderr.split("\n").filter((text) => /^(Error|Failed|In etcd|Warning: Keys|127\.0\.0\.1)/.test(text));
   const text = `exit ${code}\n${stdout}${errors.length === 0 ? "" : `stderr:\n${errors.join("\n")}`}`;
-  return (
-    text
-      .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b *\|?/g, "TIME")
-      // The width of this column depends on the time.
-      .replace(/-+\+-+\+-+\+-+\+\n| +TOOK +(?=\|)/g, "-")
-      .replace(/\b\d+(\.\d+)? (B|kB|MB)\b/g, "SIZE")
-      // The ID of a lease if the server chose it, and its remaining TTL.
-      .replace(/\blease [0-9a-f]{16} granted with TTL\(TIME\)$/gm, "lease ID granted with TTL(TIME)")
-      .replace(/"(ID|id)" ?: ?\d{15,}/g, '"$1":ID')
-      .replace(/"(ttl|TTL)" ?: ?\d{4}\b/g, '"$1":SECONDS')
-      .replace(/"(raftIndex|raftAppliedIndex|RaftIndex|RaftAppliedIndex)" ?: ?\d+/g, '"$1":N')
-      .replace(/"(dbSize|dbSizeInUse|DBSize|DBSizeInUse)" ?: ?\d+/g, '"$1":SIZE')
-      .replace(/((?:true|false), \d+, |(?:true|false) \| +\d+ \| +)\d+(, | \| +)\d+/g, "$1N$2N")
-  );
+  return text
+    .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b *\|?/g, "TIME")
+    // The width of this column depends on the time.
+    .replace(/-+\+-+\+-+\+-+\+\n| +TOOK +(?=\|)/g, "-")
+    .replace(/\b\d+(\.\d+)? (B|kB|MB)\b/g, "SIZE")
+    // The ID of a lease if the server chose it, and its remaining TTL.
+    .replace(/\blease [0-9a-f]{16} granted with TTL\(TIME\)$/gm, "lease ID granted with TTL(TIME)")
+    .replace(/"(ID|id)" ?: ?\d{15,}/g, '"$1":ID')
+    .replace(/"(ttl|TTL)" ?: ?\d{4}\b/g, '"$1":SECONDS')
+    .replace(/"(raftIndex|raftAppliedIndex|RaftIndex|RaftAppliedIndex)" ?: ?\d+/g, '"$1":N')
+    .replace(/"(dbSize|dbSizeInUse|DBSize|DBSizeInUse)" ?: ?\d+/g, '"$1":SIZE')
+    .replace(/((?:true|false), \d+, |(?:true|false) \| +\d+ \| +)\d+(, | \| +)\d+/g, "$1N$2N");
 }

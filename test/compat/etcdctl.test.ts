@@ -200,34 +200,29 @@ async function etcdctl(tool: EtcdRelease, server: Server, args: readonly string[
 
 function masked({ code, stdout, stderr }: Output, server: Server): string {
   const text = `exit ${code}\n${stdout}${stderr === "" ? "" : `stderr:\n${stderr}`}`;
-  return (
-    text
-      .replace(/LocalAddr: '127\.0\.0\.1:\d+'/g, "LocalAddr: LOCAL")
-      // With the colon: the same digits can be part of an ID, a hash or a duration.
-      .replaceAll(`1:${server.memberConfig.clientPort}`, "1:CLIENT")
-      .replaceAll(`1:${server.memberConfig.peerPort}`, "1:PEER")
-      .replace(/etcd-endpoints:\/\/0x[0-9a-f]+/g, "etcd-endpoints://POINTER")
-      .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b/g, "TIME")
-      .replace(/"ts":"[^"]*"/g, '"ts":"TIME"')
-      .replace(/\b\d+(\.\d+)? (B|kB|MB)\b/g, "SIZE")
-      // IDs: hex in `simple` and `table`, decimal in `json` and `fields`.
-      .replace(/\b[0-9a-f]{11,16}\b/g, "ID")
-      .replace(/"(cluster_id|member_id|ID|MemberID|ClusterID|Leader|leader|memberID)" ?: ?"?\d+"?/g, '"$1":ID')
-      .replace(
-        /"(raft_term|RaftTerm|raftTerm|raftIndex|raftAppliedIndex|RaftIndex|RaftAppliedIndex)" ?: ?\d+/g,
-        '"$1":N',
-      )
-      .replace(/"(dbSize|dbSizeInUse|DBSize|DBSizeInUse)" ?: ?\d+/g, '"$1":SIZE')
-      .replace(/"(version|Version)" ?: ?"3\.5\.\d+"/g, '"$1":"3.5.x"')
-      .replace(/"hash(-|_)?time" ?: ?\d+/g, '"hashtime":N')
-      // `endpoint status`: version, size, leader, learner, raft term, raft index, applied index, errors.
-      .replace(/\b3\.5\.\d+\b/g, "3.5.x")
-      .replace(
-        /(, |[|│] +)(true|false)(, | +[|│] +)(true|false)(, | +[|│] +)\d+(, | +[|│] +)\d+(, | +[|│] +)\d+/g,
-        "$1$2$3$4$5N$6N$7N",
-      )
-      // The widths of table columns depend on the masked values.
-      .replace(/(-|─){3,}/g, "---")
-      .replace(/ {2,}/g, " ")
-  );
+  return text
+    .replace(/LocalAddr: '127\.0\.0\.1:\d+'/g, "LocalAddr: LOCAL")
+    // With the colon: the same digits can be part of an ID, a hash or a duration.
+    .replaceAll(`1:${server.memberConfig.clientPort}`, "1:CLIENT")
+    .replaceAll(`1:${server.memberConfig.peerPort}`, "1:PEER")
+    .replace(/etcd-endpoints:\/\/0x[0-9a-f]+/g, "etcd-endpoints://POINTER")
+    .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b/g, "TIME")
+    .replace(/"ts":"[^"]*"/g, '"ts":"TIME"')
+    .replace(/\b\d+(\.\d+)? (B|kB|MB)\b/g, "SIZE")
+    // IDs: hex in `simple` and `table`, decimal in `json` and `fields`.
+    .replace(/\b[0-9a-f]{11,16}\b/g, "ID")
+    .replace(/"(cluster_id|member_id|ID|MemberID|ClusterID|Leader|leader|memberID)" ?: ?"?\d+"?/g, '"$1":ID')
+    .replace(/"(raft_term|RaftTerm|raftTerm|raftIndex|raftAppliedIndex|RaftIndex|RaftAppliedIndex)" ?: ?\d+/g, '"$1":N')
+    .replace(/"(dbSize|dbSizeInUse|DBSize|DBSizeInUse)" ?: ?\d+/g, '"$1":SIZE')
+    .replace(/"(version|Version)" ?: ?"3\.5\.\d+"/g, '"$1":"3.5.x"')
+    .replace(/"hash(-|_)?time" ?: ?\d+/g, '"hashtime":N')
+    // `endpoint status`: version, size, leader, learner, raft term, raft index, applied index, errors.
+    .replace(/\b3\.5\.\d+\b/g, "3.5.x")
+    .replace(
+      /(, |[|│] +)(true|false)(, | +[|│] +)(true|false)(, | +[|│] +)\d+(, | +[|│] +)\d+(, | +[|│] +)\d+/g,
+      "$1$2$3$4$5N$6N$7N",
+    )
+    // The widths of table columns depend on the masked values.
+    .replace(/(-|─){3,}/g, "---")
+    .replace(/ {2,}/g, " ");
 }

@@ -171,7 +171,9 @@ testWithBoth("etcd3: leases are kept alive, revoked and lost", async ({ etcd }) 
   const lease = etcd.lease(2);
   await lease.put("alive").value("yes");
   let renewals = 0;
-  lease.on("keepaliveSucceeded", () => void renewals++);
+  lease.on("keepaliveSucceeded", () => {
+    renewals++;
+  });
   const { TTL } = await lease.keepaliveOnce();
   assert.equal(TTL, "2");
   await until(() => renewals >= 3); // one after each third of the TTL: without them the lease would have expired

@@ -53,7 +53,7 @@ async function recordingProxy(port: number): Promise<{ port: number; snapshot():
     const parts: Buffer[] = [];
     connections.push(parts);
     const to = net.connect({ host: "127.0.0.1", port });
-    from.on("data", (chunk) => parts.push(chunk));
+    from.on("data", (chunk: Buffer) => parts.push(chunk));
     from.pipe(to).pipe(from);
     for (const [one, other] of [
       [from, to],

@@ -48,14 +48,10 @@ async function clusterOf(...names: readonly string[]): Promise<Record<string, st
   return urls;
 }
 
-/** Starts a member, runs `use`, and disposes of it as `await using` does, which Node 20 cannot parse. */
+/** Starts a member, runs `use`, and disposes of it. */
 async function using(options: WalnutOptions, use: (walnut: Walnut) => Promise<void>): Promise<void> {
-  const walnut = await Walnut.start({ ...QUICK, ...options });
-  try {
-    await use(walnut);
-  } finally {
-    await walnut[Symbol.asyncDispose]();
-  }
+  await using walnut = await Walnut.start({ ...QUICK, ...options });
+  await use(walnut);
 }
 
 for (const worker of [false, true]) {
@@ -112,10 +108,9 @@ for (const worker of [false, true]) {
     assert.match(warning, /^WalnutWarning: the member "a" still waits for its cluster: it needs a majority/);
     assert.ok(warning.includes(`no connection to "b" at ${initialCluster["b"]}`), warning);
     // The peer port and the directory are free.
-    await using(
-      { ...options, member: { forceNewCluster: true } },
-      async ({ client }) => void (await client.put("a", "1")),
-    );
+    await using({ ...options, member: { forceNewCluster: true } }, async ({ client }) => {
+      await client.put("a", "1");
+    });
   });
 }
 

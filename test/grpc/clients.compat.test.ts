@@ -226,7 +226,9 @@ test(
         tls: { cert: readFileSync(certificate.path, "utf8"), key: readFileSync(key.path) },
         port: {
           allowPlaintext: true,
-          refresh: () => void refreshed++,
+          refresh: () => {
+            refreshed++;
+          },
           rejectionReason: () => {
             for (const fault of faults) throw fault;
             return verdict;

@@ -11,7 +11,7 @@ import {
   SymbolFlags,
   type Type,
   TypeFlags,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 import { startEtcd } from "../../src/testing/index.js";
 import { PROJECT } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
@@ -61,7 +61,7 @@ class Options {
     }
     for (const property of checker.getPropertiesOfType(type)) {
       if (!isPublic(property)) continue;
-      const inner = checker.getTypeOfSymbol(property)!;
+      const inner = checker.getTypeOfSymbol(property);
       const place = relative(PROJECT, property.declarations[0]?.path ?? "");
       const isOptional = (property.flags & SymbolFlags.Optional) !== 0 && (property.flags & SymbolFlags.Method) === 0;
       if (isMade && isOptional && OPTIONS.test(symbol?.name ?? "") && !MESSAGES.test(place)) {
@@ -100,7 +100,7 @@ test("each optional option of the public API accepts undefined", (t) => {
   writeFileSync(config, JSON.stringify({ compilerOptions, files }));
   const api = new API({ cwd: folder });
   t.after(() => api.close());
-  const { program, checker } = api.updateSnapshot({ openProjects: [config] }).getProject(config)!;
+  const { program, checker } = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config)!;
   const options = new Options(checker);
   for (const file of files) {
     for (const exported of checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!)) {

@@ -83,7 +83,13 @@ for (const [what, damage, expected] of [
   ["a key has another value", (store) => void (store.kvs[0]!["value"] = Buffer.from("x")), /p\/a has another value/],
   ["a put happened twice", (store) => void (store.kvs[0]!["version"] = 2), /p\/a has version 2, expected 1/],
   ["a key exists that was never put", (store) => void store.put("p/z"), /p\/z was never put/],
-  ["the store is ahead of its keys", (store) => void store.revision++, /the store is at revision 5, its keys end at 4/],
+  [
+    "the store is ahead of its keys",
+    (store) => {
+      store.revision++;
+    },
+    /the store is at revision 5, its keys end at 4/,
+  ],
 ] as const satisfies readonly [string, (store: FakeStore) => void, RegExp][]) {
   test(`an error is reported when ${what}`, async () => {
     const { store, ledger } = fixture();

@@ -13,7 +13,7 @@ export function testedNode(): string {
   return (chosen ??= chooseNode());
 }
 
-/** The version of `testedNode()`, such as `24.1.0`. */
+/** The version of `testedNode()`, such as `26.1.0`. */
 export function testedNodeVersion(): string {
   return execFileSync(testedNode(), ["--version"], { encoding: "utf8" }).trim().slice(1);
 }

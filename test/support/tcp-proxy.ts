@@ -85,7 +85,7 @@ class Pipe {
   static join(lane: Lane, from: Socket, to: Socket): void {
     const pipe = new Pipe(lane, from, to);
     lane.pipes.add(pipe);
-    from.on("data", (bytes) => pipe.#receive(bytes));
+    from.on("data", (bytes: Buffer) => pipe.#receive(bytes));
     from.on("end", () => {
       pipe.#queue.push({ bytes: "end", at: lane.passedAt(0, performance.now()) });
       pipe.pump();

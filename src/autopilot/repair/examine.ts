@@ -74,7 +74,9 @@ async function examine(
       if (copy.state !== "ok") return copy.state === "damaged" ? copy.refusal.detail : `it is ${copy.state}`;
       const recovery = copyRecovery({ path: copyPath, content: copy.content, compared: [] }, facts);
       if (recovery === undefined) return "its member list lacks this member";
-      return async (moveAside) => void (await repairDirectory(platform, facts, recovery, optionsWith(moveAside)));
+      return async (moveAside) => {
+        await repairDirectory(platform, facts, recovery, optionsWith(moveAside));
+      };
     },
   };
 }

@@ -232,7 +232,9 @@ export class Backup implements BackupService {
 
   async #checkStore(): Promise<void> {
     for (; !this.#pacer.isCanceled; await this.#pacer.pause(this.#options.uploadMs)) {
-      this.#tasks.begin("store", async () => void (await this.#store.check()));
+      this.#tasks.begin("store", async () => {
+        await this.#store.check();
+      });
       await this.#tasks.ended("store");
       if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
     }

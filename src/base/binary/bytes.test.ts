@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   compareBytes,
   readUint64BE,
@@ -18,8 +18,8 @@ const safeInteger = fc.oneof(
   fc.constantFrom(127, 128, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER),
 );
 
-test("varints up to 2^53-1 can be written and read", () => {
-  fc.assert(
+test("varints up to 2^53-1 can be written and read", async () => {
+  await fc.assert(
     fc.property(safeInteger, (value) => {
       const bytes = new WireWriter(1).varint(value).finish();
       const big = new WireWriter(1).varint64(BigInt(value)).finish();
@@ -29,8 +29,8 @@ test("varints up to 2^53-1 can be written and read", () => {
   );
 });
 
-test("64-bit varints keep all their bits", () => {
-  fc.assert(
+test("64-bit varints keep all their bits", async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (value) => {
       assert.equal(new WireReader(new WireWriter(1).varint64(value).finish()).varint64(), value);
     }),
@@ -56,9 +56,9 @@ test("a truncated message is never read past its end", () => {
   }
 });
 
-test("fixed-size integers can be written and read in both byte orders", () => {
+test("fixed-size integers can be written and read in both byte orders", async () => {
   const bytes = new Uint8Array(8);
-  fc.assert(
+  await fc.assert(
     fc.property(safeInteger, (value) => {
       writeUint64BE(bytes, 0, value);
       assert.equal(readUint64BE(bytes, 0), value);
@@ -68,7 +68,9 @@ test("fixed-size integers can be written and read in both byte orders", () => {
   );
 });
 
-test("compareBytes gives the same results as Buffer.compare", () => {
+test("compareBytes gives the same results as Buffer.compare", async () => {
   const short = fc.uint8Array({ maxLength: 4, max: 3 });
-  fc.assert(fc.property(short, short, (a, b) => assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b))));
+  await fc.assert(
+    fc.property(short, short, (a, b) => assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b))),
+  );
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Crc32cBuffer, crc32c, crc32cPortable, crc32cSigned, crc32cSpan } from "./crc32c.js";
 import { makeWasmCrc32c, SCRATCH_BYTES } from "./crc32c-wasm.js";
 
@@ -42,8 +42,8 @@ test("the check value of CRC-32C is 0xE3069283 (RFC 3720, B.4)", () => {
   }
 });
 
-test("a checksum continued over parts equals the checksum of the whole", () => {
-  fc.assert(
+test("a checksum continued over parts equals the checksum of the whole", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600 }), fc.nat(600), (bytes, cut) => {
       const at = Math.min(cut, bytes.length);
       assert.equal(crc32cPortable(crc32cPortable(0, bytes, 0, at), bytes, at), crc32cPortable(0, bytes));

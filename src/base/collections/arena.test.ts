@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Arena } from "./arena.js";
 
-test("spans of an arena do not overlap", () => {
+test("spans of an arena do not overlap", async () => {
   const size = fc.oneof(fc.nat(300), fc.constantFrom(0, 8192, 8193, 65_536, 100_000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(size, { maxLength: 400 }), (sizes) => {
       const arena = new Arena();
       const spans = sizes.map((bytes, at) => {

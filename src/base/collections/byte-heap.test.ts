@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteHeap } from "./byte-heap.js";
 import { bytesFromLatin1, latin1FromBytes } from "../binary/text.js";
 
@@ -38,9 +38,9 @@ const text = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(fc.constant("own"), fc.nat(200_000)) },
 );
 
-test("each owner finds its bytes, whatever is added and removed", () => {
+test("each owner finds its bytes, whatever is added and removed", async () => {
   const step = fc.tuple(fc.boolean(), fc.nat(100), text);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300, size: "max" }), (steps) => {
       const owners = new Owners();
       for (const [adds, owner, [head, padding]] of steps) {
@@ -53,12 +53,12 @@ test("each owner finds its bytes, whatever is added and removed", () => {
   );
 });
 
-test("compare gives the same results as comparing the bytes", () => {
+test("compare gives the same results as comparing the bytes", async () => {
   const some = fc
     .tuple(fc.constantFrom(0, 3, 125, 300), fc.uint8Array({ maxLength: 6 }), fc.constantFrom(0, 200))
     .map(([before, middle, after]) => Uint8Array.of(...new Uint8Array(before), ...middle, ...new Uint8Array(after)));
   const heap = new ByteHeap(() => undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(some, some, (a, b) => {
       const address = heap.add(1, a, 0, a.length);
       const [left, right] = [latin1FromBytes(a), latin1FromBytes(b)];

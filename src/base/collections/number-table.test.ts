@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../errors.js";
 import { NumberTable } from "./number-table.js";
 
@@ -14,9 +14,9 @@ const key = fc.oneof(
   fc.integer(),
 );
 
-test("a number table gives the same results as a map while it grows, shrinks and has gaps", () => {
+test("a number table gives the same results as a map while it grows, shrinks and has gaps", async () => {
   const step = fc.record({ key, add: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       const table = new NumberTable<Named>();
       const expected = new Map<number, Named>();

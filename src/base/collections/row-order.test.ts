@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../binary/bytes.js";
 import { RowOrder } from "./row-order.js";
 import { bytesFromLatin1 } from "../binary/text.js";
@@ -66,8 +66,8 @@ const step = fc.oneof(
   { weight: 3, arbitrary: fc.tuple(fc.constant("mark" as const), key) },
 );
 
-test("a row order gives the same results as a list that is sorted for each query", () => {
-  fc.assert(
+test("a row order gives the same results as a list that is sorted for each query", async () => {
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 1000, size: "max" }),
       key,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hashOf, NO_ROW, RowTable } from "./row-table.js";
 import { bytesFromLatin1, latin1FromBytes } from "../binary/text.js";
 
@@ -33,8 +33,8 @@ class Texts {
 const key = fc.oneof(fc.nat(3000).map(String), fc.string({ unit: fc.constantFrom("a", "\0", "\xff"), maxLength: 4 }));
 const step = fc.tuple(fc.constantFrom("add", "add", "delete"), key);
 
-test("a row table gives the same results as a map", () => {
-  fc.assert(
+test("a row table gives the same results as a map", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 50, maxLength: 3000, size: "max" }), (steps) => {
       const texts = new Texts();
       const expected = new Map<string, number>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../binary/bytes.js";
 import { keyWord, sortRows } from "./sort-rows.js";
 import { runToCompletion } from "../steps.js";
@@ -15,10 +15,10 @@ function sorted(keys: readonly Uint8Array[]): string[] {
 const expected = (keys: readonly Uint8Array[]): string[] =>
   [...keys].sort(compareBytes).map((key) => latin1FromBytes(key));
 
-test("rows are sorted by the bytes of their keys, whatever these have in common", () => {
+test("rows are sorted by the bytes of their keys, whatever these have in common", async () => {
   const part = fc.constantFrom("", "\0", "\0\0", "a", "abcd", "\x7f", "\x80", "\xff\xff\xff\xff", "/registry/pods/");
   const key = fc.array(part, { maxLength: 6 }).map((parts) => bytesFromLatin1(parts.join("")));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 60 }), (keys) => {
       assert.deepEqual(sorted(keys), expected(keys));
     }),

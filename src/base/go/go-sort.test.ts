@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32cPortable } from "../binary/crc32c.js";
 import { goSort, goSortInSteps } from "./go-sort.js";
 
@@ -61,8 +61,8 @@ function shapes(count: number, distinct: number, next: () => number): ((place: n
   ];
 }
 
-test("the result is a sorted permutation of any input", () => {
-  fc.assert(
+test("the result is a sorted permutation of any input", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 300 }), (keys) => {
       const items: Item[] = goSort(
         keys.map((key, place) => ({ key, place })),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatDuration, parseDuration } from "./go-values.js";
 
 test("durations are printed as in Go", () => {
@@ -29,8 +29,8 @@ test("durations are parsed as in Go", () => {
   assert.deepEqual(["", "5", "s", "5 s", "1x", "2562048h"].map(parseDuration), Array(6).fill(undefined));
 });
 
-test("a printed duration is parsed to the same value, to the nanosecond", () => {
-  fc.assert(
+test("a printed duration is parsed to the same value, to the nanosecond", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 1e15 }), (nanoseconds) => {
       const read = parseDuration(formatDuration(nanoseconds / 1e6))!;
       assert.ok(Math.abs(read * 1e6 - nanoseconds) < 1, `${nanoseconds} became ${read * 1e6}`);

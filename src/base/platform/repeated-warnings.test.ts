@@ -22,7 +22,15 @@ test("a warning is logged once a minute for each host and error, and ever new er
 
 test("the time in the error of an expired certificate does not make it a new one", () => {
   let count = 0;
-  const warnings = new RepeatedWarnings({ ...silentLog, warn: () => void count++ }, { now: () => 0 });
+  const warnings = new RepeatedWarnings(
+    {
+      ...silentLog,
+      warn: () => {
+        count++;
+      },
+    },
+    { now: () => 0 },
+  );
   for (const time of ["10:00:00Z", "10:00:01Z"]) warnings.warn("rejected", { error: `current time ${time} is after` });
   assert.equal(count, 1);
 });

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WireError } from "../binary/bytes.js";
 import { BinaryReader, BinaryWriter } from "./binary.js";
 import {
@@ -80,7 +80,7 @@ test("an invalid request is rejected with both errors as the cause", () => {
   );
 });
 
-test("v2 requests are encoded and decoded without a change", () => {
+test("v2 requests are encoded and decoded without a change", async () => {
   const integer = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
   const time = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
   const text = fc.string({ unit: "grapheme" });
@@ -108,11 +108,13 @@ test("v2 requests are encoded and decoded without a change", () => {
     },
     { noNullPrototype: true },
   );
-  fc.assert(fc.property(request, (request) => assert.deepEqual(decodeV2Request(encodeV2Request(request)), request)));
+  await fc.assert(
+    fc.property(request, (request) => assert.deepEqual(decodeV2Request(encodeV2Request(request)), request)),
+  );
 });
 
-test("the fast codec of key-value pairs and the generated one agree, both ways", () => {
-  fc.assert(
+test("the fast codec of key-value pairs and the generated one agree, both ways", async () => {
+  await fc.assert(
     fc.property(keyValue, (kv) => {
       const encoded = encodeKeyValue(kv);
       assert.deepEqual(encoded, KeyValue.encode(kv).finish());
@@ -122,7 +124,7 @@ test("the fast codec of key-value pairs and the generated one agree, both ways",
   );
 });
 
-test("for any bytes, both codecs of key-value pairs return an error or the same result", () => {
+test("for any bytes, both codecs of key-value pairs return an error or the same result", async () => {
   const valid = keyValue.map((kv) => encodeKeyValue(kv));
   const damaged = fc
     .tuple(valid, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.nat(6))
@@ -131,7 +133,7 @@ test("for any bytes, both codecs of key-value pairs return an error or the same 
       if (copy.length > 0) copy[place % copy.length]! ^= change;
       return copy;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 40 })), (input) => {
       const fast = outcome(() => decodeKeyValue(input));
       const generated = outcome(() => KeyValue.decode(input));
@@ -193,9 +195,9 @@ test("an integer over 2^53-1 in a request is changed to the nearest possible one
   assert.equal(request(2n ** 32n), 2 ** 32);
 });
 
-test("integers of any size are encoded and decoded without a change", () => {
+test("integers of any size are encoded and decoded without a change", async () => {
   const signed = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-  fc.assert(
+  await fc.assert(
     fc.property(signed, revision, fc.boolean(), (big, small, negative) => {
       const number = negative ? -small : small;
       const writer = new BinaryWriter()
@@ -259,8 +261,8 @@ test("repeated enums are read in packed and unpacked form; unknown enum values a
   assert.deepEqual(Compare.decode(bytesOf("0863")), { ...Compare.create(), result: 99 });
 });
 
-test("base64 is encoded like in Node; the URL-safe alphabet and missing padding are accepted", () => {
-  fc.assert(
+test("base64 is encoded like in Node; the URL-safe alphabet and missing padding are accepted", async () => {
+  await fc.assert(
     fc.property(bytes, (value) => {
       const text = base64FromBytes(value);
       assert.equal(text, Buffer.from(value).toString("base64"));

@@ -115,7 +115,7 @@ function nextStep({ all, signer }: OwnAuthorities): Step {
 function filesAfter(step: Step, port: Port, { all, signer }: OwnAuthorities, folder: ClusterDir): Files {
   const { certificates, keys } = FILES[port];
   const trusted = pemBlocks(folder.read(certificates));
-  const keyOf = ({ key }: Authority): string => key.export({ type: "pkcs8", format: "pem" }) as string;
+  const keyOf = ({ key }: Authority): string => key.export({ type: "pkcs8", format: "pem" });
   if (step === "switch") return { [keys]: all.toReversed().map(keyOf).join("") };
   if (step === "add") {
     const added = createAuthority(port, wallNow());

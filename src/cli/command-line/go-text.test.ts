@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { bytesFromRaw } from "../raw-text.js";
 import { goJson, goUnquote, hexEscaped, humanBytes } from "./go-text.js";
@@ -19,8 +19,8 @@ test("strings are quoted as in Go", () => {
   assert.equal(quoteBytes(Uint8Array.of(0x61, 0xff, 0xc3, 0x28, 0xe2, 0x98)), '"a\\xff\\xc3(\\xe2\\x98"');
 });
 
-test("a quoted string is unquoted to the same bytes", () => {
-  fc.assert(
+test("a quoted string is unquoted to the same bytes", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
       const unquoted = goUnquote(quoteBytes(bytes));
       assert.deepEqual([...bytesFromRaw(unquoted!)], [...bytes]);

@@ -2,7 +2,7 @@
  * Loads the files of the bundled command with their compiled code, if an earlier start kept it (`code-cache.ts`), and keeps that of this start: of a
  * server when it runs for some seconds, of other commands when they end.
  *
- * It is a loader of its own because Node has none with a cache before version 22.1, and to save the search for each file. Packages and Node's own
+ * It is a loader of its own to check who may change the cache, and to save the search for each file. Packages and Node's own
  * modules are loaded by Node.
  */
 import { readFileSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * Gives the process the name by which `pgrep`, `top` and `start-stop-daemon --name` know it on Linux. Node 24 calls every process `MainThread`.
+ * Gives the process the name by which `pgrep`, `top` and `start-stop-daemon --name` know it on Linux. Node names every process after its main thread.
  * `process.title` would also overwrite the arguments that `ps` shows.
  */
 import { writeFileSync } from "node:fs";

@@ -51,8 +51,7 @@ export function setFlagsOf(role: Role): void {
   const load = createRequire(process.execPath);
   const hasTls = process.argv.some((argument) => argument.includes("https://"));
   for (const name of [...SERVER_BUILTINS, ...(hasTls ? TLS_BUILTINS : [])]) load(`node:${name}`);
-  const hasMaglev = Number.parseInt(process.versions.node, 10) >= 24;
   // On the command line, a flag that a later Node lacks would prevent the start.
-  for (const flag of [...HEAP_FLAGS, ...(hasMaglev ? COMPILER_FLAGS : [])]) setFlagsFromString(flag);
+  for (const flag of [...HEAP_FLAGS, ...COMPILER_FLAGS]) setFlagsFromString(flag);
   process.env["UV_THREADPOOL_SIZE"] ??= String(POOL_THREADS);
 }

@@ -52,7 +52,7 @@ export function serviceOf(etcd: EtcdProcess): Service {
 /** The words that start this Walnut without a `PATH`: the executable, or Node and the script. */
 export function walnutProgram(): string[] {
   const script = process.argv[1] ?? "";
-  const isExecutable = process.getBuiltinModule?.("node:sea").isSea() ?? false;
+  const isExecutable = process.getBuiltinModule("node:sea").isSea();
   return isExecutable ? [process.execPath] : [process.execPath, realpathSync(script)];
 }
 

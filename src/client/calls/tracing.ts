@@ -46,20 +46,12 @@ export interface MemberTrace {
   readonly reason: string | undefined;
 }
 
-const calls = tracingChannel<unknown, CallTrace>("walnut.client.call");
+const calls = tracingChannel<object, CallTrace>("walnut.client.call");
 export const streamEvents = channel("walnut.client.stream");
 export const memberEvents = channel("walnut.client.member");
 
-/** A tracing channel has no `hasSubscribers` of its own before Node 20.13. */
 export function areCallsTraced(): boolean {
-  const { start, end, asyncStart, asyncEnd, error } = calls;
-  return (
-    start.hasSubscribers ||
-    end.hasSubscribers ||
-    asyncStart.hasSubscribers ||
-    asyncEnd.hasSubscribers ||
-    error.hasSubscribers
-  );
+  return calls.hasSubscribers;
 }
 
 /** Runs a call between its events. The response bypasses `tracePromise`, which would add it to the trace. */

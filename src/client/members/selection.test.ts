@@ -135,7 +135,12 @@ test("failover", { concurrency: 6 }, async (all) => {
   add("a watch without events leaves a member that hangs, and continues at its revision", async (t) => {
     const { client, first, second } = await pair(t);
     let confirmations = 0;
-    const observer = { connected: () => void confirmations++, disconnected: () => undefined };
+    const observer = {
+      connected: () => {
+        confirmations++;
+      },
+      disconnected: () => undefined,
+    };
     void client.watch(WatchCreateRequest.create({ key }), observer).answers().next();
     await until(() => confirmations === 1);
     first.behave = () => "hangs";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -318,7 +318,7 @@ test("the error page of a proxy is reported with its HTTP status", async (t) => 
 
 test("a large answer is not copied again each time that its size doubles", async (t) => {
   const answer = Buffer.alloc(mebibytes(20), "answer");
-  const server = createHttp2Server().on("stream", (stream) => {
+  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
     stream.resume().write(messagePrefix(answer.length));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DeadlineWheel, WheelEntry } from "./deadline-wheel.js";
 import { ManualClock } from "../http/testing/manual-clock.js";
 
@@ -19,14 +19,14 @@ class Entry extends WheelEntry {
   }
 }
 
-test("every deadline fires, never early; canceled ones do not", () => {
+test("every deadline fires, never early; canceled ones do not", async () => {
   const action = fc.record({
     delay: fc.oneof(fc.integer({ min: -100, max: 500 }), fc.integer({ min: 0, max: 200_000 })),
     cancelAfter: fc.option(fc.integer({ min: 0, max: 300 })),
     moveTo: fc.option(fc.integer({ min: 0, max: 400 })),
     pause: fc.integer({ min: 0, max: 120 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 30 }), (actions) => {
       const clock = new ManualClock();
       const wheel = new DeadlineWheel(clock);

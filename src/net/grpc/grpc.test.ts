@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HANG_MS } from "../../base/testing/until.js";
 import { Deframer, encodeStatusText, frameMessage, parseTimeout } from "./framing.js";
 import {
@@ -29,10 +29,10 @@ import { echo, grpcFixture, testClock } from "./testing/fixture.js";
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const same = (message: Buffer): Buffer => message;
 
-test("messages are extracted correctly at every split", () => {
+test("messages are extracted correctly at every split", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 6 });
-  fc.assert(
-    fc.property(messages, fc.infiniteStream(fc.integer({ min: 1, max: 9 })), (messages, cuts) => {
+  await fc.assert(
+    fc.property(messages, fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Infinity }), (messages, cuts) => {
       const bytes = Buffer.concat(messages.map((message) => frameMessage(message)));
       const seen: Uint8Array[] = [];
       const deframer = new Deframer(40, (message) => seen.push(Uint8Array.from(message)));
@@ -57,9 +57,9 @@ test("a message above the limit is rejected after its prefix", () => {
   });
 });
 
-test("status texts survive encoding and decoding", () => {
+test("status texts survive encoding and decoding", async () => {
   assert.equal(encodeStatusText("100% é\n"), "100%25 %C3%A9%0A");
-  fc.assert(fc.property(fc.string(), (text) => assert.equal(decodeURIComponent(encodeStatusText(text)), text)));
+  await fc.assert(fc.property(fc.string(), (text) => assert.equal(decodeURIComponent(encodeStatusText(text)), text)));
 });
 
 test("timeouts are parsed in all units; invalid ones are rejected with etcd's texts", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Http2Connection, type Http2Listener } from "./connection.js";
 import { OutgoingFields } from "./fields.js";
 import { ErrorCode, Flag, FrameType, SettingId } from "./frames.js";
@@ -179,9 +179,9 @@ function run(pieces: readonly Uint8Array[]): object {
   return { events: peer.events, output: peer.output(), fault: peer.connection.fault?.text };
 }
 
-test("the result does not depend on how the input is split, and no input causes an exception", () => {
+test("the result does not depend on how the input is split, and no input causes an exception", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyFrame, { maxLength: 15 }), cuts, (frames, cuts) => {
       const bytes = joined(...frames);
       const pieces: Uint8Array[] = [];
@@ -224,14 +224,14 @@ class Echo implements Http2Listener<Uint8Array[]> {
   }
 }
 
-test("client and server understand each other: every message arrives completely, whatever the limits", () => {
+test("client and server understand each other: every message arrives completely, whatever the limits", async () => {
   const plan = fc.record({
     sizes: fc.array(fc.integer({ min: 0, max: 100_000 }), { minLength: 1, maxLength: 6 }),
     serverWindow: fc.integer({ min: 1_000, max: 40_000 }),
     clientWindow: fc.integer({ min: 1_000, max: 40_000 }),
     mark: fc.constantFrom(1_000, 100_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(plan, ({ sizes, serverWindow, clientWindow, mark }) => {
       const echo = new Echo();
       const limits = { ...HTTP2_LIMITS, streamWindowBytes: serverWindow, outputMarkBytes: mark };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OutgoingFields } from "./fields.js";
 import { DEFAULT_WINDOW_BYTES, ErrorCode, Flag, FrameType, PREFACE, SettingId } from "./frames.js";
 import { HTTP2_LIMITS } from "./limits.js";
@@ -314,9 +314,9 @@ function run(pieces: readonly Uint8Array[]): {
   return { events: echo.events, answers: peer.answers(), fault: peer.connection.fault?.text };
 }
 
-test("the answers do not depend on how the input is split", () => {
+test("the answers do not depend on how the input is split", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyFrame, { maxLength: 25 }), cuts, (frames, cuts) => {
       const bytes = joined(PREFACE, settings(), ...frames);
       const pieces: Uint8Array[] = [];
@@ -331,8 +331,8 @@ test("the answers do not depend on how the input is split", () => {
   );
 });
 
-test("no input causes an exception, and all output is valid HTTP/2", () => {
-  fc.assert(
+test("no input causes an exception, and all output is valid HTTP/2", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 6 }), (pieces) => {
       run([PREFACE, settings(), ...pieces]);
       run(pieces);
@@ -341,14 +341,14 @@ test("no input causes an exception, and all output is valid HTTP/2", () => {
   );
 });
 
-test("every answer arrives completely and in order, whatever the client's windows", () => {
+test("every answer arrives completely and in order, whatever the client's windows", async () => {
   const plan = fc.record({
     initialWindow: fc.integer({ min: 0, max: 40_000 }),
     sizes: fc.array(fc.integer({ min: 0, max: 50_000 }), { minLength: 1, maxLength: 8 }),
     grants: fc.array(fc.integer({ min: 500, max: 30_000 }), { minLength: 3, maxLength: 12 }),
     mark: fc.constantFrom(1_000, 20_000, HTTP2_LIMITS.outputMarkBytes),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(plan, ({ initialWindow, sizes, grants, mark }) => {
       const peer = TestPeer.greeted({ outputMarkBytes: mark });
       peer.send(settings([SettingId.initialWindowSize, initialWindow]));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type FieldBlock, OutgoingFields } from "./fields.js";
 import { HpackDecoder, HpackError } from "./hpack-decoder.js";
 import { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.js";
@@ -192,9 +192,9 @@ test("the static table has the 61 entries of the appendix", () => {
   }
 });
 
-test("Huffman coding: every text survives encoding and decoding, and its length is predicted", () => {
+test("Huffman coding: every text survives encoding and decoding, and its length is predicted", async () => {
   const bytes = fc.uint8Array({ maxLength: 80 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (bytes) => {
       const text = Buffer.from(bytes).toString("latin1");
       const coded = new Uint8Array(huffmanLength(text) + 8);
@@ -300,12 +300,12 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ table: fc.constantFrom(0, 31, 64, 200, 4096, 100_000) }) },
 );
 
-test("a decoder reads what the encoder writes, whatever the table's size", () => {
+test("a decoder reads what the encoder writes, whatever the table's size", async () => {
   const constants = [
     OutgoingFields.constant([":status", "200"], ["content-type", "application/grpc"]),
     OutgoingFields.constant(["grpc-status", "0"]),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const encoder = new HpackEncoder();
       const decoder = new HpackDecoder({ ...LIMITS, listBytesMax: 1_000_000 });
@@ -337,12 +337,12 @@ test("a constant list needs one byte for each field once it is in the table", ()
   assert.deepEqual(encoder.keptBytes(fields), hex("88be"));
 });
 
-test("the ring buffer of the table behaves like a list", () => {
+test("the ring buffer of the table behaves like a list", async () => {
   const operation = fc.oneof(
     { weight: 9, arbitrary: fc.record({ add: fc.tuple(fc.string({ maxLength: 9 }), fc.string({ maxLength: 40 })) }) },
     { weight: 1, arbitrary: fc.record({ resize: fc.integer({ min: 0, max: 700 }) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 500 }), fc.array(operation, { maxLength: 60 }), (first, operations) => {
       const table = new DynamicTable(first);
       let list: [string, string][] = [];
@@ -362,8 +362,8 @@ test("the ring buffer of the table behaves like a list", () => {
   );
 });
 
-test("a decoder accepts any input: it decodes it or throws an HpackError", () => {
-  fc.assert(
+test("a decoder accepts any input: it decodes it or throws an HpackError", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 5 }), (blocks) => {
       const decoder = new HpackDecoder({ ...LIMITS, tableBytesMax: 128 });
       try {

@@ -78,7 +78,7 @@ export function makeCertificate(options: CertificateOptions): Certificate {
   const signature = sign(hash, body, issuer.key);
   return {
     certificatePem: pem("CERTIFICATE", sequence(body, algorithm, bitString(signature))),
-    keyPem: privateKey.export({ type: isAsEtcd ? "sec1" : "pkcs8", format: "pem" }) as string,
+    keyPem: privateKey.export({ type: isAsEtcd ? "sec1" : "pkcs8", format: "pem" }),
     issuer: own,
   };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   Compare,
   DeleteRangeRequest,
@@ -159,10 +159,10 @@ test("a transaction can write a key once", () => {
   }
 });
 
-test("merged delete ranges cover the same keys as the single ranges, in any order", () => {
+test("merged delete ranges cover the same keys as the single ranges, in any order", async () => {
   const key = fc.string({ unit: fc.constantFrom("a", "b", "c"), minLength: 1, maxLength: 2 });
   const range = fc.tuple(key, fc.oneof(fc.constant(""), key));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 8 }), key, (ranges, key) => {
       const covered = ranges.some(([begin, end]) => (end === "" ? key === begin : begin <= key && key < end));
       const operations = [put(key), ...ranges.map(([begin, end]) => del(begin, end))];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KeyRange } from "../../base/key-ranges.js";
 import { bytesFromLatin1 } from "../../base/binary/text.js";
 import { isValidPermissionRange, PermittedRanges } from "./permitted-ranges.js";
@@ -64,7 +64,7 @@ const KEYS = LETTERS.flatMap((a) => [a, ...LETTERS.flatMap((b) => [a + b, ...LET
 const isIn = (key: string, begin: string, end: string): boolean =>
   end === "" ? key === begin : key >= begin && (end === "\0" || key < end);
 
-test("lookups give the same results as a search through all ranges", () => {
+test("lookups give the same results as a search through all ranges", async () => {
   const word = fc.constantFrom(...KEYS);
   const end = fc.oneof(fc.constantFrom("", "\0"), word);
   const check = fc.property(fc.array(fc.tuple(word, end), { maxLength: 8 }), word, end, (pairs, key, rangeEnd) => {
@@ -79,5 +79,5 @@ test("lookups give the same results as a search through all ranges", () => {
     for (const one of KEYS)
       if (isIn(one, key, rangeEnd)) assert.ok(holds(one), JSON.stringify({ pairs, key, rangeEnd, one }));
   });
-  fc.assert(check, { numRuns: 2_000 });
+  await fc.assert(check, { numRuns: 2_000 });
 });

@@ -94,7 +94,8 @@ for (const [kind, call] of Object.entries(CALLS)) {
     );
     for (const lease of [1n, 2n]) {
       await fixture.lease(lease);
-      void new PendingCall((context) => call(fixture, lease, context));
+      // oxlint-disable-next-line no-new -- the call starts when it is made
+      new PendingCall((context) => call(fixture, lease, context));
       await fixture.settled();
       writesUntilFailure = 2;
       const repeat = new PendingCall((context) => call(fixture, lease, context));

@@ -48,8 +48,7 @@ function pairFor(method: string): { publicKey: KeyObject; privateKey: KeyObject 
   return generateKeyPairSync("rsa", { modulusLength: method === "RS256" ? 1024 : 2048 });
 }
 
-const pem = (key: KeyObject): string =>
-  key.export({ format: "pem", type: key.type === "private" ? "pkcs8" : "spki" }).toString();
+const pem = (key: KeyObject): string => key.export({ format: "pem", type: key.type === "private" ? "pkcs8" : "spki" });
 
 test("tokens of every method have the user and the revision; with only the public key they can be verified", async (t) => {
   const { file, open } = jwtFixture(t);

@@ -51,7 +51,9 @@ async function gateway(
     error instanceof GrpcError ? error : { status: 2, text: String(error) };
   const table = new Map(Object.entries(handlers));
   const observer = {
-    started: () => void started++,
+    started: () => {
+      started++;
+    },
     ended: (path: string, _: string, status: number) => void ended.push([path, status]),
   };
   const served = new Gateway({ messageBytesMax: 100_000 }, { clock: testClock, handlers: table, mapError, observer });

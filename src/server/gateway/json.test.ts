@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { messageType, METHOD_PATHS, methodOf } from "../../base/proto/descriptors.js";
 import { AlarmResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../base/proto/index.js";
 import { JsonError, JsonReader, type JsonDocument } from "./json-reader.js";
@@ -145,10 +145,10 @@ test("64-bit integers keep their exact value in every notation", () => {
     assert.equal(hex(message("LeaseRevokeRequest", `{"ID":${zero}}`)), "");
 });
 
-test("values that arrive in chunks are parsed like a single text", () => {
+test("values that arrive in chunks are parsed like a single text", async () => {
   const values = ['{"key":"YQ==","x":[1,-2.5e3,"\\ud83d\\ude00é"]}', '{"ID":7}', "[]", '{"a":{"b":{}}}', "true", '"x"'];
   const text = Buffer.from(values.join("\n "));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(text.length), { maxLength: 8 }), (cuts) => {
       const reader = new JsonReader();
       const found: string[] = [];
@@ -182,9 +182,9 @@ test("a reader keeps only the current value in memory", () => {
 const field = fc.oneof(fc.constant(0), fc.integer({ min: -5, max: 300 }), fc.maxSafeInteger());
 const bytes = fc.uint8Array({ maxLength: 40 });
 
-test("a message survives the conversion to JSON and back", () => {
+test("a message survives the conversion to JSON and back", async () => {
   const request = fc.record({ key: bytes, rangeEnd: bytes, limit: field, revision: field, serializable: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(request, fc.constantFrom<0 | 1 | 2>(0, 1, 2), (parts, sortOrder) => {
       const wire = RangeRequest.encode(RangeRequest.create({ ...parts, sortOrder })).finish();
       assert.equal(hex(message("RangeRequest", jsonOf(messageType("etcdserverpb.RangeRequest"), wire))), hex(wire));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseTimeToLiveResponse } from "../../base/proto/generated/etcdserverpb/lease.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { Lease } from "../../base/proto/generated/leasepb/lease.js";
@@ -223,7 +223,7 @@ test("many leases are listed in slices, without those that are revoked meanwhile
   }
 });
 
-test("after random operations each lease expires at the time in a reference list, never before", () => {
+test("after random operations each lease expires at the time in a reference list, never before", async () => {
   const step = fc.oneof(
     fc.record({
       what: fc.constant("grant" as const),
@@ -234,7 +234,7 @@ test("after random operations each lease expires at the time in a reference list
     fc.record({ what: fc.constant("pass" as const), ms: fc.oneof(fc.nat(500), fc.nat(20_000), fc.nat(2_000_000)) }),
     fc.record({ what: fc.constantFrom("promote" as const, "demote" as const, "restart" as const) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const p = new LeasesFixture();
       /** By lease: TTL and expiry. */

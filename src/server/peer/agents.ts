@@ -49,7 +49,7 @@ export function secureAgent(options: https.AgentOptions = {}): https.Agent {
 
 /**
  * Makes a connected socket look as if it were still connecting, until the request has taken it. TLS starts its
- * handshake only then. Node 24 ends a request with "socket hang up" if its socket has unread input when it is taken,
+ * handshake only then. Node ends a request with "socket hang up" if its socket has unread input when it is taken,
  * and counts the server's part of the handshake as such.
  */
 function asConnecting(socket: Socket): Socket {

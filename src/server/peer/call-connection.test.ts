@@ -12,7 +12,10 @@ test("a member that pauses with 40 calls gets only a few new connections, and it
   const sockets: Duplex[] = [];
   let hanging = 0;
   const connect = () => {
-    if (sockets.length === 40) return new Promise(() => void hanging++);
+    if (sockets.length === 40)
+      return new Promise(() => {
+        hanging++;
+      });
     const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
     sockets.push(socket);
     return Promise.resolve(Object.assign(socket, { setTimeout: () => socket }));

@@ -1,7 +1,7 @@
 /** The codecs of both streams and of the snapshot header: recordings of etcd, every split, and invalid input. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes, equalBytes, WireError, WireWriter, writeUint64BE } from "../../base/binary/bytes.js";
 import { type Entry, makeMessage, type Message, MessageType } from "../../base/proto/raft.js";
 import { AppendDecoder, AppendEncoder } from "./append-stream.js";
@@ -200,8 +200,8 @@ for (const [codec, messages] of [
   [messageCodec, fc.array(anyMessage, { maxLength: 6 })],
   [appendCodec, anyAppends],
 ] as const) {
-  test(`generated ${codec.name} survive encoding and decoding at any split`, () => {
-    fc.assert(
+  test(`generated ${codec.name} survive encoding and decoding at any split`, async () => {
+    await fc.assert(
       fc.property(messages, fc.array(fc.nat({ max: 60 }), { minLength: 1, maxLength: 20 }), (list, cuts) => {
         const bytes = encodeAll(codec.encoder(), list);
         const chunks: Uint8Array[] = [];
@@ -215,8 +215,8 @@ for (const [codec, messages] of [
     );
   });
 
-  test(`random bytes in a stream of ${codec.name} give an error code, or need more input`, () => {
-    fc.assert(
+  test(`random bytes in a stream of ${codec.name} give an error code, or need more input`, async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 3 }), (bytes, kind) => {
         const garbage = codec === appendCodec ? concatBytes([Uint8Array.of(kind), bytes]) : bytes;
         try {

@@ -212,6 +212,7 @@ export class PeerPort {
       handshakeTimeout: this.#options.timeouts.handshakeMs,
     });
     server.prependListener("connection", (socket: net.Socket) => {
+      // oxlint-disable-next-line typescript/no-meaningless-void-operator -- the getter has an effect
       void socket.remoteAddress; // caches the address, so that a rejection can log it after the socket was closed
       secure.refresh(server);
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { settle, SimClock, type SimDisk } from "../../../sim/index.js";
 import { KeyPositionCache } from "./key-position-cache.js";
@@ -65,7 +65,7 @@ for (const pageSize of [1024, 4096]) {
   test(`random operations give the same result as a simple model, with pages of ${pageSize} bytes`, async (t) => {
     const runs = Number(process.env["BOLT_RUNS"] ?? 8);
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 - 1 }), async (seed) => {
+      fc.property(fc.integer({ min: 0, max: 2 ** 31 - 1 }), async (seed) => {
         const fixture = new Fixture();
         let db = await fixture.open({ pageSize, cacheBytes: 40 * pageSize });
         const chance = new SeededRandom(seed);
@@ -297,7 +297,7 @@ test("getNear returns the same as get", async (t) => {
   const changed = change.bucket(bytesOf("key"))!;
   const step = fc.oneof({ weight: 8, arbitrary: fc.constantFrom(0, 1, 2, 4) }, fc.integer({ min: -3000, max: 3000 }));
   const act = fc.constantFrom("look", "look", "look", "look", "put", "delete");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, act), { maxLength: 200 }), (steps) => {
       let at = 0;
       for (const [by, what] of steps) {
@@ -326,7 +326,7 @@ test("getUnchanging finds a key after it moved to another page", async (t) => {
   const present = new Set<number>();
   const act = fc.constantFrom("look", "look", "look", "put", "put", "delete", "commit");
   const acts = fc.array(fc.tuple(fc.nat(400), act), { minLength: 50, maxLength: 150 });
-  for (const steps of fc.sample(acts, 30)) {
+  for (const steps of await fc.sample(acts, { numRuns: 30 })) {
     await change.commit();
     const old = db.beginRead();
     const seen = new Set(present);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { BucketTable } from "../../base/collections/bucket-table.js";
 import { silentLog } from "../../base/platform/log.js";
 import { ConfChangeType, type ConfChange } from "../../base/proto/raft.js";
@@ -60,15 +60,15 @@ const memberShape = fc.record(
   { noNullPrototype: true },
 );
 
-test("members, changes and configurations can be encoded and decoded without loss", () => {
+test("members, changes and configurations can be encoded and decoded without loss", async () => {
   const ids = fc.array(fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(memberShape, fc.boolean(), (member, isPromote) => {
       assert.deepEqual(decodeMember(encodeMember(member)), member);
       assert.deepEqual(decodeChangeContext(encodeChangeContext({ member, isPromote })), { member, isPromote });
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, ids, ids, fc.boolean(), (voters, learners, votersOutgoing, learnersNext, autoLeave) => {
       const state = { voters, learners, votersOutgoing, learnersNext, autoLeave };
       assert.deepEqual(decodeConfStateJson(encodeConfStateJson(state)), state);

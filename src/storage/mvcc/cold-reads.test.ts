@@ -105,7 +105,10 @@ test("where the system cannot tell what it has cached, a slow read does not send
     await fixture.during(fixture.backend.commitNow());
   }
   let fetches = 0;
-  reads.beforeAsync = () => Promise.resolve(void fetches++);
+  reads.beforeAsync = () => {
+    fetches++;
+    return Promise.resolve();
+  };
   for (let number = 0; number < 100; number += 10) {
     const [shown] = await fixture.during(whenRead(() => fixture.show(one(`key-${number}`))));
     assert.ok(shown!.startsWith(`key-${number}=${`${number}`.repeat(700)} `));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IntervalTree } from "./interval-tree.js";
 
 test("spans are found only by keys within them", () => {
@@ -41,8 +41,8 @@ const span = fc
   );
 const step = fc.record({ span, remove: fc.boolean() });
 
-test("a search finds the same spans as a search in a list, whatever was added and removed", () => {
-  fc.assert(
+test("a search finds the same spans as a search in a list, whatever was added and removed", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), fc.array(key, { maxLength: 20 }), (steps, keys) => {
       const tree = new IntervalTree<string>();
       const model = new Map<string, [string, string]>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runToCompletion } from "../../base/steps.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
@@ -153,8 +153,8 @@ function compactAll(index: KeyIndex, at: number): RevisionSet {
   return keep;
 }
 
-test("the index gives the same results as a list of all changes, at every revision that is not compacted", () => {
-  fc.assert(
+test("the index gives the same results as a list of all changes, at every revision that is not compacted", async () => {
+  await fc.assert(
     fc.property(scenarios, (scenario) => {
       const { index, model, current } = run(scenario);
       index.check();
@@ -194,8 +194,8 @@ test("thousands of keys that are sorted together, some deleted meanwhile, are re
   index.check();
 });
 
-test("a scan in slices sees the state at its revision, although keys are added, removed and compacted between the slices", () => {
-  fc.assert(
+test("a scan in slices sees the state at its revision, although keys are added, removed and compacted between the slices", async () => {
+  await fc.assert(
     fc.property(
       scenarios,
       fc.array(step, { maxLength: 40 }),
@@ -229,8 +229,8 @@ test("a scan in slices sees the state at its revision, although keys are added, 
   );
 });
 
-test("the revisions kept for a hash are those that a read at its revision sees", () => {
-  fc.assert(
+test("the revisions kept for a hash are those that a read at its revision sees", async () => {
+  await fc.assert(
     fc.property(scenarios, fc.nat(8), (scenario, back) => {
       const { index, model, current } = run(scenario);
       const at = Math.max(1, model.compacted, current - back);
@@ -244,8 +244,8 @@ test("the revisions kept for a hash are those that a read at its revision sees",
   );
 });
 
-test("an index restored from the revisions in db equals the original one", () => {
-  fc.assert(
+test("an index restored from the revisions in db equals the original one", async () => {
+  await fc.assert(
     fc.property(scenarios, ({ keys, steps }) => {
       const { index, model, current } = run({
         keys,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import type { BoltDatabase, BoltWrite } from "./bolt-interface.js";
 import { MissedChanges } from "./missed-changes.js";
@@ -39,7 +39,7 @@ const steps = fc.array(
 
 test("a copy with the missed changes applied equals db, for any changes and at any time", async () => {
   await fc.assert(
-    fc.asyncProperty(steps, fc.nat(30), async (run, pinnedAt) => {
+    fc.property(steps, fc.nat(30), async (run, pinnedAt) => {
       const engine = new MemoryBolt();
       const db = await openWrite(engine, "db");
       const copy = await openWrite(engine, "copy");

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { orderInSteps } from "./number-order.js";
 import { runToCompletion } from "../../base/steps.js";
 
-test("positions are sorted by their numbers, equal numbers by position", () => {
+test("positions are sorted by their numbers, equal numbers by position", async () => {
   const number = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 2 ** 40 }), fc.maxSafeNat());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(number, { maxLength: 200 }), (numbers) => {
       const order = runToCompletion(orderInSteps(Float64Array.from(numbers), numbers.length));
       const expected = numbers.map((_, at) => at).sort((a, b) => numbers[a]! - numbers[b]! || a - b);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { goSort } from "../../base/go/go-sort.js";
 import { compareBytes } from "../../base/binary/bytes.js";
 import {
@@ -107,7 +107,7 @@ test("every order, filter and limit gives etcd's result, as objects and as bytes
     maxCreateRevision: bound,
   });
   await fc.assert(
-    fc.asyncProperty(requests, async (fields) => {
+    fc.property(requests, async (fields) => {
       const request = rangeRequest("\0", "\0", fields);
       const answer = expected(states.get(request.revision || newest)!, request, newest);
       assert.deepEqual(applyRange(s.store, request), answer);

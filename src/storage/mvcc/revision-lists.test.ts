@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_LIST, RevisionLists } from "./revision-lists.js";
 
 type Pair = readonly [main: number, sub: number];
@@ -65,8 +65,8 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant("free" as const), which }),
 );
 
-test("lines have the same pairs as lists, whatever is appended and removed", () => {
-  fc.assert(
+test("lines have the same pairs as lists, whatever is appended and removed", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const lines = new Lines();
       for (const step of steps) {

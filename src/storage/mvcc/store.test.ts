@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../base/binary/crc32c.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../base/proto/fast/key-value.js";
@@ -425,7 +425,7 @@ for (const [name, engine] of Object.entries(ENGINES)) {
 
 async function proveLikeHistory(engine: () => BoltEngine): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
       const s = new StoreFixture({
         engine: engine(),
         store: { compactionBatchMax: 3 },

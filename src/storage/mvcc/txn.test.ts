@@ -34,7 +34,13 @@ test("a read-only transaction can pause between its gets, and each keeps only th
   for (const key of KEYS) s.put(key, "1");
   for (const keysOnly of [false, true]) {
     let pauses = 0;
-    const clock = { now: () => s.store.counts.ranges, yield: () => Promise.resolve(void pauses++) };
+    const clock = {
+      now: () => s.store.counts.ranges,
+      yield: () => {
+        pauses++;
+        return Promise.resolve();
+      },
+    };
     const request = txnRequest({ success: KEYS.map((key) => op.range(key, "", { keysOnly })) });
     const { ranges } = await readTxnInSlices(s.store, request, clock);
     assert.ok(pauses >= KEYS.length - 1);

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runToCompletion } from "../../base/steps.js";
 import { headsOf } from "./value-heads.js";
 
 const headsFor = (values: readonly Uint8Array[]): Float64Array =>
   runToCompletion(headsOf(values.length, (at) => values[at]!));
 
-test("a value with a smaller head is smaller, whatever the values share and however short they are", () => {
+test("a value with a smaller head is smaller, whatever the values share and however short they are", async () => {
   const tails = fc.array(fc.array(fc.constantFrom(0, 1, 255), { maxLength: 9 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0, 3, 124, 128, 200), tails, (prefixBytes, all) => {
       const values = all.map((tail) => Buffer.concat([Buffer.alloc(prefixBytes, 255), Buffer.from(tail)]));
       const heads = headsFor(values);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
 import { runToCompletion } from "../../base/steps.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/binary/text.js";
@@ -926,7 +926,7 @@ const RUNS = Number(process.env["WALNUT_PROPERTY_RUNS"] ?? 200);
 
 test("after random operations each watcher has received exactly the changes of a reference table, in order and once", () =>
   fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 60 }), limits, async (steps, limits) => {
+    fc.property(fc.array(step, { maxLength: 60 }), limits, async (steps, limits) => {
       const s = new StoreFixture({ store: { compactionBatchMax: 3 }, backend: { batchWritesMax: 5 } });
       await s.open();
       const watchers = watchersOf(s.store, limits);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { decodeSnapshotFile } from "./format.js";
 import { goldenSnapshot, REPOSITORY } from "./testing/golden.js";
@@ -81,8 +81,8 @@ const membership: fc.Arbitrary<V2Membership> = fc
     clusterVersion,
   }));
 
-test("any membership is encoded, decoded and encoded again without a change", () => {
-  fc.assert(
+test("any membership is encoded, decoded and encoded again without a change", async () => {
+  await fc.assert(
     fc.property(membership, (value) => {
       const bytes = V2Store.of(value).encode();
       assert.deepEqual(decodeV2Store(bytes), value);

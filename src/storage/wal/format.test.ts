@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equalBytes } from "../../base/binary/bytes.js";
 import { crc32c } from "../../base/binary/crc32c.js";
 import { decodeEntry, decodeHardState, encodeEntry, encodeHardState, type Entry } from "../../base/proto/raft.js";
@@ -19,8 +19,8 @@ const anyEntry = fc.record<Entry>({
   data: fc.oneof(fc.uint8Array({ maxLength: 80 }), fc.uint8Array({ minLength: 250, maxLength: 700 })),
 });
 
-test("the encoder writes the same bytes as a naive implementation, for any entries", () => {
-  fc.assert(
+test("the encoder writes the same bytes as a naive implementation, for any entries", async () => {
+  await fc.assert(
     fc.property(fc.array(anyEntry, { minLength: 1, maxLength: 20 }), fc.nat(0xffff_ffff), (entries, seed) => {
       const encoder = new RecordEncoder(seed, 16);
       const frames: Uint8Array[] = [];
@@ -51,10 +51,10 @@ test("frames stay intact when the encoder's buffer grows, repeatedly", () => {
   assert.ok(equalBytes(encoder.view(), Buffer.concat(frames)));
 });
 
-test("an encoded entry is parsed and decoded to the same entry", () => {
+test("an encoded entry is parsed and decoded to the same entry", async () => {
   const parser = new FrameParser();
   const fields = new EntryFields();
-  fc.assert(
+  await fc.assert(
     fc.property(anyEntry, (entry) => {
       const encoder = new RecordEncoder(7);
       encoder.entry(entry);
@@ -70,9 +70,9 @@ test("an encoded entry is parsed and decoded to the same entry", () => {
   );
 });
 
-test("a flipped bit outside the data is rejected, or changes the type, checksum or size of the data", () => {
+test("a flipped bit outside the data is rejected, or changes the type, checksum or size of the data", async () => {
   const parser = new FrameParser();
-  fc.assert(
+  await fc.assert(
     fc.property(anyEntry, (entry) => {
       const encoder = new RecordEncoder(7);
       encoder.entry(entry);
@@ -93,9 +93,9 @@ test("a flipped bit outside the data is rejected, or changes the type, checksum 
   );
 });
 
-test("the parser never reads past the available bytes and reports how many it needs", () => {
+test("the parser never reads past the available bytes and reports how many it needs", async () => {
   const parser = new FrameParser();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), fc.nat(64), (bytes, extra) => {
       const parsed = parser.parse(bytes, 0, bytes.length, bytes.length + extra);
       if (parsed === "more") assert.ok(parser.total > bytes.length || bytes.length < 8);
@@ -126,8 +126,8 @@ test("a zero sector is found when a frame overlaps it, even with only its first 
   assert.equal(hasZeroSector(bytes, 8, 2048, 8 + 256), false, "sectors are aligned to the file, not to the buffer");
 });
 
-test("the first and the last nonzero byte are found at every alignment", () => {
-  fc.assert(
+test("the first and the last nonzero byte are found at every alignment", async () => {
+  await fc.assert(
     fc.property(fc.nat(20), fc.nat(40), fc.nat(60), (start, length, dirty) => {
       const bytes = new Uint8Array(64);
       if (dirty < 64) bytes[dirty] = 9;

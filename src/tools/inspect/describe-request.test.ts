@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { utf8FromText } from "../../base/binary/text.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import {
@@ -162,8 +162,8 @@ test("bytes that cannot be decoded are reported as such, in text and in JSON", (
   }
 });
 
-test("any entry is described in one line, and as valid JSON", () => {
-  fc.assert(
+test("any entry is described in one line, and as valid JSON", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), fc.constantFrom(...Object.values(EntryType)), (data, type) => {
       const line = describeEntryRequest(entryOf(data, type));
       assert.ok(line.length > 0 && !/[\n\r\0]/.test(line), JSON.stringify(line));

@@ -23,8 +23,6 @@ export interface JsonObject {
 /** Levels of an object that are accepted; far more than any kind has, and few enough for recursive functions. */
 export const DEPTH_MAX = 200;
 
-/** In valid JSON, this matches each string as a whole, so that digits in it are not taken for a number. */
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g;
 /** A text without a match has only small integers, and needs no second look. */
 const UNUSUAL_NUMBER = /(?:^|[:,[])\s*(?:-0|-?\d+[.eE]|-?\d{16})/;
 
@@ -33,31 +31,16 @@ export function parseJson(text: string): Json | undefined {
   const value = maybeJson(text) as Json | undefined;
   if (value === undefined || isTooDeep(value, DEPTH_MAX)) return undefined;
   if (!UNUSUAL_NUMBER.test(text)) return value;
-  // Node 20 shows a reviver no digits, so each number passes through the parser as its position in a list.
-  const numbers: (number | WrittenNumber)[] = [];
-  const numbered = replaceNumbers(text, (digits) => String(numbers.push(numberOf(digits)) - 1));
-  if (numbers.every((number) => typeof number === "number")) return value;
-  return JSON.parse(numbered, (_, item: unknown) => (typeof item === "number" ? numbers[item] : item)) as Json;
+  const reviver = (_: string, item: unknown, { source }: { source?: string }): unknown =>
+    typeof item === "number" ? numberOf(source!) : item;
+  return JSON.parse(text, reviver) as Json;
 }
 
 /** @param indent spaces for each level; without it, the text is one line */
 export function formatJson(value: unknown, indent?: number): string {
-  /** The digits of the numbers that `JSON.stringify` cannot write, by their position among all numbers. */
-  const written = new Map<number, string>();
-  let count = 0;
-  const replacer = (_: string, item: unknown): unknown => {
-    if (Number.isFinite(item)) count++;
-    if (typeof item !== "bigint" && !(item instanceof WrittenNumber)) return item;
-    written.set(count++, String(item));
-    return 0;
-  };
-  const text = JSON.stringify(value, replacer, indent);
-  let position = 0;
-  return written.size === 0 ? text : replaceNumbers(text, (digits) => written.get(position++) ?? digits);
-}
-
-function replaceNumbers(json: string, replace: (digits: string) => string): string {
-  return json.replace(STRING_OR_NUMBER, (token, digits?: string) => (digits === undefined ? token : replace(digits)));
+  const replacer = (_: string, item: unknown): unknown =>
+    typeof item === "bigint" || item instanceof WrittenNumber ? JSON.rawJSON(String(item)) : item;
+  return JSON.stringify(value, replacer, indent);
 }
 
 function numberOf(digits: string): number | WrittenNumber {

@@ -4,7 +4,6 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { until } from "../../../src/base/testing/until.js";
 import { kibibytes, mebibytes } from "../../../src/base/units.js";
 import { openCodec } from "../../../src/backup/continuous/node/codec/codec.js";
-import { slowCrc32 } from "../../../src/backup/continuous/node/codec/gzip.js";
 import { fileWith, newKey } from "./codec-fixture.js";
 import { bytesOf, failingAfter, fails, noise, reusedParts } from "./conformance.js";
 
@@ -20,10 +19,6 @@ test("what is packed is unpacked, at the edges of blocks and from buffers that a
       if (codec === plain) assert.ok(gunzipSync(packed).equals(noise(size)));
     }
   }
-});
-
-test("the checksum for older versions of Node is gzip's", () => {
-  assert.equal(slowCrc32(Buffer.from("6789"), slowCrc32(Buffer.from("12345"), 0)), 0xcb_f4_39_26);
 });
 
 test("each recipient opens an object, and a codec with keys also opens a plain one", async () => {

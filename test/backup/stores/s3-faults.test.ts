@@ -279,8 +279,9 @@ test("a request that hangs ends, before its response or in the middle of it, and
   for (const status of [undefined, 200, 503]) {
     const { store, requests } = await mockStore(
       t,
-      (_request, _count, response) =>
-        void (status !== undefined && response.writeHead(status, { "content-length": 9 }).write("<")),
+      (_request, _count, response) => {
+        if (status !== undefined) response.writeHead(status, { "content-length": 9 }).write("<");
+      },
       { stallMs: 300 },
     );
     const operations = operationsOf(store);
@@ -295,7 +296,9 @@ test("a read waits for a slow store, and is sent again meanwhile in case it was 
     const responses: { end(text: string): unknown }[] = [];
     const { store } = await mockStore(
       t,
-      (_request, _count, response) => void (responses.push(response) === 3 && responses[answered - 1]!.end("found")),
+      (_request, _count, response) => {
+        if (responses.push(response) === 3) responses[answered - 1]!.end("found");
+      },
       { stallMs: 500 },
     );
     assert.equal(await textOf(store, "a/1"), "found");
@@ -353,10 +356,9 @@ test("a body that ends early is an error, also if the store ignores the range of
 });
 
 test("close ends a request that hangs, and a read in its middle", async (t) => {
-  const { store, requests } = await mockStore(
-    t,
-    (_request, count, response) => void (count === 1 && response.write("x")),
-  );
+  const { store, requests } = await mockStore(t, (_request, count, response) => {
+    if (count === 1) response.write("x");
+  });
   const parts = (await store.read("a/1"))![Symbol.asyncIterator]();
   await parts.next();
   const ended = [parts.next(), create(store, "a/1")].map((work) => fails(work, "BACKUP_STOPPED"));

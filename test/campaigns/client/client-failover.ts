@@ -31,7 +31,9 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     await check().finally(() => process.kill(server.pid, "SIGCONT"));
   },
   "has a hung disk": (member, check) => whileDiskHangs(member, () => sleep(1_000).then(check)),
-  "is stopping": async (member, check) => void (await Promise.all([member.stop(), check()])),
+  "is stopping": async (member, check) => {
+    await Promise.all([member.stop(), check()]);
+  },
   "is killed": (member, check) => member.kill().then(check),
   "is removed": async (member, check, cluster) => {
     const [{ client }] = cluster.others(member) as [ClusterMember];

@@ -94,7 +94,9 @@ export async function exactFirst<Value>(
   work: (rule: SumRule) => Promise<Value>,
 ): Promise<Value> {
   let passedOver = 0;
-  const onPassedOver = (): void => void passedOver++;
+  const onPassedOver = (): void => {
+    passedOver++;
+  };
   try {
     return await work({ takesWrongSum: false, onPassedOver });
   } catch (error) {

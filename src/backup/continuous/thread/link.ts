@@ -13,7 +13,8 @@ type Message =
 
 /** A worker, or the port to its parent. */
 interface Port {
-  postMessage(message: Message, transfer?: ArrayBuffer[]): void;
+  postMessage(message: Message): void;
+  postMessage(message: Message, transfer: ArrayBuffer[]): void;
   on(event: "message", listener: (message: Message) => void): unknown;
 }
 

@@ -29,11 +29,7 @@ export interface Blocks {
 /** Prepares the blocks of consecutive appends. Does no I/O. */
 export class AppendBlocks {
   /** V8 gives a resizable buffer pages of its own, and so the alignment that O_DIRECT needs. */
-  readonly #buffer = new Uint8Array(
-    Reflect.construct(ArrayBuffer, [BUFFER_BYTES, { maxByteLength: BUFFER_BYTES }]) as ArrayBuffer,
-    0,
-    BUFFER_BYTES,
-  );
+  readonly #buffer = new Uint8Array(new ArrayBuffer(BUFFER_BYTES, { maxByteLength: BUFFER_BYTES }), 0, BUFFER_BYTES);
   /** The buffer has the file's bytes `[#start, #end)`, and then zeros. `#start` is that of a block. */
   #start = 0;
   #end = 0;

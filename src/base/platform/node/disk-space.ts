@@ -2,7 +2,7 @@
 import type { StatsFs } from "node:fs";
 import type { DiskSpace } from "../disk.js";
 
-/** Older versions of Node do not pass `frsize` on. */
+/** Bun and Deno may not pass `frsize` on. */
 export type FileSystemStats = Partial<StatsFs & { readonly frsize: number }>;
 
 /** Some file systems report nothing or no totals, because they have no limit. */

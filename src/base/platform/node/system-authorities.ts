@@ -1,7 +1,7 @@
 /**
  * Reads the authorities that this machine trusts from the same places as Go on Linux: the first readable bundle, and
  * all files in the folders. `SSL_CERT_FILE` and `SSL_CERT_DIR` replace them. Node's `NODE_EXTRA_CA_CERTS` is added.
- * Windows and macOS keep theirs in a store, which Node reads from version 22.15 on; Node's own list is added there.
+ * Windows and macOS keep theirs in a store, which Node reads; Node's own list is added there.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -31,8 +31,7 @@ export function readSystemAuthorities(): string[] {
 
 function storedAuthorities(): Buffer[] {
   if (process.platform !== "win32" && process.platform !== "darwin") return [];
-  const { getCACertificates } = tls as { getCACertificates?: (type: "system") => string[] };
-  return [...(getCACertificates?.("system") ?? []), ...tls.rootCertificates].map((pem) => Buffer.from(pem));
+  return [...tls.getCACertificates("system"), ...tls.rootCertificates].map((pem) => Buffer.from(pem));
 }
 
 function contentOf(path: string): Buffer | undefined {

@@ -21,7 +21,9 @@ export class NodeThreadCounters implements ThreadCounters {
   readonly hidesLimits = !this.#folders.some(isRootGroup);
   readonly #groups = this.#folders.map((folder) => this.#open(`${folder}/cpu.stat`));
   readonly #collections: PerformanceObserver | undefined;
-  readonly #onContinue = (): void => void this.#continues++;
+  readonly #onContinue = (): void => {
+    this.#continues++;
+  };
   #collectedMs = 0;
   #continues = 0;
 

@@ -32,7 +32,11 @@ export class PassingClock implements Clock {
       this.#now += delayMs;
       run();
     }
-    return { cancel: () => void this.cancelled++ };
+    return {
+      cancel: () => {
+        this.cancelled++;
+      },
+    };
   }
 
   every(): { cancel(): void } {

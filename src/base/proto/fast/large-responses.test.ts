@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runToCompletion } from "../../steps.js";
 import { DeleteRangeResponse, RangeResponse, type ResponseOp, TxnResponse } from "../generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../generated/mvccpb/kv.js";
@@ -46,14 +46,14 @@ function joined(message: MessageInParts): Buffer {
   return whole;
 }
 
-test("write responses in parts are the same bytes as those of the generated codec", () => {
-  fc.assert(
+test("write responses in parts are the same bytes as those of the generated codec", async () => {
+  await fc.assert(
     fc.property(transactions(1), (answer) => {
       const expected = TxnResponse.encode(answer).finish();
       assert.ok(joined(runToCompletion(writeTxnMessage(answer))).equals(expected));
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(deletions, (answer) => {
       const expected = DeleteRangeResponse.encode(answer).finish();
       assert.ok(joined(runToCompletion(deleteRangeMessage(answer))).equals(expected));
@@ -61,8 +61,8 @@ test("write responses in parts are the same bytes as those of the generated code
   );
 });
 
-test("encoded pairs of a response are sent as they are, and decoded when the field is read", () => {
-  fc.assert(
+test("encoded pairs of a response are sent as they are, and decoded when the field is read", async () => {
+  await fc.assert(
     fc.property(deletions, pairs, (deletion, kvs) => {
       const pack = (some: readonly KeyValue[]): Parameters<typeof withPackedPairs>[2] => {
         const bytes = RangeResponse.encode({ header: undefined, kvs: [...some], more: false, count: 0 }).finish();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WireError } from "../../binary/bytes.js";
 import { PutRequest } from "../generated/etcdserverpb/kv.js";
 import { InternalRaftRequest } from "../generated/etcdserverpb/raft_internal.js";
@@ -40,12 +40,12 @@ function generatedOrError<Value>(decode: () => Value): Value | undefined {
   }
 }
 
-test("an ID is split into halves and back without a change", () => {
-  fc.assert(fc.property(id, (requestId) => assert.equal(bigintOf(requestIdOf(requestId)), requestId)));
+test("an ID is split into halves and back without a change", async () => {
+  await fc.assert(fc.property(id, (requestId) => assert.equal(bigintOf(requestIdOf(requestId)), requestId)));
 });
 
-test("a put entry is the same bytes as that of the generated codec, and is decoded to the same put", () => {
-  fc.assert(
+test("a put entry is the same bytes as that of the generated codec, and is decoded to the same put", async () => {
+  await fc.assert(
     fc.property(id, put, (requestId, request) => {
       const data = encodePutEntry(requestIdOf(requestId), request);
       assert.deepEqual(new Uint8Array(data), new Uint8Array(generatedEntry(requestId, request)));
@@ -58,8 +58,8 @@ test("a put entry is the same bytes as that of the generated codec, and is decod
   );
 });
 
-test("a client's put is decoded like by the generated codec", () => {
-  fc.assert(
+test("a client's put is decoded like by the generated codec", async () => {
+  await fc.assert(
     fc.property(put, (request) => {
       const encoded = PutRequest.encode(request).finish();
       const decoded = decodePut(encoded);
@@ -69,14 +69,14 @@ test("a client's put is decoded like by the generated codec", () => {
   );
 });
 
-test("damaged entries that the fast codec accepts are decoded to the same put by the generated one", () => {
+test("damaged entries that the fast codec accepts are decoded to the same put by the generated one", async () => {
   const damage = fc.record({
     at: fc.double({ min: 0, max: 0.999, noNaN: true }),
     byte: fc.nat(255),
     cut: fc.boolean(),
   });
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(id, put, fc.array(damage, { maxLength: 3 }), (requestId, request, damages) => {
       let data = generatedEntry(requestId, request).slice();
       for (const { at, byte, cut } of damages) {
@@ -123,7 +123,7 @@ test("other kinds of entries are not decoded", () => {
   for (const username of ["é", "x".repeat(65)]) assert.equal(decodePutEntry(named(username)), undefined);
 });
 
-test("a put entry with a user is the same bytes as that of the generated codec, and is decoded to the same put", () => {
+test("a put entry with a user is the same bytes as that of the generated codec, and is decoded to the same put", async () => {
   const caller = fc.record(
     {
       username: fc.string({ unit: "grapheme-ascii", minLength: 1, maxLength: 64 }),
@@ -131,7 +131,7 @@ test("a put entry with a user is the same bytes as that of the generated codec, 
     },
     { noNullPrototype: true },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(id, put, caller, (requestId, request, { username, revision }) => {
       assert.ok(isShortAsciiName(username));
       const data = encodePutEntry(requestIdOf(requestId), request, { username, revision });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PutResponse, RangeRequest, RangeResponse } from "../generated/etcdserverpb/kv.js";
 import { ResponseEncoder } from "./response-encoder.js";
 import { decodeGet, decodeSimpleRange } from "./get.js";
@@ -25,8 +25,8 @@ const pair = fc.record(
   { noNullPrototype: true },
 );
 
-test("responses are the same bytes as those of the generated codecs, regardless of earlier responses", () => {
-  fc.assert(
+test("responses are the same bytes as those of the generated codecs, regardless of earlier responses", async () => {
+  await fc.assert(
     fc.property(
       id,
       id,
@@ -46,8 +46,8 @@ test("responses are the same bytes as those of the generated codecs, regardless 
   );
 });
 
-test("a range response is the same bytes as that of the generated codec", () => {
-  fc.assert(
+test("a range response is the same bytes as that of the generated codec", async () => {
+  await fc.assert(
     fc.property(
       id,
       number,
@@ -64,7 +64,7 @@ test("a range response is the same bytes as that of the generated codec", () => 
   );
 });
 
-test("decodeGet decodes a get of one key, and nothing else", () => {
+test("decodeGet decodes a get of one key, and nothing else", async () => {
   const plain = RangeRequest.fromPartial({});
   const field = <Value>(value: fc.Arbitrary<Value>, none: Value): fc.Arbitrary<Value> =>
     fc.oneof({ weight: 8, arbitrary: fc.constant(none) }, { weight: 1, arbitrary: value });
@@ -82,7 +82,7 @@ test("decodeGet decodes a get of one key, and nothing else", () => {
     { noNullPrototype: true },
   );
   let known = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(request, (fields) => {
       const message = { ...plain, ...fields };
       const bytes = RangeRequest.encode(message).finish();
@@ -102,7 +102,7 @@ test("decodeGet decodes a get of one key, and nothing else", () => {
   assert.equal(decodeGet(Uint8Array.of(0x0a, 1, 1, 0x38, 0)), undefined);
 });
 
-test("decodeSimpleRange decodes a range of the newest pairs, and nothing else", () => {
+test("decodeSimpleRange decodes a range of the newest pairs, and nothing else", async () => {
   const plain = RangeRequest.fromPartial({});
   const rarely = <Value>(value: fc.Arbitrary<Value>, none: Value): fc.Arbitrary<Value> =>
     fc.oneof({ weight: 12, arbitrary: fc.constant(none) }, { weight: 1, arbitrary: value });
@@ -123,7 +123,7 @@ test("decodeSimpleRange decodes a range of the newest pairs, and nothing else", 
     { noNullPrototype: true },
   );
   let known = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(request, fc.option(fc.tuple(fc.nat(400), fc.nat(255)), { nil: undefined }), (fields, damage) => {
       const message = { ...plain, ...fields };
       const bytes = Buffer.from(RangeRequest.encode(message).finish());

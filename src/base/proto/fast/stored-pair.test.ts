@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { latin1FromBytes } from "../../binary/text.js";
 import { decodeKeyValue, encodeKeyValue } from "./key-value.js";
 import { StoredPair } from "./stored-pair.js";
@@ -46,18 +46,20 @@ const pairs = fc.record({
   lease: fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })),
 });
 
-test("every pair has the same fields when it is read in place as when it is decoded", () => {
-  fc.assert(fc.property(pairs, (kv) => assert.deepEqual(inPlace(encodeKeyValue(kv)), decoded(encodeKeyValue(kv)))));
+test("every pair has the same fields when it is read in place as when it is decoded", async () => {
+  await fc.assert(
+    fc.property(pairs, (kv) => assert.deepEqual(inPlace(encodeKeyValue(kv)), decoded(encodeKeyValue(kv)))),
+  );
 });
 
-test("damaged bytes have the same fields, or the same error, when they are read in place as when they are decoded", () => {
+test("damaged bytes have the same fields, or the same error, when they are read in place as when they are decoded", async () => {
   const change = fc.record({
     at: fc.nat(600),
     byte: fc.nat(255),
     cutTo: fc.nat(600),
     behind: fc.uint8Array({ maxLength: 4 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(pairs, change, (kv, { at, byte, cutTo, behind }) => {
       const whole = encodeKeyValue(kv);
       const changed = whole.slice();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WireError } from "../../binary/bytes.js";
 import {
   type Compare,
@@ -77,8 +77,8 @@ function isShort(request: TxnRequest): boolean {
   });
 }
 
-test("a flat transaction is decoded like by the generated codec", () => {
-  fc.assert(
+test("a flat transaction is decoded like by the generated codec", async () => {
+  await fc.assert(
     fc.property(txn, (request) => {
       const decoded = decodeTxn(TxnRequest.encode(request).finish());
       if (isShort(request)) assert.deepEqual(decoded, request);
@@ -88,8 +88,8 @@ test("a flat transaction is decoded like by the generated codec", () => {
   );
 });
 
-test("a transaction entry is the same bytes as that of the generated codec, and is decoded to the same transaction", () => {
-  fc.assert(
+test("a transaction entry is the same bytes as that of the generated codec, and is decoded to the same transaction", async () => {
+  await fc.assert(
     fc.property(id, txn.filter(isShort), (requestId, request) => {
       const data = encodeTxnEntry(requestIdOf(requestId), TxnRequest.encode(request).finish());
       const header = { ID: requestId, username: "", authRevision: 0 };
@@ -109,7 +109,7 @@ test("a transaction entry is the same bytes as that of the generated codec, and 
   );
 });
 
-test("damaged transactions that are accepted are decoded to the same by the generated codec, and encoded to the same bytes", () => {
+test("damaged transactions that are accepted are decoded to the same by the generated codec, and encoded to the same bytes", async () => {
   const damage = fc.record({
     at: fc.double({ min: 0, max: 0.999, noNaN: true }),
     byte: fc.nat(255),
@@ -117,7 +117,7 @@ test("damaged transactions that are accepted are decoded to the same by the gene
   });
   let read = 0;
   let rejected = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(txn, fc.array(damage, { maxLength: 3 }), (request, damages) => {
       let encoded = new Uint8Array(TxnRequest.encode(request).finish());
       for (const { at, byte, cut } of damages) {
@@ -163,12 +163,12 @@ test("nested transactions, compares of leases, sorts and other kinds of entries 
   assert.equal(decodeTxnEntry(new Uint8Array()), undefined);
 });
 
-test("the response to a transaction of puts is the same bytes as that of the generated codec; others are not encoded", () => {
+test("the response to a transaction of puts is the same bytes as that of the generated codec; others are not encoded", async () => {
   const inner = fc.record(
     { clusterId: fc.constant(0n), memberId: fc.constant(0n), revision: number, raftTerm: fc.constant(0) },
     plainly,
   );
-  fc.assert(
+  await fc.assert(
     fc.property(number, flag, fc.array(inner, { maxLength: 5 }), flag, (revision, succeeded, headers, hasOther) => {
       const header = { clusterId: 3n, memberId: 2n ** 63n, revision, raftTerm: 2 };
       const responses: TxnResponse["responses"] = headers.map((of) => {

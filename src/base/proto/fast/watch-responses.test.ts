@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../../binary/bytes.js";
 import { WatchResponse } from "../generated/etcdserverpb/watch.js";
 import { Event } from "../generated/mvccpb/kv.js";
@@ -48,9 +48,9 @@ const encodedOf = ({
 }: Pick<Event, "type" | "prevKv"> & { kv: NonNullable<Event["kv"]> }): Uint8Array =>
   encodeEvent(type === 1, encodeKeyValue(kv), prevKv && encodeKeyValue(prevKv));
 
-test("events and watch responses are the same bytes as those of the generated codecs, regardless of earlier ones", () => {
+test("events and watch responses are the same bytes as those of the generated codecs, regardless of earlier ones", async () => {
   const id = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
-  fc.assert(
+  await fc.assert(
     fc.property(id, id, fc.array(answer, { minLength: 1 }), (clusterId, memberId, answers) => {
       const encoder = new WatchResponseEncoder(clusterId, memberId);
       for (const { revision, raftTerm, watchId, events } of answers) {
@@ -98,9 +98,9 @@ const pairOf = (length: number): Uint8Array =>
     lease: 0n,
   });
 
-test("events in blocks give the same responses and fragments as single events", () => {
+test("events in blocks give the same responses and fragments as single events", async () => {
   const sizes = fc.array(fc.tuple(fc.nat(60), fc.boolean()), { minLength: 2, maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 1, max: 300 }), watchId, (events, bytesMax, id) => {
       const encoder = new WatchResponseEncoder(1n, 2n);
       const encoded = events.map(([length], i) => encodeEvent(i % 2 === 1, pairOf(length), undefined));
@@ -122,9 +122,9 @@ test("events in blocks give the same responses and fragments as single events", 
   );
 });
 
-test("fragments are below the limit unless one event is larger, and together contain all events", () => {
+test("fragments are below the limit unless one event is larger, and together contain all events", async () => {
   const sizes = fc.array(fc.nat(60), { minLength: 1, maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 1, max: 200 }), (lengths, bytesMax) => {
       const encoder = new WatchResponseEncoder(1n, 2n);
       const events = lengths.map((length, i) => encodeEvent(i % 2 === 1, pairOf(length), undefined));

@@ -43,10 +43,12 @@ export async function rawServer(
       },
       0,
     );
-    const flush = (): void => void (connection.outputBytes > 0 && socket.write(connection.takeOutput()));
+    const flush = (): void => {
+      if (connection.outputBytes > 0) socket.write(connection.takeOutput());
+    };
     flush();
     socket.on("error", nothing);
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       connection.receive(bytes, 0);
       if (!socket.destroyed) flush();
     });

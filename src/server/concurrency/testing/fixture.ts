@@ -104,7 +104,9 @@ export async function concurrencyFixture(
       await timePassesUntil(running, member.leases.leaseGrant({ ID: id, TTL: seconds }));
       return id;
     },
-    revoke: async (id) => void (await timePassesUntil(running, member.leases.leaseRevoke({ ID: id }))),
+    revoke: async (id) => {
+      await timePassesUntil(running, member.leases.leaseRevoke({ ID: id }));
+    },
     deleteKey: async (key) => {
       await timePassesUntil(running, member.writes.deleteRange({ ...DeleteRangeRequest.create(), key: bytesOf(key) }));
     },

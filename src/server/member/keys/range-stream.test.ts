@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SimDisk } from "../../../../sim/index.js";
 import { RANGE_STREAM_MESSAGE_BYTES } from "../../../base/limits.js";
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
@@ -80,7 +80,7 @@ test("the pieces of a stream contain the same as the answer of a range", async (
   );
   const end = fc.constantFrom("", "\0", "b", "c", "ab");
   await fc.assert(
-    fc.asyncProperty(arbitraryKeys, end, fc.nat(30), fc.boolean(), async (keys, rangeEnd, limit, countOnly) => {
+    fc.property(arbitraryKeys, end, fc.nat(30), fc.boolean(), async (keys, rangeEnd, limit, countOnly) => {
       const stored = [...keys].sort();
       const request = RangeRequest.create({ key: bytesOf("a"), rangeEnd: bytesOf(rangeEnd), limit, countOnly });
       const whole = await readerOf(stored)(request);

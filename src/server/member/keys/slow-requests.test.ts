@@ -24,7 +24,12 @@ function fixture(): Fixture {
   const clock = new SimClock();
   const log = recordingLog();
   let counted = 0;
-  const metrics = { ...noMetrics, count: () => void counted++ };
+  const metrics = {
+    ...noMetrics,
+    count: () => {
+      counted++;
+    },
+  };
   const slow = new SlowRequests({ clock, log, metrics }, THRESHOLD_MS);
   return { clock, log, slow, counted: () => counted };
 }

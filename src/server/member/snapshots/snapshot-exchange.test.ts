@@ -13,7 +13,9 @@ function pinned(...pages: number[]): { snapshot: Parameters<typeof untilEnd>[0];
         yield Uint8Array.of(page);
       }
     },
-    end: () => void ends++,
+    end: () => {
+      ends++;
+    },
   };
   return { snapshot, ended: () => ends };
 }

@@ -26,7 +26,7 @@ export class RawConnection {
   constructor(url: string) {
     const { hostname, port } = new URL(url);
     this.socket = net.connect({ host: hostname, port: Number(port) });
-    this.socket.on("data", (chunk) => this.#parts.push(chunk));
+    this.socket.on("data", (chunk: Buffer) => this.#parts.push(chunk));
     this.socket.on("error", () => undefined);
     this.#closed = new Promise((resolve) => {
       this.socket.once("close", () => resolve());

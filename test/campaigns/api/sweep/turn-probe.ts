@@ -6,11 +6,8 @@ const LONG_MS = 50;
 /** An idle member is woken rarely, so that the probe adds little to its CPU time. A turn may seem longer by as much. */
 const IDLE_MS = 20;
 
-/** Node 24 has this function; the types are those of Node 20. */
-const thread = process as unknown as { threadCpuUsage(): NodeJS.CpuUsage };
-
 function look(path: string, beforeMs: number): void {
-  const { user, system } = thread.threadCpuUsage();
+  const { user, system } = process.threadCpuUsage();
   const nowMs = (user + system) / 1_000;
   if (nowMs - beforeMs > LONG_MS) appendFileSync(path, `${nowMs - beforeMs}\n`);
   setTimeout(look, nowMs > beforeMs + 1 ? 2 : IDLE_MS, path, nowMs).unref();

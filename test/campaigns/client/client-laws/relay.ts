@@ -92,7 +92,11 @@ export class Relay {
     return (action) => {
       const delayMs = this.delayMs[direction];
       const due = delayMs === Infinity ? new Promise(ignore) : delayMs > 0 ? sleep(delayMs) : undefined;
-      last = last.then(() => due).then(() => void (to.destroyed || to.closed || action()));
+      last = last
+        .then(() => due)
+        .then(() => {
+          if (!to.destroyed && !to.closed) action();
+        });
     };
   }
 }

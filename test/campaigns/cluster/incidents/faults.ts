@@ -87,7 +87,9 @@ const faults = {
     async apply({ machine, group, process: { pid, child: member } }) {
       const allowed = await sh("awk '/^Cpus_allowed_list/ { print $2 }' /proc/$1/status", String(pid));
       const processor = /\d+$/.exec(allowed)![0];
-      const pin = async (list: string): Promise<void> => void (await sh("taskset -acp $1 $2", list, String(pid)));
+      const pin = async (list: string): Promise<void> => {
+        await sh("taskset -acp $1 $2", list, String(pid));
+      };
       const neighbours = machine.child("neighbours");
       await pin(processor);
       neighbours.weigh(100);
@@ -133,7 +135,9 @@ const faults = {
       const ways = random.pick([["iifname", "oifname"], ["iifname"], ["oifname"]]);
       await sh(`nft 'add table bridge cut; add chain bridge cut peers { type filter hook forward priority 0; }
         ${ways.map((way) => `add rule bridge cut peers ${way} "to-${name}" ether type ip drop`).join("; ")}'`);
-      return async () => void (await sh("nft delete table bridge cut"));
+      return async () => {
+        await sh("nft delete table bridge cut");
+      };
     },
   },
   dns: {

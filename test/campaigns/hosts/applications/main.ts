@@ -50,11 +50,17 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       .then(probe)
       .then(() => site.start(member)),
   silenced: (site, member, probe) =>
-    site.whileSilent(member, async () => void (await Promise.all([probe(), sleep(SILENCE_MS)]))),
+    site.whileSilent(member, async () => {
+      await Promise.all([probe(), sleep(SILENCE_MS)]);
+    }),
   wiped: (site, member, probe) =>
-    site.wipe(member).then(async () => void (await Promise.all([site.start(member), probe()]))),
+    site.wipe(member).then(async () => {
+      await Promise.all([site.start(member), probe()]);
+    }),
   restarted: (site, member, probe) =>
-    site.stop(member).then(async () => void (await Promise.all([site.start(member), probe()]))),
+    site.stop(member).then(async () => {
+      await Promise.all([site.start(member), probe()]);
+    }),
 };
 
 /** Writes history until autopilot has compacted all that the applications have seen; slowly, since the quota is tiny. */

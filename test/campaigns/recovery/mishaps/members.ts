@@ -53,7 +53,9 @@ export function etcdMembers(release: EtcdRelease, settings: StorageSettings): St
     return {
       client: server.client,
       address: `127.0.0.1:${seat.clientPort}`,
-      stop: async () => void (await (seats.length === 1 ? server.stop() : server.kill())), // members that stop together wait for each other
+      stop: async () => {
+        await (seats.length === 1 ? server.stop() : server.kill());
+      }, // members that stop together wait for each other
     };
   };
 }

@@ -21,7 +21,7 @@ export async function* compress(parts: Parts): AsyncGenerator<Uint8Array, void> 
   yield Uint8Array.from(HEADER);
   for await (const block of blocksOf(parts, BLOCK_BYTES)) {
     if (size > 0) await nextTurn(); // the uploads of the log go on during a snapshot
-    checksum = crc32(block, checksum);
+    checksum = zlib.crc32(block, checksum);
     size += block.length;
     yield zlib.deflateRawSync(block, { level: 1, finishFlush: zlib.constants.Z_SYNC_FLUSH });
   }
@@ -78,16 +78,4 @@ export async function* decompress(parts: Parts): AsyncGenerator<Uint8Array, void
 
 function damaged(clause: string): BackupError {
   return new BackupError("BACKUP_DAMAGED", clause);
-}
-
-/** Node has this function since 20.15. */
-const crc32: (bytes: Uint8Array, previous: number) => number = (zlib as Partial<typeof zlib>).crc32 ?? slowCrc32;
-
-export function slowCrc32(bytes: Uint8Array, previous: number): number {
-  let crc = ~previous;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (0xedb8_8320 & -(crc & 1));
-  }
-  return ~crc >>> 0;
 }

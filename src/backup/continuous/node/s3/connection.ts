@@ -22,7 +22,6 @@ const DEFAULT_REGION = "us-east-1";
 
 /** Without a logger, the SDK prints warnings between the lines of the server's log. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
-const NODE_WARNING_OFF = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 
 /** The credential providers get this configuration, too. With `ignoreCache` they read their files again. SSO's clients take only `clientConfig`. */
 type Config = S3ClientConfig & {
@@ -152,7 +151,7 @@ export class Connection {
   async #open(): Promise<S3Client> {
     const profile = (this.#profile = await readProfile());
     this.#transport.ca = this.#environment.ca ?? maybeAuthoritiesOf(profile);
-    const { config: found } = newClient({ logger: SILENT });
+    const { config: found } = new S3Client({ logger: SILENT });
     const endpoint = await found.serviceConfiguredEndpoint?.();
     const setting =
       firstSet(process.env, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) ?? `endpoint_url in ${profile.title}`;
@@ -160,14 +159,14 @@ export class Connection {
     this.#endpoint = endpoint === undefined ? undefined : describeEndpoint(endpoint, setting, this.#bucket);
     this.#ownRegion ??= await found.region().catch(() => DEFAULT_REGION);
     this.#region ??= this.#ownRegion;
-    const { credentials } = newClient({
+    const { credentials } = new S3Client({
       region: this.#ownRegion,
       requestHandler: this.#transport,
       clientConfig: { requestHandler: this.#transport },
       logger: SILENT,
       ignoreCache: true,
-    }).config;
-    const client = newClient({
+    } as Config).config;
+    const client = new S3Client({
       region: this.#region,
       credentials,
       // Other stores seldom have a DNS name for each bucket.
@@ -184,7 +183,7 @@ export class Connection {
       responseChecksumValidation: "WHEN_REQUIRED",
       logger: SILENT,
       ignoreCache: true,
-    });
+    } as Config);
     client.middlewareStack.add(
       (next) => (call) => {
         addContentMd5(call.request as Parameters<typeof addContentMd5>[0]);
@@ -216,18 +215,6 @@ export class Connection {
   async #pause(ms: number): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     await this.#limited(new Promise((resolve) => (timer = setTimeout(resolve, ms)))).finally(() => clearTimeout(timer));
-  }
-}
-
-/** On Node 20 the first client warns about later releases of the SDK, which is bundled: users can do nothing about it. */
-function newClient(config: Config): S3Client {
-  const before = process.env[NODE_WARNING_OFF];
-  process.env[NODE_WARNING_OFF] = "true";
-  try {
-    return new S3Client(config);
-  } finally {
-    if (before === undefined) delete process.env[NODE_WARNING_OFF];
-    else process.env[NODE_WARNING_OFF] = before;
   }
 }
 

@@ -6,9 +6,7 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
 /** The system's authorities, and Node's, because an image may have none. It parses hundreds of certificates, so keep the result. */
 export function defaultTrust(): tls.SecureContext {
-  // From version 22.15 on, Node tells which authorities its flags or the program have chosen.
-  const { getCACertificates } = tls as { getCACertificates?: () => string[] };
-  const ofNode = getCACertificates?.() ?? tls.rootCertificates;
+  const ofNode = tls.getCACertificates(); // with those that its flags or the program have chosen
   // They are given one by one, because OpenSSL stops at the first damaged certificate of a file.
   const ofSystem = readSystemAuthorities().flatMap((text) => text.match(CERTIFICATE) ?? []);
   return tls.createSecureContext({ ca: [...new Set([...ofNode, ...ofSystem])] });

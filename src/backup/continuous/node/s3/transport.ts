@@ -49,8 +49,8 @@ export class StallError extends Error {
   override readonly name = "StallError";
 }
 
-/** Node 24 sets this if NODE_USE_ENV_PROXY is set. */
-export const PROXY_ENV = (https.globalAgent.options as { readonly proxyEnv?: NodeJS.ProcessEnv }).proxyEnv;
+/** Node sets this if NODE_USE_ENV_PROXY is set. */
+export const PROXY_ENV = https.globalAgent.options.proxyEnv;
 
 /** Until a proxy's tunnel has finished its TLS handshake, Node gives its socket to neither the request nor the agent, so they cannot close it. */
 class SecureAgent extends https.Agent {

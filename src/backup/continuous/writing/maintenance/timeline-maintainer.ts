@@ -282,7 +282,9 @@ export class TimelineMaintainer {
     const { clock, log, scratch, source } = this.#d;
     const began = clock.now();
     const database = await scratch.pathFor(databaseBytes);
-    const untilDurable = async (index: number): Promise<void> => void (await this.#untilDurable(index));
+    const untilDurable = async (index: number): Promise<void> => {
+      await this.#untilDurable(index);
+    };
     try {
       await this.#noteBeginning();
       const result = await rehearse(this.#d, {

@@ -113,7 +113,7 @@ export const SANDBOXES: Record<string, Host> = {
   "no-cpp-library": {
     situation: "The system has no C++ library. One with musl or an old glibc lacks libraries in the same way.",
     report: "nodejs/node#46412",
-    limit: "glibc 2.28 or newer and libstdc++",
+    limit: "glibc 2.28 or newer, libstdc++ and libatomic",
     async play(trial) {
       await lifeCycle(trial, { wrap: afterMounts("mount --bind /dev/null /usr/lib/x86_64-linux-gnu/libstdc++.so.6") });
     },

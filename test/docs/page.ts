@@ -78,11 +78,11 @@ export async function runSteps(steps: readonly Step[], before: string): Promise<
   try {
     const [clientPort, peerPort] = [String(await freePort()), String(await freePort())];
     const drillPort = await freePort();
+    // They are replaced in one pass, because a free port such as 23801 begins like one of them.
+    const ports: Record<string, string> = { 12379: String(drillPort), 2379: clientPort, 2380: peerPort };
     const here = (text: string): string =>
       text
-        .replaceAll(":12379", `:${drillPort}`)
-        .replaceAll(":2379", `:${clientPort}`)
-        .replaceAll(":2380", `:${peerPort}`)
+        .replace(/(?<=:)(?:12379|2379|2380)/g, (port) => ports[port]!)
         .replace(/\b10\.0\.0\.(?=\d\b)/g, "127.0.0.1")
         .replace(/(?<![\w.])\/(etc|var|mnt|backup|restore)\//g, `${folder}/$1/`);
     const script = [

@@ -18,6 +18,8 @@ const IDS = [1, 2, 3];
 /** More than a snapshot's interval and the entries kept before it, so that a member that was down needs a snapshot. */
 const INCREMENTS_WHILE_DOWN = 40;
 
+const walnut = (...words: string[]) => run(process.execPath, [join(PROJECT, "dist/package/walnut.cjs"), ...words]);
+
 class Members {
   readonly folder = mkdtempSync(join(tmpdir(), "walnut-counter-"));
   /** What the processes have printed, and why any has ended by itself. */
@@ -127,6 +129,11 @@ test("the replicated counter survives the death of one member and of all", async
     assert.equal(total, acknowledged + 1);
   }
   assert.match(members.printed, /caught up from the leader's snapshot/);
+  // A follower may still be changing to its next segment. A kill there leaves a log that starts, but that `verify` cannot call whole.
+  for (const id of IDS) {
+    const isWhole = async () => (await walnut("wal", "verify", join(members.folder, `${id}`))).code === 0;
+    await until(isWhole, `the log of member ${id} is at rest`);
+  }
   await members.kill(IDS);
   assert.equal(members.failures, "");
 
@@ -134,7 +141,6 @@ test("the replicated counter survives the death of one member and of all", async
     const folder = join(members.folder, `${id}`);
     const segments = readdirSync(join(folder, "member", "wal"));
     assert.ok(!segments.includes("0000000000000000-0000000000000000.wal"), "the first segment is purged");
-    const walnut = (...words: string[]) => run(process.execPath, [join(PROJECT, "dist/package/walnut.cjs"), ...words]);
     const [log, verify] = await Promise.all([walnut("log", folder), walnut("wal", "verify", folder)]);
     assert.deepEqual([log.code, verify.code], [0, 0], log.stderr + verify.stdout + verify.stderr);
     assert.match(log.stdout, /^ +\d+ .* \d+ bytes /m);

@@ -37,8 +37,7 @@ test("a server starts with the sample configuration", async (t) => {
   const memberConfig = await testServers.memberConfig("default");
   const file = join(testServers.folder, "walnut.conf.yml");
   const here = sample
-    .replaceAll(":2379", `:${memberConfig.clientPort}`)
-    .replaceAll(":2380", `:${memberConfig.peerPort}`)
+    .replace(/(?<=:)(?:2379|2380)/g, (port) => `${port === "2379" ? memberConfig.clientPort : memberConfig.peerPort}`)
     .replace("default.etcd", memberConfig.dataDir);
   writeFileSync(file, here);
   const server = await testServers.start(underTest(), memberConfig, { flags: [`--config-file=${file}`] });

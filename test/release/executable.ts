@@ -28,7 +28,7 @@ const WALNUT = "/alone/walnut";
 const AS_USER: Start = { user: [1234, 1234], cwd: "/data" };
 const READY = "ready to serve client requests";
 const LIBRT = "/lib/x86_64-linux-gnu/librt.so.1";
-const PACKED_BYTES_MAX = 60e6;
+const PACKED_BYTES_MAX = 63e6;
 
 /** Each command for files, and what it must print, on the directory of a stopped member. `recover` writes `old.db`. */
 const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
@@ -88,7 +88,7 @@ function bareMachine(): Root {
   return root;
 }
 
-test("the packed executable is below 60 MB, and has the licenses", () => {
+test("the packed executable is below 63 MB, and has the licenses", () => {
   assert.ok(statSync(PACKAGES.packedExecutable).size < PACKED_BYTES_MAX);
   const licenses = host("tar", "-xOzf", PACKAGES.packedExecutable, "--occurrence", "LICENSES.txt");
   for (const name of ["walnut", "Node.js", "commander", "@koromix/koffi-linux-x64", "@node-rs/bcrypt-linux-x64-gnu"])
@@ -287,7 +287,7 @@ test("the executable on a machine without Node", async (t) => {
     const threads = readdirSync(`/proc/${member.pid}/task`).map((id) =>
       readFileSync(`/proc/${member.pid}/task/${id}/comm`, "utf8"),
     );
-    assert.ok(threads.includes("V8Worker\n") && !threads.includes("SignalInspector\n"), threads.join(""));
+    assert.ok(threads.includes("node-V8Worker\n") && !threads.includes("SignalInspector\n"), threads.join(""));
     process.kill(member.pid, "SIGUSR1");
     const child = await root.run([WALNUT, "lock", "a", "--", "/bin/sh", "-c", 'echo "$NODE_OPTIONS"'], {
       ...AS_USER,

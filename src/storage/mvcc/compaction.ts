@@ -61,7 +61,7 @@ export interface CompactionOptions {
   readonly compactionBatchMax?: number;
   /** Pause between two batches: etcd's `--experimental-compaction-sleep-interval`. */
   readonly compactionPauseMs?: number;
-  /** From this size of the data in `db` on, a compaction waits only a minute for the response of a write; by default never. */
+  /** From this size of the data in `db` on, a compaction waits no longer for the response of a write than for that of a read; by default never. */
   readonly nearlyFullBytes?: number;
   /** Called after each finished compaction. */
   readonly onCompacted?: (compaction: FinishedCompaction) => void;
@@ -160,8 +160,10 @@ export class Compactor {
 
   constructor(d: CompactorDependencies, options: CompactionOptions) {
     this.#d = d;
-    this.readLoans = new HistoryLoans(d.clock, this, CLIENT_STALL_MS);
-    this.writeLoans = new HistoryLoans(d.clock, this, CHECKS_MAX * CHECK_MS);
+    this.readLoans = new HistoryLoans(d.clock, this, () => CLIENT_STALL_MS);
+    // In a nearly full database, every writer would soon wait for a client that has paused.
+    const pauseMsMax = (): number => (this.#isNearlyFull() ? CLIENT_STALL_MS : CHECKS_MAX * CHECK_MS);
+    this.writeLoans = new HistoryLoans(d.clock, this, pauseMsMax);
     this.#nearlyFullBytes = options.nearlyFullBytes ?? Infinity;
     this.#batchMax = options.compactionBatchMax ?? COMPACTION_BATCH_MAX;
     this.#pauseMs = options.compactionPauseMs ?? COMPACTION_PAUSE_MS;
@@ -357,8 +359,12 @@ export class Compactor {
       if (checks < CHECKS_MAX || this.#closed) continue;
       this.readLoans.endBefore(revision);
       // One slow client must not stop every writer.
-      if (this.#d.backend.dataBytes >= this.#nearlyFullBytes) this.writeLoans.endBefore(revision);
+      if (this.#isNearlyFull()) this.writeLoans.endBefore(revision);
     }
+  }
+
+  #isNearlyFull(): boolean {
+    return this.#d.backend.dataBytes >= this.#nearlyFullBytes;
   }
 
   #isLentBefore(revision: number): boolean {

@@ -20,14 +20,14 @@ interface CompactionState {
 export class HistoryLoans {
   readonly #clock: Pick<Clock, "now">;
   readonly #compactor: CompactionState;
-  readonly #unusedMsMax: number;
+  readonly #unusedMsMax: () => number;
   /** In the order of their last use. */
   readonly #loans = new Map<HistoryLoan, { readonly at: number; readonly usedAt: number }>();
   /** Loans below this revision have ended, even if their responses read on. */
   #endedBefore = 0;
 
   /** @param unusedMsMax a loan ends when it has not been used for this time */
-  constructor(clock: Pick<Clock, "now">, compactor: CompactionState, unusedMsMax: number) {
+  constructor(clock: Pick<Clock, "now">, compactor: CompactionState, unusedMsMax: () => number) {
     this.#clock = clock;
     this.#compactor = compactor;
     this.#unusedMsMax = unusedMsMax;
@@ -73,7 +73,7 @@ export class HistoryLoans {
 
   #expire(): void {
     for (const [loan, { usedAt }] of this.#loans) {
-      if (this.#clock.now() - usedAt < this.#unusedMsMax) return;
+      if (this.#clock.now() - usedAt < this.#unusedMsMax()) return;
       this.#loans.delete(loan);
     }
   }

@@ -182,6 +182,14 @@ test("a nearly full database waits a minute for the response of a write, and the
   await stopMember(running);
 });
 
+test("a nearly full database does not wait for a client that has stopped reading the response of its write", async () => {
+  const quotaBytes = 1.25 * KEYS * VALUE_BYTES;
+  const { running, pauseFor, compactionMs } = await besideSlowReader({ ask: deletion, quotaBytes });
+  await pauseFor(5_000);
+  assert.ok((await compactionMs()) < 2_000);
+  await stopMember(running);
+});
+
 test("a client that never reads the response of its write delays a compaction only for a minute", async () => {
   const { running, pauseFor, compactionMs } = await besideSlowReader({ ask: deletion });
   await pauseFor(60_000);

@@ -3,7 +3,7 @@
 #
 #   scripts/install-debian-root.sh [DIR [SUITE]]      by default bookworm in .cache/debian12, and trixie in .cache/debian13
 #
-# The packages come from the Debian mirror configured in this machine's apt. etcd-server and etcd-client are downloaded
+# The packages come from the Debian mirror configured in this machine's apt. etcd-server, etcd-client and libatomic1 are downloaded
 # but not installed, so that the tests can install them without a network. A complete folder is not changed.
 set -eu
 
@@ -34,5 +34,5 @@ unshare --mount debootstrap --variant=minbase --arch=amd64 "${2:-bookworm}" "$ta
 in_root() { chroot "$target/root" apt-get -qq -y "$@"; }
 in_root clean
 in_root update --error-on=any || fail "cannot read the package lists from the mirror"
-in_root install --download-only etcd-server etcd-client || fail "cannot download etcd-server and etcd-client"
+in_root install --download-only etcd-server etcd-client libatomic1 || fail "cannot download the packages"
 : >"$target/.complete"

@@ -42,6 +42,9 @@ for (const debian of DEBIANS) {
   test(`${name}: dpkg -i over etcd-server leaves the unit and etcdutl`, async () => {
     const machine = new DebianMachine(debian.version);
     await machine.shell("apt-get install etcd-server etcd-client");
+    await assert.rejects(machine.install(PACKAGES.debian, "dpkg -i walnut_*.deb"), /libatomic1/);
+    assert.equal(await machine.shell("dpkg-query --show --showformat='${Status}' etcd-server"), "install ok installed");
+    await machine.shell("apt-get install libatomic1");
     await machine.install(PACKAGES.debian, "dpkg -i walnut_*.deb");
     assert.equal(machine.unitState("etcd"), "enabled");
     assert.match(await machine.shell("etcdutl --help"), /snapshot/);

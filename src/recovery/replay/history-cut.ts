@@ -21,7 +21,7 @@ export async function cutHistory(backend: Backend, revision: number): Promise<vo
       bytes += value.length;
       return "delete";
     });
-    await backend.whenWritable();
+    await backend.whenPrunable();
   }
   // The file no longer has the effects of all entries up to its index, so no replay may start from it.
   for (const key of [META_KEYS.consistentIndex, META_KEYS.term]) backend.delete(BUCKETS.meta, key);

@@ -183,7 +183,8 @@ test("a deletion of small rows between large ones fills a batch with the pages t
   prune("b", "c");
   await settle();
   prune("c", "g");
-  assert.notEqual(b.backend.whenWritable(), undefined);
+  assert.notEqual(b.backend.whenPrunable(), undefined);
+  assert.equal(b.backend.whenWritable(), undefined, "other writes go on");
   assert.equal(b.backend.pendingBytes, 0, "it takes no space of the quota");
   await release();
 });

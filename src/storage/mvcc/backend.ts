@@ -444,11 +444,20 @@ export class Backend implements BucketWriter {
    * when that commit has ended, successful or not.
    */
   whenWritable(): Promise<void> | undefined {
+    return this.#whenRoomFor(this.#pendingBytes);
+  }
+
+  /** The same for a caller of `prune`. Only it waits for the pages that it has changed: on a slow disk, they would hold up every write. */
+  whenPrunable(): Promise<void> | undefined {
+    return this.#whenRoomFor(this.#batchBytes);
+  }
+
+  #whenRoomFor(bytes: number): Promise<void> | undefined {
     const before = this.#beforeCommits;
     if (before === undefined) return undefined;
     const writesMax = Math.max(this.#batchWritesMax, BATCH_WRITES_MAX) * BATCHES_QUEUED_MAX;
     const bytesMax = this.#batchBytesMax * BATCHES_QUEUED_MAX;
-    if (this.#pendingWrites < writesMax && this.#batchBytes < bytesMax) return undefined;
+    if (this.#pendingWrites < writesMax && bytes < bytesMax) return undefined;
     return before.catch(() => undefined); // a failure is reported through `onFailure`
   }
 

@@ -315,7 +315,7 @@ export class Compactor {
       batchMs.push(clock.now() - batchBegan);
       if (next === undefined) break;
       from = next;
-      await backend.whenWritable();
+      await backend.whenPrunable();
       const isUrgent = this.#isUrgent;
       if (isUrgent && clock.now() - turnBegan < SLICE_MS_MAX / 2) continue;
       const progress = { batchMs: batchMs.at(-1)!, scannedBytes: this.#seenBytes, isNextWaiting: this.#unfinished > 1 };

@@ -20,3 +20,7 @@ test("a value is shown with its digits, as JSON and as an object of Kubernetes",
     assert.equal(shown('"apiVersion":"v1","kind":"A",'), `apiVersion: v1\nkind: A\n"n": ${number}`);
   }
 });
+
+test("a number keeps its digits wherever white space stands around the colon", () => {
+  assert.equal(formatJson(parseJson('{"image" :\n"nginx:1.20", "a"\t: 1.10}')), '{"image":"nginx:1.20","a":1.10}');
+});

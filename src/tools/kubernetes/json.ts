@@ -23,8 +23,8 @@ export interface JsonObject {
 /** Levels of an object that are accepted; far more than any kind has, and few enough for recursive functions. */
 export const DEPTH_MAX = 200;
 
-/** A text without a match has only small integers, and needs no second look. */
-const UNUSUAL_NUMBER = /(?:^|[:,[])\s*(?:-0|-?\d+[.eE]|-?\d{16})/;
+/** A text without a match has only small integers, and needs no second look. The quote keeps out strings such as `"nginx:1.25"`. */
+const UNUSUAL_NUMBER = /(?:^|"\s*:|[,[])\s*(?:-0|-?\d+[.eE]|-?\d{16})/;
 
 /** Parses a text; undefined if it is not JSON, or has more than `DEPTH_MAX` levels. */
 export function parseJson(text: string): Json | undefined {

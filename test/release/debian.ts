@@ -29,9 +29,13 @@ test("lintian reports no error", async (t) => {
 });
 
 const DEBIANS = [
-  { version: 12, installed: ["walnut"], etcd: { etcdserver: "3.4.23", etcdcluster: "3.4.0" } },
+  { version: 12, installed: ["libatomic1:amd64", "walnut"], etcd: { etcdserver: "3.4.23", etcdcluster: "3.4.0" } },
   // Its smallest system has no adduser.
-  { version: 13, installed: ["adduser", "walnut"], etcd: { etcdserver: "3.5.16", etcdcluster: "3.5.0" } },
+  {
+    version: 13,
+    installed: ["adduser", "libatomic1:amd64", "walnut"],
+    etcd: { etcdserver: "3.5.16", etcdcluster: "3.5.0" },
+  },
 ];
 
 for (const debian of DEBIANS) {

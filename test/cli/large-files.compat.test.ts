@@ -41,6 +41,7 @@ test(
       const { code, stdout } = await run("script", ["-qec", line, "/dev/null"]);
       assert.equal(code, 0, stdout);
       assert.match(stdout, new RegExp(`${title} .* \\d+%`));
+      assert.ok(!stdout.includes("\x1b[?7l"), "a signal would leave the terminal's line wrapping off");
     }
   },
 );

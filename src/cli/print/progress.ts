@@ -11,7 +11,7 @@ export interface Bar {
 }
 
 /**
- * Creates a bar, which is drawn by the first `show`. The cursor stays visible, because a signal would leave it hidden.
+ * Creates a bar, which is drawn by the first `show`. The terminal's cursor and line wrapping stay as they are, because a signal would leave them off.
  *
  * @param format for `cli-progress`, such as `{bar} {percentage}% | {value} of {total}`
  */
@@ -22,7 +22,14 @@ export function createBar(format: string, options: Options = {}): Bar {
     Number.isFinite(seconds) && performance.now() - began > ESTIMATE_AFTER_MS
       ? progress.Format.TimeFormat(seconds, given, step)
       : "";
-  const bar = new SingleBar({ format, formatTime, stream: process.stderr, clearOnComplete: true, ...options });
+  const bar = new SingleBar({
+    format,
+    formatTime,
+    stream: process.stderr,
+    clearOnComplete: true,
+    linewrap: true,
+    ...options,
+  });
   const close = (): void => bar.stop();
   return {
     show: (done, total, texts = {}) => {

@@ -117,3 +117,11 @@ test("a value that is only an anchor is refused, and a map may have the keys `ke
     keys.push(...pairs.map(({ key }) => Buffer.from(key).toString()));
   assert.deepEqual(keys, ["key", "value", "other"]);
 });
+
+test("a map that could fill the memory is refused, and JSON lines of that size are read", async (t) => {
+  const keys = Array.from({ length: 17 }, (_, at) => ({ key: `k${at}`, value: "v".repeat(1e6) }));
+  const map = keys.map(({ key, value }) => `${key}: ${value}\n`).join("");
+  await assert.rejects(read(t, "k.yaml", map), /k\.yaml: a map may have 16 million characters at most; .* JSON lines/);
+  const lines = keys.map((pair) => JSON.stringify(pair)).join("\n");
+  assert.equal(Object.keys(await read(t, "k.jsonl", lines)).length, 17);
+});

@@ -13,6 +13,8 @@ const YAML_NAME = /\.ya?ml$/i;
 const JSON_NAME = /\.json$/i;
 const LINE_FEED = 0x0a;
 const UTF16_MARK_BYTE_MIN = 0xfe;
+/** The parser of a map takes up to 100 times its size in memory. */
+const MAP_CHARACTERS_MAX = 16_000_000;
 
 export interface ReadOptions {
   /** Only keys that begin with it are returned. */
@@ -77,6 +79,11 @@ export async function* readKeyStream(
       const [first = "", second] = unread.trim().split(/[\r\n]/, 2);
       kind = isExportedLine(first, hasKeyFileName(name) && second === undefined) ? "lines" : "map";
     }
+    if (kind === "map" && unread.length > MAP_CHARACTERS_MAX)
+      throw invalid(
+        name,
+        "a map may have 16 million characters at most; give the keys as JSON lines, as `walnut export` writes them",
+      );
     if (kind !== "lines") continue;
     const lines = unread.replace(/\r?\n$/, "").split(/\r\n?|\n/);
     unread = "";

@@ -50,8 +50,16 @@ const calls = tracingChannel<object, CallTrace>("walnut.client.call");
 export const streamEvents = channel("walnut.client.stream");
 export const memberEvents = channel("walnut.client.member");
 
+/** On Bun, a tracing channel has no `hasSubscribers` of its own. */
 export function areCallsTraced(): boolean {
-  return calls.hasSubscribers;
+  const { start, end, asyncStart, asyncEnd, error } = calls;
+  return (
+    start.hasSubscribers ||
+    end.hasSubscribers ||
+    asyncStart.hasSubscribers ||
+    asyncEnd.hasSubscribers ||
+    error.hasSubscribers
+  );
 }
 
 /** Runs a call between its events. The response bypasses `tracePromise`, which would add it to the trace. */

@@ -24,3 +24,8 @@ test("a value is shown with its digits, as JSON and as an object of Kubernetes",
 test("a number keeps its digits wherever white space stands around the colon", () => {
   assert.equal(formatJson(parseJson('{"image" :\n"nginx:1.20", "a"\t: 1.10}')), '{"image":"nginx:1.20","a":1.10}');
 });
+
+test("a number keeps its digits beside fractions that need no care, and beside such text in strings", () => {
+  for (const text of ["[0.5,1.10]", '[":0.5",-0]', '{"a":",0.5","b":[0.5,1e400]}', "[0.5,12345678901234567890]"])
+    assert.equal(formatJson(parseJson(text)), text);
+});

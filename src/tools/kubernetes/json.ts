@@ -23,14 +23,15 @@ export interface JsonObject {
 /** Levels of an object that are accepted; far more than any kind has, and few enough for recursive functions. */
 export const DEPTH_MAX = 200;
 
-/** A text without a match has only small integers, and needs no second look. The quote keeps out strings such as `"nginx:1.25"`. */
-const UNUSUAL_NUMBER = /(?:^|"\s*:|[,[])\s*(?:-0|-?\d+[.eE]|-?\d{16})/;
+/** Matches each number that is not a small integer. The quote keeps out strings such as `"nginx:1.25"`. */
+const UNUSUAL_NUMBER = /(?:^|"\s*:|[,[])\s*((?:-0|-?\d+[.eE]|-?\d{16})[\d.eE+-]*)/g;
 
 /** Parses a text; undefined if it is not JSON, or has more than `DEPTH_MAX` levels. */
 export function parseJson(text: string): Json | undefined {
   const value = maybeJson(text) as Json | undefined;
   if (value === undefined || isTooDeep(value, DEPTH_MAX)) return undefined;
-  if (!UNUSUAL_NUMBER.test(text)) return value;
+  // A reviver makes the parser several times slower, and most fractions, such as 0.5, print as they were written.
+  if ([...text.matchAll(UNUSUAL_NUMBER)].every(([, digits]) => typeof numberOf(digits!) === "number")) return value;
   const reviver = (_: string, item: unknown, { source }: { source?: string }): unknown =>
     typeof item === "number" ? numberOf(source!) : item;
   return JSON.parse(text, reviver) as Json;

@@ -105,11 +105,12 @@ test("the table names the snapshot and the segments that a start uses, and those
     await settle();
     await stopMember(running); // waits for the purge
     const after = await fileNames(disk, WAL, ".wal");
-    assert.deepEqual(
-      namesWith(files, "purgeable"),
-      before.filter((name) => !after.includes(name)),
-      where,
-    );
+    const purgeable = namesWith(files, "purgeable");
+    const removed = before.filter((name) => !after.includes(name));
+    // The start's own entries can begin a segment, which pushes one more out of those that `--max-wals` keeps.
+    const begun = after.filter((name) => !before.includes(name));
+    assert.deepEqual(removed.slice(0, purgeable.length), purgeable, where);
+    assert.ok(removed.length <= purgeable.length + begun.length, `${where}: ${removed.join()} were removed`);
   }
   t.diagnostic([...seen].join("; "));
 });

@@ -120,6 +120,26 @@ test("a call without an address to try fails without a timeout", { timeout: HANG
   assert.equal((await connect(t, ["", server.address]).range(request)).count, 7);
 });
 
+test("a range is held if it fits, and its size limit holds either way", async (t) => {
+  const large = RangeResponse.encode(
+    RangeResponse.create({ kvs: [{ key, value: Buffer.alloc(5_000_000, "v") }] }),
+  ).finish();
+  const server = await serve(t, { [RANGE]: () => large });
+  for (const fits of [true, false]) {
+    const read = async (options: Partial<ClientOptions>): Promise<Uint8Array[]> =>
+      Array.fromAsync(
+        await connect(t, [server.address], options).rangeChunks(RangeRequest.create({ key }), () => fits),
+      );
+    const chunks = await read({});
+    assert.equal(chunks.length === 1, fits);
+    assert.ok(Buffer.concat(chunks).equals(large));
+    await assert.rejects(read({ responseBytesMax: 4_500_000 }), {
+      name: "RpcError",
+      status: GrpcStatus.resourceExhausted,
+    });
+  }
+});
+
 test("an endpoint that cannot be reached is skipped", async (t) => {
   const server = await serve(t, { [RANGE]: answer });
   const client = connect(t, ["127.0.0.1:1", server.address]);

@@ -45,6 +45,7 @@ import {
   type TxnResponse,
   type WatchCreateRequest,
 } from "../base/proto/index.js";
+import { type Chunks, inChunks } from "./calls/chunks.js";
 import { keepLeaseAlive } from "./calls/lease-keep-alive.js";
 import { Login } from "./calls/login.js";
 import { SharedRenewals } from "./calls/shared-renewals.js";
@@ -55,6 +56,7 @@ import { type CallOptions, CLIENT_OPTIONS, type ClientOptions, type RequestOptio
 import { exactLeaseId } from "./lease-id.js";
 import { Members } from "./members/members.js";
 import { Selection } from "./members/selection.js";
+import type { MessageLimits } from "./message-limits.js";
 import { checkOptions } from "./options.js";
 import { SharedWatches } from "./shared-watches.js";
 import { Watch, type WatchObserver } from "./watch.js";
@@ -62,18 +64,18 @@ import type { WatchStreams } from "./watch-stream.js";
 
 export type { CallOptions, ClientOptions, RequestOptions } from "./client-options.js";
 
-const BYTES = { decode: (bytes: Uint8Array): Uint8Array => bytes } as const;
-
 export class Client {
   readonly renewals: SharedRenewals;
   readonly #watches: SharedWatches;
   readonly #selection: Selection;
   readonly #calls: UnaryCalls;
   readonly #streams: Streams;
+  readonly #limits: MessageLimits;
 
   /** @throws TypeError for an unknown option */
   constructor(options: ClientOptions) {
     checkOptions(options, CLIENT_OPTIONS, "Client");
+    this.#limits = options;
     const { authenticate } = AuthDefinition.methods;
     const login = new Login(options, ({ name, password, loginOptions }) => {
       return this.#calls.toAny(AuthDefinition, authenticate, { name, password }, loginOptions?.());
@@ -91,9 +93,14 @@ export class Client {
     return this.#calls.toAny(KVDefinition, KVDefinition.methods.range, request, options);
   }
 
-  /** Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory. */
-  rangeBytes(request: RangeRequest, options?: CallOptions): Promise<Uint8Array> {
-    return this.#calls.toAny(KVDefinition, { ...KVDefinition.methods.range, responseType: BYTES }, request, options);
+  /**
+   * Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory.
+   *
+   * A response that `fits` is received whole, as one chunk. A larger one is received at the pace of its reader, within the call's timeout.
+   * If the call then fails, it is not repeated, and the chunks throw an `RpcError`.
+   */
+  rangeChunks(request: RangeRequest, fits: (bytes: number) => boolean): Promise<Chunks> {
+    return this.#calls.toAny(KVDefinition, inChunks(KVDefinition.methods.range, fits, this.#limits), request);
   }
 
   /** The parts of a range as they arrive; the last one has the header and the count. Needs a server of 3.7. */

@@ -13,6 +13,7 @@ import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.
 import { quoteText, goInteger, clampInteger, parseInteger64 } from "../command-line/go-text.js";
 import type { CommandContext, Run } from "../command-line/command.js";
 import { readAll } from "../command-line/command-io.js";
+import { fitsIntoMemory } from "../large-memory.js";
 import { putIfRevision } from "./conditional-put.js";
 
 /** Converts an argument to bytes. The command line and the lines of a transaction are encoded differently. */
@@ -217,10 +218,15 @@ export const put: Run<PutOptions> = async ({ io, client, printer }, args, option
   printer.put(await (ifRevision === undefined ? client.put(request) : putIfRevision(client, request, ifRevision)));
 };
 
-/** `get` */
+/**
+ * `get`. A response that fits into memory is received whole before it is printed. A failed call then prints nothing, and a slow reader of the
+ * output does not hold up the server.
+ */
 export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
   const request = getRequest(args, options, io.argumentBytes);
-  const response = await (options.stream === true ? streamedRange(client, request) : client.rangeBytes(request));
+  const response = await (options.stream === true
+    ? streamedRange(client, request)
+    : client.rangeChunks(request, fitsIntoMemory));
   if (options.countOnly === true && printer.format !== "fields") {
     throw new CommandFailure(ExitCode.badArguments, "--count-only is only for `--write-out=fields`");
   }
@@ -230,13 +236,13 @@ export const get: Run<GetOptions> = async ({ io, client, printer }, args, option
   await printer.getEncoded(response, options.printValueOnly === true);
 };
 
-/** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */
-async function streamedRange(client: Client, request: RangeRequest): Promise<Uint8Array> {
+/** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. The header is in the last part, but is printed first. */
+async function streamedRange(client: Client, request: RangeRequest): Promise<[Uint8Array]> {
   const parts: Uint8Array[] = [];
   for await (const { rangeResponse } of client.rangeStream(request)) {
     if (rangeResponse !== undefined) parts.push(RangeResponse.encode(rangeResponse).finish());
   }
-  return Buffer.concat(parts);
+  return [Buffer.concat(parts)];
 }
 
 /** `del` */

@@ -8,6 +8,7 @@ import type {
   MemberAddResponse,
   MemberListResponse,
   PutResponse,
+  RangeResponse,
   ResponseHeader,
   ResponseOp,
   StatusResponse,
@@ -17,7 +18,6 @@ import type {
 import { base64FromBytes } from "../../base/proto/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import type { GoJson } from "../command-line/go-text.js";
-import type { Pairs, Range } from "./encoded-range.js";
 
 /** How IDs of members and clusters are shown. */
 export type IdForm = (id: bigint) => GoJson;
@@ -44,7 +44,7 @@ export function headerFields(
 }
 
 /** Written out, because an output may have millions of pairs. */
-function keyValueText({ key, createRevision, modRevision, version, value, lease }: KeyValue): string {
+export function keyValueText({ key, createRevision, modRevision, version, value, lease }: KeyValue): string {
   let fields = "";
   if (key.length > 0) fields += `,"key":"${base64FromBytes(key)}"`;
   if (createRevision !== 0) fields += `,"create_revision":${createRevision}`;
@@ -59,14 +59,15 @@ function keyValueJson(kv: KeyValue): GoJson {
   return { json: keyValueText(kv) };
 }
 
-function keyValuesJson(kvs: Pairs): GoJson {
+function keyValuesJson(kvs: readonly KeyValue[]): GoJson {
   function* encode(): Generator<string> {
     for (const kv of kvs) yield keyValueText(kv);
   }
   return { length: kvs.length, encoded: encode() };
 }
 
-export function rangeJson(response: Range): GoJson {
+/** Within the response of a transaction. `get` prints the same text in parts. */
+function rangeJson(response: RangeResponse): GoJson {
   return {
     fields: [
       ["header", headerJson(response.header)],

@@ -1,6 +1,7 @@
 /** The expected texts were recorded from etcdctl and etcdutl 3.6.14 and 3.7.1, with the commands in the titles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   HashKVResponse,
   MemberAddResponse,
@@ -115,16 +116,24 @@ for (const [writeOut, hex] of [
     const [whole, paced]: [Uint8Array[], Uint8Array[]] = [[], []];
     const io = {
       out: (data: Uint8Array) => void whole.push(data),
-      outPaced: async (data: Uint8Array) => void paced.push(data),
+      outPaced: async (data: Uint8Array) => {
+        const count = paced.push(data);
+        await nextTurn();
+        assert.equal(paced.length, count, "the next write waits for this one");
+      },
     } as CommandIo;
     const printer = createPrinter({ writeOut, hex, behaviour: COMMANDS["3.7"] }, io);
     printer.get(response, false);
-    const printing = printer.getEncoded(encoded, false);
-    assert.equal(paced.length, 1);
-    await printing;
+    await printer.getEncoded([encoded], false);
     assert.ok(paced.every(({ length }) => length <= 64 * 1024));
     const output = Buffer.concat(paced);
     assert.ok(output.equals(Buffer.concat(whole)));
+    for (const size of [1, 1_009, 300_000]) {
+      paced.length = 0;
+      await printer.getEncoded(cut(encoded, size), false);
+      assert.ok(output.equals(Buffer.concat(paced)), `in chunks of ${size} bytes`);
+    }
+    await assert.rejects(printer.getEncoded(cut(encoded.subarray(0, -100), 1_009), false), { code: "WIRE_TRUNCATED" });
     if (writeOut === "protobuf") assert.ok(output.equals(encoded));
     if (writeOut !== "json") return;
     const parsed = JSON.parse(output.toString()) as { kvs: object[]; count: number };
@@ -132,3 +141,27 @@ for (const [writeOut, hex] of [
     assert.deepEqual(parsed.kvs[0], { key: btoa("key-0"), value: btoa("a".repeat(1000)) });
   });
 }
+
+function* cut(bytes: Uint8Array, size: number): Generator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+test("a pair is printed before the end of its response has arrived, also after a value that spans many chunks", async () => {
+  const kvs = [2_000_000, 10, 3_000_000].map((size, n) => ({
+    key: Buffer.from(`key-${n}`),
+    value: Buffer.alloc(size, "v"),
+  }));
+  const encoded = RangeResponse.encode(RangeResponse.create({ header, kvs, count: 3 })).finish();
+  const paced: Uint8Array[] = [];
+  const io = { outPaced: async (data: Uint8Array) => void paced.push(data) } as CommandIo;
+  function* chunks(): Generator<Uint8Array> {
+    yield* cut(encoded.subarray(0, -100), 16_384);
+    assert.match(Buffer.concat(paced).toString(), /^key-0\nv+\nkey-1\nv+\n$/);
+    yield encoded.subarray(-100);
+  }
+  await createPrinter({ writeOut: "simple", hex: false, behaviour: COMMANDS["3.7"] }, io).getEncoded(chunks(), false);
+  assert.equal(
+    Buffer.concat(paced).toString(),
+    kvs.map(({ key, value }) => `${key.toString()}\n${value.toString()}\n`).join(""),
+  );
+});

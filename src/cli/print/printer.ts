@@ -24,6 +24,7 @@ import {
 } from "../../base/proto/index.js";
 import type { SnapshotStatus } from "../../recovery/restore/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
+import type { Chunks } from "../../client/calls/chunks.js";
 import { CommandFailure, ExitCode } from "../command-line/failure.js";
 import { quoteBytes } from "../../base/go/go-quote.js";
 import { goJson, goJsonParts, hexEscaped, type GoJson } from "../command-line/go-text.js";
@@ -35,15 +36,15 @@ import {
   hashKvJson,
   headerJson,
   type IdForm,
+  keyValueText,
   memberAddJson,
   membersJson,
   putJson,
-  rangeJson,
   statusJson,
   txnJson,
   watchJson,
 } from "./messages-json.js";
-import { readRange, type Range } from "./encoded-range.js";
+import { type RangePiece, readRange } from "./encoded-range.js";
 import { type AtEndpoint, fileHashRows, hashRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.js";
 import { drawTable } from "./table.js";
 import { inWrites, type Part } from "./writes.js";
@@ -75,7 +76,7 @@ export interface Printer {
   readonly format: string;
   get(response: RangeResponse, valueOnly: boolean): void;
   /** The same for an encoded `RangeResponse`, which may contain millions of pairs. They are decoded at the pace of the output's reader. */
-  getEncoded(response: Uint8Array, valueOnly: boolean): Promise<void>;
+  getEncoded(response: Chunks, valueOnly: boolean): Promise<void>;
   put(response: PutResponse): void;
   del(response: DeleteRangeResponse): void;
   txn(response: TxnResponse): void;
@@ -104,6 +105,13 @@ export interface ShownMessage {
   readonly fields: readonly string[] | undefined;
   readonly json: GoJson;
   readonly protobuf: Uint8Array;
+}
+
+/** The output for one range. Its pairs may come in any number of pieces. */
+interface RangeFormat {
+  begin(header: ResponseHeader | undefined): Part;
+  pairs(kvs: Iterable<KeyValue>): Iterable<Part>;
+  end(fields: Pick<RangeResponse, "more" | "count">): Part;
 }
 
 /** The printer for a format. @throws CommandFailure for an unknown format */
@@ -141,14 +149,23 @@ abstract class PartialPrinter implements Printer {
     throw new CommandFailure(ExitCode.badFeature, `${this.format} not supported as output format`);
   }
 
-  protected rangeParts(_response: Range, _valueOnly: boolean): Iterable<Part> {
+  protected rangeFormat(_valueOnly: boolean): RangeFormat {
     this.#unsupported();
   }
   get(response: RangeResponse, valueOnly: boolean): void {
-    this.write(this.rangeParts(response, valueOnly));
+    const format = this.rangeFormat(valueOnly);
+    this.write([format.begin(response.header), ...format.pairs(response.kvs), format.end(response)]);
   }
-  async getEncoded(response: Uint8Array, valueOnly: boolean): Promise<void> {
-    for (const bytes of inWrites(this.rangeParts(readRange(response), valueOnly))) await this.io.outPaced(bytes);
+  async getEncoded(response: Chunks, valueOnly: boolean): Promise<void> {
+    const format = this.rangeFormat(valueOnly);
+    function* partsOf(piece: RangePiece): Generator<Part> {
+      if (piece.isFirst) yield format.begin(piece.header);
+      yield* format.pairs(piece.kvs);
+      if (piece.isLast) yield format.end(piece);
+    }
+    for await (const piece of readRange(response)) {
+      for (const bytes of inWrites(partsOf(piece))) await this.io.outPaced(bytes);
+    }
   }
   put(_response: PutResponse): void {
     this.#unsupported();
@@ -231,8 +248,8 @@ class SimplePrinter extends PartialPrinter {
     }
   }
 
-  protected override rangeParts({ kvs }: Range, valueOnly: boolean): Iterable<Part> {
-    return this.#keyValues(kvs, valueOnly);
+  protected override rangeFormat(valueOnly: boolean): RangeFormat {
+    return { begin: () => "", pairs: (kvs) => this.#keyValues(kvs, valueOnly), end: () => "" };
   }
 
   override put(response: PutResponse): void {
@@ -363,10 +380,12 @@ class FieldsPrinter extends PartialPrinter {
     }
   }
 
-  protected override *rangeParts({ header, kvs, more, count }: Range): Generator<Part> {
-    yield this.#headerText(header);
-    yield* this.#keyValues("", kvs);
-    yield `"More" : ${more}\n"Count" : ${count}\n`;
+  protected override rangeFormat(): RangeFormat {
+    return {
+      begin: (header) => this.#headerText(header),
+      pairs: (kvs) => this.#keyValues("", kvs),
+      end: ({ more, count }) => `"More" : ${more}\n"Count" : ${count}\n`,
+    };
   }
 
   override put(response: PutResponse): void {
@@ -502,8 +521,20 @@ class JsonPrinter extends PartialPrinter {
     return this.hex && this.behaviour.hexMemberJson === "all" ? asHexText : asNumber;
   }
 
-  protected override rangeParts(response: Range): Iterable<Part> {
-    return jsonLine(rangeJson(response));
+  /** As in Go, a field with its zero value is left out. */
+  protected override rangeFormat(): RangeFormat {
+    let hasPairs = false;
+    return {
+      begin: (header) => `{"header":${goJson(headerJson(header))}`,
+      *pairs(kvs) {
+        for (const kv of kvs) {
+          yield `${hasPairs ? "," : ',"kvs":['}${keyValueText(kv)}`;
+          hasPairs = true;
+        }
+      },
+      end: ({ more, count }) =>
+        `${hasPairs ? "]" : ""}${more ? ',"more":true' : ""}${count === 0 ? "" : `,"count":${count}`}}\n`,
+    };
   }
 
   override put(response: PutResponse): void {
@@ -637,13 +668,18 @@ class ProtobufPrinter extends PartialPrinter {
   override readonly format = "protobuf";
 
   /** Messages that follow each other are read as one. */
-  protected override *rangeParts({ header, kvs, more, count }: Range): Generator<Part> {
+  protected override rangeFormat(): RangeFormat {
     const encode = (fields: Partial<RangeResponse>): Uint8Array =>
       RangeResponse.encode({ header: undefined, kvs: [], more: false, count: 0, ...fields }).finish();
-    yield encode({ header });
-    const batch: KeyValue[] = [];
-    for (const kv of kvs) if (batch.push(kv) === PAIRS_AT_ONCE) yield encode({ kvs: batch.splice(0) });
-    yield encode({ kvs: batch, more, count });
+    return {
+      begin: (header) => encode({ header }),
+      *pairs(kvs) {
+        const batch: KeyValue[] = [];
+        for (const kv of kvs) if (batch.push(kv) === PAIRS_AT_ONCE) yield encode({ kvs: batch.splice(0) });
+        yield encode({ kvs: batch });
+      },
+      end: ({ more, count }) => encode({ more, count }),
+    };
   }
 
   override put(response: PutResponse): void {

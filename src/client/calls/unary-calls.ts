@@ -41,6 +41,7 @@ interface Call<Response> {
   readonly path: string;
   readonly message: Uint8Array;
   readonly decode: (bytes: Uint8Array) => Response;
+  readonly oversize: Method<unknown, Response>["oversize"];
   readonly deadline: number;
   readonly signal: AbortSignal | undefined;
   readonly isIdempotent: boolean;
@@ -96,7 +97,7 @@ export class UnaryCalls {
     request: Request,
     { timeoutMs = this.#options.callTimeoutMs, signal, idempotent = false }: RequestOptions,
   ): Call<Response> {
-    const { name } = method;
+    const { name, oversize } = method;
     const { path, encode, decode } = wire(service, method, this.#options);
     const message = encode(request);
     const trace = areCallsTraced() ? traceOf(service, name, message) : undefined;
@@ -105,6 +106,7 @@ export class UnaryCalls {
       path,
       message,
       decode: trace === undefined ? decode : tracingSize(decode, trace),
+      oversize,
       deadline: monotonicNow() + timeoutMs,
       signal,
       isIdempotent: idempotent,
@@ -188,13 +190,13 @@ export class UnaryCalls {
     credentials: Credentials,
     isChosen: boolean,
   ): Promise<Response> {
-    const { path, message, decode, deadline, signal, trace } = call;
+    const { path, message, decode, oversize, deadline, signal, trace } = call;
     signal?.throwIfAborted();
     if (trace !== undefined) Object.assign(trace, { endpoint: member.name, attempts: trace.attempts + 1 });
     const isWatched = isChosen && this.#selection.hasChoice;
     // A member without a leader would hold a write until its timeout, and leave its outcome unknown.
     const metadata = isWatched && isLogged(call) ? credentials.requiringLeader : credentials.plain;
-    const sent = member.channel.call({ path, metadata, message, decode, deadline });
+    const sent = member.channel.call({ path, metadata, message, decode, oversize, deadline });
     const leave = (error: RpcError): void => {
       if (!sent.wasSent || call.isIdempotent || isRead(call)) sent.abort(error);
     };

@@ -1,6 +1,7 @@
 /** The methods of etcd's services: their paths and codecs, and which of them change nothing. */
 import type { BinaryWriter } from "../../base/proto/binary.js";
 import { AlarmRequest, AlarmRequest_AlarmAction, DeleteRangeRequest, TxnRequest } from "../../base/proto/index.js";
+import type { Oversize } from "../../net/channel/index.js";
 import { checkRequest, excessOf, type MessageLimits } from "../message-limits.js";
 import { checkOptions } from "../options.js";
 
@@ -13,6 +14,8 @@ export interface Method<Request, Response> {
   readonly name: string;
   readonly requestType: Codec<Request>;
   readonly responseType: Pick<Codec<Response>, "decode">;
+  /** For a unary call whose response may not fit into memory. */
+  readonly oversize?: Oversize<Response>;
 }
 
 export interface Service {

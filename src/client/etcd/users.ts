@@ -6,6 +6,7 @@ import {
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
 } from "../../base/proto/index.js";
+import type { Method } from "../calls/wire.js";
 import { type CallOptions, checkCallOptions, type Connection } from "./connection.js";
 import { type KeyRange, View } from "./entries.js";
 import { BYTES, describe } from "./values.js";
@@ -126,10 +127,6 @@ export class Users {
   };
 }
 
-type Method<Request, Response> = Parameters<Connection["client"]["auth"]>[0] & {
-  readonly requestType: { encode(message: Request): unknown };
-  readonly responseType: { decode(bytes: Uint8Array): Response };
-};
 type Call = <Request, Response>(
   method: Method<Request, Response>,
   request: Request,

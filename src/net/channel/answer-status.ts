@@ -101,3 +101,13 @@ function resetError(code: number): GrpcError {
       return new GrpcError(GrpcStatus.internal, `Received RST_STREAM with code ${code}`);
   }
 }
+
+/** A unary call has succeeded without a complete message. */
+export function noMessage(): GrpcError {
+  return new GrpcError(GrpcStatus.unimplemented, "No message received");
+}
+
+/** Something follows the message of a unary call. */
+export function tooManyResponses(): GrpcError {
+  return new GrpcError(GrpcStatus.unimplemented, "Too many responses received");
+}

@@ -6,4 +6,4 @@ export type { Environment } from "./proxy.js";
 export { afterTurn, monotonicNow, realClock, startTimer, stopTimer } from "./real-time.js";
 export type { Metadata } from "./request-heads.js";
 export type { StreamCall, StreamRequest } from "./stream-call.js";
-export type { UnaryCall, UnaryRequest } from "./unary-call.js";
+export type { Oversize, UnaryCall, UnaryRequest } from "./unary-call.js";

@@ -1,12 +1,13 @@
-/** A call with one request and one answer. It settles once, at the latest when its deadline has passed. */
+/** A call with one request and one answer. It ends once, at the latest when its deadline has passed. */
 import { mebibytes } from "../../base/units.js";
 import { Deframer, writePrefix, PREFIX_BYTES } from "../grpc/framing.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { EarlyEnd } from "../http2/client-listener.js";
 import type { FieldBlock } from "../http2/fields.js";
 import type { Http2Stream } from "../http2/stream.js";
-import { errorIn, errorWithoutTrailers, errorOf } from "./answer-status.js";
+import { errorIn, errorWithoutTrailers, errorOf, noMessage, tooManyResponses } from "./answer-status.js";
 import type { Connection, StreamUser } from "./connection.js";
+import { OversizedAnswer } from "./oversized-answer.js";
 import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
 import { decompress, keepMessage } from "./received-message.js";
@@ -22,6 +23,14 @@ const FIRST_BUFFER_BYTES = mebibytes(4);
 /** Shared by all calls, which is safe because it is copied into the output. */
 const prefix = new Uint8Array(PREFIX_BYTES);
 
+/** How a caller takes an answer that may not fit into its memory. */
+export interface Oversize<Answer> {
+  /** Whether an answer of this size can be held. It is asked only above 4 MiB. */
+  readonly fits: (bytes: number) => boolean;
+  /** Called as soon as an answer that does not fit begins. If the call fails after that, the chunks throw its error. */
+  readonly take: (chunks: AsyncIterable<Uint8Array>, bytes: number) => Answer;
+}
+
 export interface UnaryRequest<Answer> {
   readonly path: string;
   readonly metadata: Metadata;
@@ -29,6 +38,8 @@ export interface UnaryRequest<Answer> {
   readonly message: Uint8Array;
   /** Decodes the answer. */
   readonly decode: (bytes: Buffer) => Answer;
+  /** Without it, an answer of any size is held. */
+  readonly oversize?: Oversize<Answer> | undefined;
   /** In monotonic milliseconds; Infinity for none. */
   readonly deadline: number;
 }
@@ -52,6 +63,8 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
   #deframer: Deframer | undefined;
   #message: Uint8Array | undefined;
   #isCompressed = false;
+  /** Once it is set, it gets the data in place of the deframer, and `answer` is resolved. */
+  #oversized: OversizedAnswer | undefined;
 
   constructor(request: UnaryRequest<Answer>, resend: (call: QueuedCall) => void) {
     this.#request = request;
@@ -101,21 +114,44 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
   }
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
-    if (this.#httpStatus === "200") {
-      this.#deframer ??= new Deframer(
-        MESSAGE_BYTES_MAX,
-        (message, format) => this.#onMessage(message, format),
-        FIRST_BUFFER_BYTES,
-      );
-      this.#deframer.push(bytes, start, end);
-      if (this.#deframer.gatheredBytes >= FIRST_BUFFER_BYTES) this.#deframer.reserve();
-    }
-    this.#connection!.refill(this.#stream!, -(this.#deframer?.missingBytes ?? 0));
+    if (this.#oversized !== undefined) this.#oversized.push(bytes.subarray(start, end));
+    else if (this.#httpStatus === "200") this.#gather(bytes, start, end);
+    // The window opens wide enough for the whole message, unless its reader sets the pace.
+    this.#refill(this.#oversized?.chunks.readableLength ?? -(this.#deframer?.missingBytes ?? 0));
     if (ended) this.#settle(errorWithoutTrailers(this.#httpStatus, this.#contentType));
   }
 
+  #refill(unreadBytes: number): void {
+    if (this.#stream !== undefined) this.#connection!.refill(this.#stream, unreadBytes);
+  }
+
+  #gather(bytes: Uint8Array, start: number, end: number): void {
+    const deframer = (this.#deframer ??= new Deframer(
+      MESSAGE_BYTES_MAX,
+      (message, format) => this.#onMessage(message, format),
+      FIRST_BUFFER_BYTES,
+    ));
+    const hadPrefix = deframer.hasPrefix;
+    deframer.push(bytes, start, end);
+    if (!hadPrefix && deframer.hasPrefix) this.#handOverIfOversized(deframer);
+    if (deframer.gatheredBytes >= FIRST_BUFFER_BYTES) deframer.reserve();
+  }
+
+  #handOverIfOversized(deframer: Deframer): void {
+    const { oversize } = this.#request;
+    const size = deframer.gatheredBytes + deframer.missingBytes;
+    if (oversize === undefined || size <= FIRST_BUFFER_BYTES || this.#message !== undefined) return;
+    if (deframer.isCompressed || oversize.fits(size)) return;
+    this.#oversized = new OversizedAnswer(size, {
+      refill: (unreadBytes) => this.#refill(unreadBytes),
+      abort: (error) => this.abort(error),
+    });
+    this.#oversized.push(deframer.gathered);
+    this.#resolve(oversize.take(this.#oversized.chunks, size));
+  }
+
   #onMessage(message: Uint8Array, format: number): void {
-    if (this.#message !== undefined) this.abort(new GrpcError(GrpcStatus.unimplemented, "Too many responses received"));
+    if (this.#message !== undefined) this.abort(tooManyResponses());
     this.#message = message;
     this.#isCompressed = format === 1;
   }
@@ -139,8 +175,12 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
   #finish(trailers: FieldBlock): void {
     const error = errorIn(trailers, this.#httpStatus, this.#contentType);
     if (error !== undefined) return this.#settle(error);
+    if (this.#oversized !== undefined) {
+      this.#markSettled();
+      return this.#oversized.end();
+    }
     const message = this.#message;
-    if (message === undefined) return this.#settle(new GrpcError(GrpcStatus.unimplemented, "No message received"));
+    if (message === undefined) return this.#settle(noMessage());
     if (!this.#isCompressed) return this.#decode(keepMessage(message));
     decompress(message, this.#encoding).then(
       (bytes) => this.#decode(bytes),
@@ -157,16 +197,20 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
       const text = `Response message parsing error: ${error instanceof Error ? error.message : String(error)}`;
       return this.#settle(new GrpcError(GrpcStatus.internal, text, { cause: error }));
     }
-    this.#isSettled = true;
-    stopTimer(this.#timer);
+    this.#markSettled();
     this.#resolve(answer);
   }
 
   #settle(error: Error): void {
     if (this.#isSettled) return;
+    this.#markSettled();
+    if (this.#oversized === undefined) this.#reject(error);
+    else this.#oversized.fail(error);
+  }
+
+  #markSettled(): void {
     this.#isSettled = true;
     stopTimer(this.#timer);
-    this.#reject(error);
   }
 }
 

@@ -83,6 +83,16 @@ export class Deframer {
     return this.midMessage ? this.#messageBytes : 0;
   }
 
+  /** Those bytes themselves. */
+  get gathered(): Uint8Array {
+    return this.#message.subarray(0, this.gatheredBytes);
+  }
+
+  /** Whether the prefix of the current message says that it is compressed. */
+  get isCompressed(): boolean {
+    return this.midMessage && this.#prefix[0] === 1;
+  }
+
   /** Missing bytes of the current message, or of its prefix if that is incomplete. */
   get missingBytes(): number {
     if (this.#prefixBytes < PREFIX_BYTES) return this.#prefixBytes === 0 ? 0 : PREFIX_BYTES - this.#prefixBytes;

@@ -1,6 +1,8 @@
 /** Members under a limit of the kernel, with data that exceeds it when the sizing is off. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { spawn } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
@@ -51,6 +53,24 @@ test("a member writes and reads 800 MB, and starts again after a kill", async (t
   await getLarge(second.client);
   t.diagnostic(`after the restart, ${peakOf(second)}`);
   assert.doesNotMatch([...first.log, ...second.log].join("\n"), /limit is too small|has reached 90%/);
+});
+
+test("get prints 800 MB under the limit, and the same as without it", async (t) => {
+  const { servers, groups } = fixture(t);
+  const server = await servers.start(BINARY, await servers.memberConfig());
+  await putLarge(server.client);
+  const hashOfOutput = async (wrap: readonly string[], format: string): Promise<string> => {
+    const flags = [`--endpoints=${server.address}`, "--command-timeout=5m", `--write-out=${format}`];
+    const [program, ...words] = [...wrap, ...BINARY.command, "get", "--prefix", "large/", ...flags];
+    const child = spawn(program!, words, { stdio: ["ignore", "pipe", "inherit"] });
+    const hash = createHash("sha256");
+    child.stdout.on("data", (chunk: Buffer) => hash.update(chunk));
+    assert.deepEqual(await once(child, "close"), [0, null]);
+    return hash.digest("hex");
+  };
+  for (const format of ["simple", "json", "protobuf"]) {
+    assert.equal(await hashOfOutput(groups.wrap("get"), format), await hashOfOutput([], format), format);
+  }
 });
 
 test("three members with autopilot and a backup write and read 800 MB, and one catches up", async (t) => {

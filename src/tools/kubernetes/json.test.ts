@@ -29,3 +29,9 @@ test("a number keeps its digits beside fractions that need no care, and beside s
   for (const text of ["[0.5,1.10]", '[":0.5",-0]', '{"a":",0.5","b":[0.5,1e400]}', "[0.5,12345678901234567890]"])
     assert.equal(formatJson(parseJson(text)), text);
 });
+
+test("a text is parsed only once if its strings merely look like numbers", (t) => {
+  const parse = t.mock.method(JSON, "parse");
+  parseJson('{"image":"nginx:1.20","share":0.5,"NO_PROXY":"localhost,127.0.0.1,10.0.0.0/8"}');
+  assert.equal(parse.mock.callCount(), 1);
+});

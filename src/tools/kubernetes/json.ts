@@ -31,7 +31,7 @@ export function parseJson(text: string): Json | undefined {
   const value = maybeJson(text) as Json | undefined;
   if (value === undefined || isTooDeep(value, DEPTH_MAX)) return undefined;
   // A reviver makes the parser several times slower, and most fractions, such as 0.5, print as they were written.
-  if ([...text.matchAll(UNUSUAL_NUMBER)].every(([, digits]) => typeof numberOf(digits!) === "number")) return value;
+  if ([...text.matchAll(UNUSUAL_NUMBER)].every(([, digits]) => !losesDigits(digits!))) return value;
   const reviver = (_: string, item: unknown, { source }: { source?: string }): unknown =>
     typeof item === "number" ? numberOf(source!) : item;
   return JSON.parse(text, reviver) as Json;
@@ -45,8 +45,13 @@ export function formatJson(value: unknown, indent?: number): string {
 }
 
 function numberOf(digits: string): number | WrittenNumber {
+  return losesDigits(digits) ? new WrittenNumber(digits) : Number(digits);
+}
+
+/** False for a text that is no number, such as the address in the string `"localhost,127.0.0.1"`. */
+function losesDigits(digits: string): boolean {
   const number = Number(digits);
-  return String(number) === digits ? number : new WrittenNumber(digits);
+  return !Number.isNaN(number) && String(number) !== digits;
 }
 
 function isTooDeep(value: Json, levels: number): boolean {

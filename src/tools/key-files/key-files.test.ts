@@ -125,3 +125,12 @@ test("a map that could fill the memory is refused, and JSON lines of that size a
   const lines = keys.map((pair) => JSON.stringify(pair)).join("\n");
   assert.equal(Object.keys(await read(t, "k.jsonl", lines)).length, 17);
 });
+
+test("a map on one endless line is refused", async () => {
+  async function* endless(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('{"k":"');
+    for (let megabytes = 0; megabytes < 60; megabytes++) yield Buffer.alloc(1e6, "v");
+    assert.fail("it was read on");
+  }
+  await assert.rejects(Array.fromAsync(readKeyStream(endless(), "k.json")), /a map may have 16 million characters/);
+});

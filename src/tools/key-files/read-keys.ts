@@ -15,6 +15,10 @@ const LINE_FEED = 0x0a;
 const UTF16_MARK_BYTE_MIN = 0xfe;
 /** The parser of a map takes up to 100 times its size in memory. */
 const MAP_CHARACTERS_MAX = 16_000_000;
+const MAP_TOO_LARGE =
+  "a map may have 16 million characters at most; give the keys as JSON lines, as `walnut export` writes them";
+/** A longer line of UTF-8 has more characters than a map may have. It is refused before it fills the memory. */
+const LINE_BYTES_MAX = 3 * MAP_CHARACTERS_MAX;
 
 export interface ReadOptions {
   /** Only keys that begin with it are returned. */
@@ -79,11 +83,7 @@ export async function* readKeyStream(
       const [first = "", second] = unread.trim().split(/[\r\n]/, 2);
       kind = isExportedLine(first, hasKeyFileName(name) && second === undefined) ? "lines" : "map";
     }
-    if (kind === "map" && unread.length > MAP_CHARACTERS_MAX)
-      throw invalid(
-        name,
-        "a map may have 16 million characters at most; give the keys as JSON lines, as `walnut export` writes them",
-      );
+    if (kind === "map" && unread.length > MAP_CHARACTERS_MAX) throw invalid(name, MAP_TOO_LARGE);
     if (kind !== "lines") continue;
     const lines = unread.replace(/\r?\n$/, "").split(/\r\n?|\n/);
     unread = "";
@@ -108,15 +108,20 @@ async function* textPieces(
     throw invalid(name, `the file ${inFile.fault ?? fault}; save it as UTF-8`);
   };
   let parts: Uint8Array[] = [];
+  let partsBytes = 0;
   let firstByte: number | undefined;
   for await (const chunk of chunks) {
     firstByte ??= chunk[0];
-    const end = (firstByte ?? 0) < UTF16_MARK_BYTE_MIN ? chunk.lastIndexOf(LINE_FEED) + 1 : 0;
+    const isUtf8 = (firstByte ?? 0) < UTF16_MARK_BYTE_MIN;
+    const end = isUtf8 ? chunk.lastIndexOf(LINE_FEED) + 1 : 0;
     if (end > 0) {
       yield decode([...parts, chunk.subarray(0, end)]);
       parts = [];
+      partsBytes = 0;
     }
     parts.push(chunk.subarray(end));
+    partsBytes += chunk.length - end;
+    if (isUtf8 && partsBytes > LINE_BYTES_MAX) throw invalid(name, MAP_TOO_LARGE);
   }
   yield decode(parts);
 }

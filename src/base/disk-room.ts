@@ -2,6 +2,8 @@
 
 /** The log needs the disk for this number of further segments. It may lie on another disk, but that cannot be told from a path. */
 const SEGMENTS_RESERVED = 2;
+/** In the long run, it grows by this number: by default, a member deletes no segment until it has more than five. */
+const SEGMENTS_KEPT = 5;
 
 /** What `db` takes when it grows the next time. */
 export function dbGrowthBytes(segmentBytes: number): number {
@@ -25,9 +27,9 @@ export interface DbOnDisk {
 
 /** Whether the disk would be full before `db` reaches its quota. The member then stops, where the quota would only have rejected writes. */
 export function isDiskBelowQuota({ quotaBytes, fileBytes, freeBytes, segmentBytes }: DbOnDisk): boolean {
-  return quotaBytes !== Infinity && fileBytes + spareBytes(freeBytes, segmentBytes) < quotaBytes;
+  return quotaBytes !== Infinity && fileBytes + freeBytes < quotaBytes + SEGMENTS_KEPT * segmentBytes;
 }
 
 /** The way out of `isDiskBelowQuota`. */
 export const SMALL_DISK_ADVICE =
-  "Give the member three times its quota: enlarge the disk, remove other data from it, or lower --quota-backend-bytes if the data needs less";
+  "Give the member three times its quota, and 1 GB for the log: enlarge the disk, remove other data from it, or lower --quota-backend-bytes if the data needs less";

@@ -20,7 +20,8 @@ function fixture(space: (path: string) => Promise<DiskSpace>): { machine: Machin
 const STARTS: [title: string, space: (path: string) => Promise<DiskSpace>, quota: number, isWarned: boolean][] = [
   ["a disk below the quota", () => left(1e9), 2e9, true],
   ["a disk with room for the quota, but not for the log too", () => left(1.55e9), 2e9, true],
-  ["a disk with room for the rest of the quota", () => left(1.7e9), 2e9, false],
+  ["a disk with room for the next segments of the log, but not for all that it keeps", () => left(1.7e9), 2e9, true],
+  ["a disk with room for the rest of the quota, and for the log", () => left(1.85e9), 2e9, false],
   ["a small disk that has only the log", (path) => left(path === "/wal" ? 1e9 : 9e9), 2e9, false],
   ["a member without a quota", () => left(1e9), Infinity, false],
   ["a disk that reports nothing", () => left(Infinity), 2e9, false],

@@ -48,7 +48,7 @@ export const HEALTHY: Series = {
   up: 1,
   walnut_unreachable_members: "0x66 1x3",
   [FREE_FOR_LOG]: 65e6,
-  [FREE_FOR_DB]: 2.1e9,
+  [FREE_FOR_DB]: 2.4e9,
   process_start_time_seconds: "0x60 1 2x8",
   etcd_server_has_leader: 1,
   [PILOT]: 0,
@@ -84,7 +84,7 @@ export const QUIET: Readonly<Record<string, Series>> = {
   "without a quota": { etcd_server_quota_backend_bytes: 0, [PILOT]: "_" },
   "with free pages that autopilot will remove": { [SIZE]: 1.9e9, [IN_USE]: 1e8 },
   "small, and mostly free pages": { [SIZE]: 9e7, [IN_USE]: 1e6, [PILOT]: "_" },
-  "with a database that fits into the rest of its disk": { [FREE_FOR_DB]: 0.63e9 },
+  "with a database that fits into the rest of its disk": { [FREE_FOR_DB]: 0.83e9 },
   "idle, with a few slow syncs": syncs(0.5, 0.5),
   "with a certificate for a week, of which two days are left": { [START]: -5 * DAY, [EXPIRY]: 2 * DAY },
 };
@@ -229,8 +229,8 @@ export const ALERT_CASES: Readonly<Record<string, AlertCase>> = {
     finding: ["load", "many-open-files"],
   },
   WalnutDiskBelowQuota: {
-    series: { [FREE_FOR_DB]: 0.62e9 },
-    facts: withFreeSpace({ part: "db", freeBytes: 0.62e9, neededBytes: 16e6 }),
+    series: { [FREE_FOR_DB]: 0.81e9 },
+    facts: withFreeSpace({ part: "db", freeBytes: 0.81e9, neededBytes: 16e6 }),
     finding: ["size", "disk-below-quota"],
   },
   WalnutDiskNearlyFull: {

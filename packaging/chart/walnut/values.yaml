@@ -16,7 +16,7 @@ replicas: 3
 clusterDomain: cluster.local
 
 storage:
-  size: 8Gi # more than three times the quota of 2 GiB
+  size: 8Gi # three times the quota of 2 GiB, and room for the log
   className: "" # the cluster's default
 
 prefixQuotas: {} # such as { /shop/: 100MiB, /registry/*/: 500MiB }; a key counts with its name, its value and 64 bytes

@@ -109,7 +109,7 @@ groups:
       # 64e6 is a segment of the log, and two of them are reserved beside the database.
       - alert: WalnutDiskBelowQuota
         expr: >-
-          walnut_disk_free_bytes{job="walnut", part="db"} - 2 * 64e6 + ignoring (part) etcd_mvcc_db_total_size_in_bytes{job="walnut"}
+          walnut_disk_free_bytes{job="walnut", part="db"} - 5 * 64e6 + ignoring (part) etcd_mvcc_db_total_size_in_bytes{job="walnut"}
           < ignoring (part) (etcd_server_quota_backend_bytes{job="walnut"} > 0)
         for: 10m
         labels: { severity: warning }

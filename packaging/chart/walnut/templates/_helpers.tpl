@@ -161,7 +161,7 @@ volumes ignore their size. A quota that the values do not show as a number is le
 {{- if lt (include "walnut.bytes" (toString .Values.storage.size) | atoi) (add $quotaBytes 512000000) }}
 
 WARNING: storage.size is {{ .Values.storage.size }}, which is too small for the log and a quota of {{ div $quotaBytes 1048576 }} MiB. A member stops when its volume is full.
-Give each volume three times the quota, or lower the quota with --quota-backend-bytes in extraArgs.
+Give each volume three times the quota and 1 GB for the log, or lower the quota with --quota-backend-bytes in extraArgs.
 {{- end -}}
 {{- end -}}
 {{- end -}}

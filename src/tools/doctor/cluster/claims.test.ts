@@ -84,8 +84,9 @@ test("a disk that is full before db reaches its quota is reported", () => {
   const cases: [freeBytes: number, change: Exclude<MemberChange, string>, expected: string[]][] = [
     [1e9, {}, ["warning disk-below-quota a1"]],
     [2e9, {}, ["warning disk-below-quota a1"]],
-    [2.2e9, {}, []],
-    [1e9, { dbBytes: 1.2e9, dbBytesInUse: 1.2e9 }, []],
+    [2.2e9, {}, ["warning disk-below-quota a1"]],
+    [2.5e9, {}, []],
+    [1.3e9, { dbBytes: 1.2e9, dbBytesInUse: 1.2e9 }, []],
     [1e9, { quota: { bytes: 0 } }, []],
     [0, {}, ["critical disk-full a1"]],
   ];

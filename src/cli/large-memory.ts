@@ -10,12 +10,15 @@ import { maybeRead } from "./server/memory/limit.js";
 /** The share of the limit that is taken from the process. A member may run under the same limit. */
 const SHARE_MAX = 1 / 4;
 
-/** What a command needs beside a response: Node, and the garbage of printing. */
-const RESERVE_BYTES = mebibytes(128);
+/** What Node takes before a command has done anything. */
+const NODE_BYTES = mebibytes(64);
 
-/** Whether a command can hold a response of this size. Its values may be secret, so it is never moved to a file. */
-export function fitsIntoMemory(responseBytes: number): boolean {
-  return responseBytes + RESERVE_BYTES <= ownLimitBytes();
+/**
+ * Whether a command can hold a response of this size. V8 lets the garbage of printing grow with the memory in use, so that counts twice.
+ * The values may be secret, so a response is never moved to a file.
+ */
+export function fitsIntoMemory(responseBytes: number, limitBytes = ownLimitBytes()): boolean {
+  return NODE_BYTES + 2 * responseBytes <= limitBytes;
 }
 
 /** What exceeds the share is in a file without a name in `TMPDIR`. The limit is read at the first use, which most commands never make. */

@@ -8,7 +8,7 @@ import {
   RangeRequest_SortTarget,
   RangeResponse,
 } from "../../base/proto/index.js";
-import { EVERYTHING_FROM, prefixEnd, type Client } from "../../client/index.js";
+import { EVERYTHING_FROM, prefixEnd, RpcError, type Client } from "../../client/index.js";
 import { badArguments, CommandFailure, ExitCode } from "../command-line/failure.js";
 import { quoteText, goInteger, clampInteger, parseInteger64 } from "../command-line/go-text.js";
 import type { CommandContext, Run } from "../command-line/command.js";
@@ -233,8 +233,17 @@ export const get: Run<GetOptions> = async ({ io, client, printer }, args, option
   if (options.printValueOnly === true && printer.format !== "simple") {
     throw new CommandFailure(ExitCode.badArguments, "print-value-only is only for `--write-out=simple`");
   }
-  await printer.getEncoded(response, options.printValueOnly === true);
+  try {
+    await printer.getEncoded(response, options.printValueOnly === true);
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    throw new CommandFailure(ExitCode.error, error.message, { cause: error, advice: INCOMPLETE_OUTPUT });
+  }
 };
+
+const INCOMPLETE_OUTPUT =
+  "the output is incomplete. The response is too large for this command's memory, so it was printed as it arrived. " +
+  "Repeat the command with a longer --command-timeout, and write to a file instead of a pager";
 
 /** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. The header is in the last part, but is printed first. */
 async function streamedRange(client: Client, request: RangeRequest): Promise<[Uint8Array]> {

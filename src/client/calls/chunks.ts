@@ -12,25 +12,17 @@ export function inChunks<Request>(
   fits: (bytes: number) => boolean,
   limits: MessageLimits,
 ): Method<Request, Chunks> {
-  return {
-    name,
-    requestType,
-    responseType: { decode: (bytes) => [bytes] },
-    oversize: { fits, take: (chunks, size) => checked(chunks, size, limits) },
+  const take = (chunks: AsyncIterable<Uint8Array>, bytes: number): Chunks => {
+    const excess = excessOf(bytes, limits);
+    if (excess !== undefined) throw excess;
+    return withRpcErrors(chunks);
   };
+  return { name, requestType, responseType: { decode: (bytes) => [bytes] }, oversize: { fits, take } };
 }
 
-async function* checked(
-  chunks: AsyncIterable<Uint8Array>,
-  size: number,
-  limits: MessageLimits,
-): AsyncGenerator<Uint8Array> {
-  const excess = excessOf(size, limits);
+async function* withRpcErrors(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
-    for await (const chunk of chunks) {
-      if (excess !== undefined) throw excess; // within the loop, whose end cancels the call
-      yield chunk;
-    }
+    yield* chunks;
   } catch (error) {
     throw asRpcError(error);
   }

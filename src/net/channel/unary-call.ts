@@ -27,7 +27,7 @@ const prefix = new Uint8Array(PREFIX_BYTES);
 export interface Oversize<Answer> {
   /** Whether an answer of this size can be held. It is asked only above 4 MiB. */
   readonly fits: (bytes: number) => boolean;
-  /** Called as soon as an answer that does not fit begins. If the call fails after that, the chunks throw its error. */
+  /** Called as soon as an answer that does not fit begins, and may throw to refuse it. If the call fails later, the chunks throw its error. */
   readonly take: (chunks: AsyncIterable<Uint8Array>, bytes: number) => Answer;
 }
 
@@ -142,12 +142,17 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
     const size = deframer.gatheredBytes + deframer.missingBytes;
     if (oversize === undefined || size <= FIRST_BUFFER_BYTES || this.#message !== undefined) return;
     if (deframer.isCompressed || oversize.fits(size)) return;
-    this.#oversized = new OversizedAnswer(size, {
+    const oversized = new OversizedAnswer(size, {
       refill: (unreadBytes) => this.#refill(unreadBytes),
       abort: (error) => this.abort(error),
     });
-    this.#oversized.push(deframer.gathered);
-    this.#resolve(oversize.take(this.#oversized.chunks, size));
+    try {
+      this.#resolve(oversize.take(oversized.chunks, size));
+    } catch (error) {
+      return this.abort(error as Error);
+    }
+    this.#oversized = oversized;
+    oversized.push(deframer.gathered);
   }
 
   #onMessage(message: Uint8Array, format: number): void {

@@ -1,10 +1,11 @@
 /** Members under a limit of the kernel, with data that exceeds it when the sizing is off. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import test from "node:test";
 import { pathToFileURL } from "node:url";
 import type { EtcdClient } from "../../support/client.js";
@@ -55,23 +56,39 @@ test("a member writes and reads 800 MB, and starts again after a kill", async (t
   assert.doesNotMatch([...first.log, ...second.log].join("\n"), /limit is too small|has reached 90%/);
 });
 
-test("get prints 800 MB under the limit, and the same as without it", async (t) => {
+test("get prints 800 MB under the limit as it does without one, and says if its output is incomplete", async (t) => {
   const { servers, groups } = fixture(t);
   const server = await servers.start(BINARY, await servers.memberConfig());
   await putLarge(server.client);
-  const hashOfOutput = async (wrap: readonly string[], format: string): Promise<string> => {
+  const get = (wrap: readonly string[], format: string): ChildProcessWithoutNullStreams => {
     const flags = [`--endpoints=${server.address}`, "--command-timeout=5m", `--write-out=${format}`];
     const [program, ...words] = [...wrap, ...BINARY.command, "get", "--prefix", "large/", ...flags];
-    const child = spawn(program!, words, { stdio: ["ignore", "pipe", "inherit"] });
-    const hash = createHash("sha256");
-    child.stdout.on("data", (chunk: Buffer) => hash.update(chunk));
-    assert.deepEqual(await once(child, "close"), [0, null]);
-    return hash.digest("hex");
+    return spawn(program!, words);
   };
   for (const format of ["simple", "json", "protobuf"]) {
-    assert.equal(await hashOfOutput(groups.wrap("get"), format), await hashOfOutput([], format), format);
+    const unlimited = await outcomeOf(get([], format));
+    assert.deepEqual([unlimited.code, unlimited.errors], [0, ""]);
+    assert.deepEqual(await outcomeOf(get(groups.wrap("get"), format)), unlimited, format);
   }
+  const interrupted = get(groups.wrap("get"), "simple");
+  await once(interrupted.stdout, "readable");
+  await server.kill();
+  const { code, errors } = await outcomeOf(interrupted);
+  assert.match(errors, /the output is incomplete/);
+  assert.equal(code, 1);
 });
+
+async function outcomeOf(
+  child: ChildProcessWithoutNullStreams,
+): Promise<{ code: number | null; errors: string; outputHash: string }> {
+  const hash = createHash("sha256");
+  const [errors] = await Promise.all([
+    text(child.stderr),
+    child.stdout.forEach((chunk: Buffer) => void hash.update(chunk)),
+    once(child, "close"),
+  ]);
+  return { code: child.exitCode, errors, outputHash: hash.digest("hex") };
+}
 
 test("three members with autopilot and a backup write and read 800 MB, and one catches up", async (t) => {
   const { servers, groups } = fixture(t);

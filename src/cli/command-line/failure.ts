@@ -89,6 +89,7 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
     /larger than max/,
     "split the value, or increase the member's --max-request-bytes; for a response, increase --max-recv-bytes",
   ],
+  [/not empty or could not be read$/, "a restore overwrites nothing: name a new --data-dir, or move the old one aside"],
   [/request is too large$/, "split the value, or increase the member's --max-request-bytes"],
   [/too many operations/, "split the transaction, or increase the member's --max-txn-ops"],
   [/duplicate key/, "a transaction can write each key only once"],

@@ -124,7 +124,7 @@ test("members get the same cluster ID only for the same state, and a larger --bu
   assert.notEqual(id, first.split(" ")[1]);
 });
 
-test("a mistake gives one line, and leaves no file", async () => {
+test("a mistake gives one error, and leaves no file", async () => {
   const before = readdirSync(folder);
   for (const [backup, flags, text] of [
     ["backup", [], /BACKUP_WRONG_KEY: .*\.db\.gz\.age .*--backup-identity-file/],
@@ -132,7 +132,7 @@ test("a mistake gives one line, and leaves no file", async () => {
     ["backup", [KEY, "--timeline=4"], /has no timeline 4: give --timeline one of 1/],
     ["backup", [KEY, "--to=2001-01-01 10:00"], /reaches back to entry \d+ \(revision 1, 20/],
     ["backup", [KEY, "--name=other"], /couldn't find local name/],
-    ["backup", [KEY, "--data-dir=first"], /not empty/],
+    ["backup", [KEY, "--data-dir=first"], /not empty.*\nwalnut: a restore overwrites nothing/],
     ["backup", [KEY, "--bump-revision=9000000000000000"], /cannot be raised/],
     ["first", [], /there is no backup at /],
   ] as const) {
